@@ -77,7 +77,7 @@ const readsOwnJson = [
   "store/records/ownerInRow.ts",
   "store/transfer/lines.ts",
   "store/workers/storedMember.ts",
-  // Answers of the management API.
+  // Responses of the management API.
   "manage/server/OtherNodes.ts",
   "manage/server/mergePages.ts",
   "manage/support/diagnostics.ts",

@@ -117,7 +117,7 @@ jobs:
         with:
           name: dist
           path: dist
-      - name: The service of the .deb answers
+      - name: The service of the .deb responds
         run: |
           sudo apt-get install -y ./dist/release/emqttd_*_"$(dpkg --print-architecture)".deb
           sudo systemctl start emqttd

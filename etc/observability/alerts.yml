@@ -8,7 +8,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} does not respond"
           description: The broker is down, or Prometheus cannot reach its HTTP listener.
 
       - alert: EmqttdWorkerMissing
@@ -16,7 +16,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }}: only {{ $value }} worker processes answer"
+          summary: "{{ $labels.instance }}: only {{ $value }} worker processes respond"
           description: A worker has crashed and does not start again. The log has the reason.
 
       - alert: EmqttdRefusesClients
@@ -110,7 +110,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: an authenticator does not answer"
+          summary: "{{ $labels.instance }}: an authenticator does not respond"
           description: Clients may be unable to connect. The log names the authenticator and the reason.
 
       - alert: EmqttdCertificateExpires

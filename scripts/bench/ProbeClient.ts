@@ -56,7 +56,7 @@ export class ProbeClient {
     await this.next("suback")
   }
 
-  /** Publishes with QoS 1, and waits for the answer. */
+  /** Publishes with QoS 1, and waits for the ack. */
   async publish(topic: string): Promise<void> {
     this.send({ cmd: "publish", topic, payload: "x", qos: 1, messageId: 1, dup: false, retain: false })
     await this.next("puback")

@@ -107,9 +107,9 @@ const startNext = async (program: string): Promise<RunningBroker> => {
   const broker = await startEmqttd({ ...options, more: ["[http]", 'address = "127.0.0.1"', `port = ${port}`] })
   let failure: unknown
   const scrape = async (): Promise<void> => {
-    const answer = await fetch(`http://127.0.0.1:${port}/metrics`)
-    await answer.text()
-    if (!answer.ok) throw new Error(`/metrics answers with status ${answer.status}`)
+    const response = await fetch(`http://127.0.0.1:${port}/metrics`)
+    await response.text()
+    if (!response.ok) throw new Error(`/metrics responds with status ${response.status}`)
   }
   let last = Promise.resolve()
   const timer = setInterval(() => (last = scrape().catch((error) => void (failure = error))), 1_000)

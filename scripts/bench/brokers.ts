@@ -37,7 +37,7 @@ export const freePort = (): Promise<number> =>
     })
   })
 
-export const answers = (port: number): Promise<boolean> =>
+export const isListening = (port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = net.connect(port, "127.0.0.1")
     socket.once("connect", () => {
@@ -55,15 +55,15 @@ export const hasEnded = (child: ChildProcess): boolean => child.exitCode !== nul
 
 /** Waits until a program listens on this port. Fails after `millis`. */
 export const listens = async (port: number, millis: number): Promise<void> => {
-  for (const deadline = Date.now() + millis; !(await answers(port));) {
+  for (const deadline = Date.now() + millis; !(await isListening(port));) {
     if (Date.now() > deadline) throw new Error(`no program listens on port ${port}`)
     await pause(20)
   }
 }
 
 /**
- * Starts a broker and waits until its port answers. If the broker ends before, or needs more than 15 seconds, the error
- * has its last output.
+ * Starts a broker and waits until its port responds. If the broker ends before, or needs more than 15 seconds, the
+ * error has its last output.
  */
 export const startProcess = async (
   command: ReadonlyArray<string>,
@@ -87,7 +87,7 @@ export const startProcess = async (
   })
   const ended = new Promise<void>((resolve) => child.once("close", () => resolve()))
   const deadline = Date.now() + 120_000
-  while (!(await answers(port))) {
+  while (!(await isListening(port))) {
     if (failure !== undefined || hasEnded(child) || Date.now() > deadline) {
       child.kill("SIGKILL")
       throw new Error(

@@ -68,11 +68,11 @@ const takeovers = async (ports: ReadonlyArray<number>, queued: number): Promise<
   const times: Array<number> = []
   let lost = 0
   for (let hop = 0; hop < hops; hop++) {
-    const answer = await ProbeClient.connect(ports[(hop + 1) % ports.length] ?? 0, clientId, 1_000)
-    if (!answer.present) lost++
-    times.push(answer.millis)
+    const response = await ProbeClient.connect(ports[(hop + 1) % ports.length] ?? 0, clientId, 1_000)
+    if (!response.present) lost++
+    times.push(response.millis)
     client.socket.destroy()
-    client = answer.client
+    client = response.client
   }
   client.socket.destroy()
   writer.socket.destroy()
@@ -133,8 +133,8 @@ const join = async (ports: ReadonlyArray<number>): Promise<string> => {
   for (const [index, topic] of [0, 33_333, 66_666, 99_999].map((n) => `route/${n}`).entries()) {
     for (let came = false; !came;) {
       reader.send({ cmd: "publish", topic, payload: "x", qos: 1, messageId: 10 + index, dup: false, retain: false })
-      const answer = await reader.next("puback")
-      came = answer.cmd === "puback" && answer.reasonCode === 0
+      const response = await reader.next("puback")
+      came = response.cmd === "puback" && response.reasonCode === 0
     }
   }
   const routes = performance.now()

@@ -110,14 +110,14 @@ const questionsFor = (executable: string, data: string, port: number, httpPort: 
     "`emqttd ctl status` in another terminal": () => promisify(execFile)("setsid", ["--wait", executable, ...status]),
     "`emqttd ctl status` in the broker's terminal": () => promisify(execFile)(executable, status),
     "`/metrics`": async () => {
-      const answer = await fetch(`http://127.0.0.1:${httpPort}/metrics`)
-      if (!(await answer.text()).includes("emqttd_")) throw new Error(`/metrics: status ${answer.status}`)
+      const response = await fetch(`http://127.0.0.1:${httpPort}/metrics`)
+      if (!(await response.text()).includes("emqttd_")) throw new Error(`/metrics: status ${response.status}`)
     },
     "one more CONNECT": async () => (await ProbeClient.connect(port, "probe", 0)).client.socket.destroy()
   })
 }
 
-const shown = (time = Infinity): string => time === Infinity ? "no answer" : `${time.toFixed(2)} s`
+const shown = (time = Infinity): string => time === Infinity ? "no response" : `${time.toFixed(2)} s`
 const gigabytes = (bytes: number): string => `${(bytes / 1e9).toFixed(1)} GB`
 
 /** Returns the CPU time for each client in µs, and the rows of the table. */
@@ -134,14 +134,14 @@ const measure = async (executable: string) => {
     console.error(`the memory has run out with up to ${sizeOf(fleet)} clients`)
     for (const { child } of fleet) child.kill()
   }, 250)
-  /** Asks each question once. A question without an answer counts as Infinity. */
+  /** Asks each question once. A question without a response counts as Infinity. */
   const askAll = async (): Promise<ReadonlyArray<number>> => {
     const times: Array<number> = []
     for (const [, ask] of questions) times.push(await secondsOf(ask).catch(() => Infinity))
     const { bytes, seconds } = usageOf(broker.pid)
     const memory = `${gigabytes(bytes)} resident, ${gigabytes(availableBytes())} available`
     const state = `up to ${sizeOf(fleet)} clients, ${memory}, ${seconds.toFixed(1)} s of CPU time`
-    console.error(`${process.uptime().toFixed(0)} s: ${state}; answers in ${times.map(shown).join(", ")}`)
+    console.error(`${process.uptime().toFixed(0)} s: ${state}; responses in ${times.map(shown).join(", ")}`)
     return times
   }
   /** An orderly stop of so many connections takes minutes. */
@@ -152,7 +152,7 @@ const measure = async (executable: string) => {
     await stopped
   }
   try {
-    // The first question loads the code that answers it.
+    // The first question loads the code that responds to it.
     await Promise.all([askAll(), pause(settleMillis - 5_000)])
     const resting = usageOf(broker.pid)
     await pause(5_000)

@@ -46,12 +46,12 @@ const send = (socket: Connection, bytes: Buffer, start: number, end: number): vo
   client.outBytes += bytes.copy(client.out, client.outBytes, start, end)
 }
 
-const answer = Buffer.from([0, 2, 0, 0])
+const ack = Buffer.from([0, 2, 0, 0])
 
 const acknowledge = (socket: Connection, header: number, identifier: number): void => {
-  answer[0] = header
-  answer.writeUInt16BE(identifier, 2)
-  send(socket, answer, 0, 4)
+  ack[0] = header
+  ack.writeUInt16BE(identifier, 2)
+  send(socket, ack, 0, 4)
 }
 
 const subscribe = (socket: Connection, bytes: Buffer, body: number, end: number): void => {

@@ -47,14 +47,14 @@ const cpuSeconds = (pid: number): number => {
   return (Number(user) + Number(system)) / 100
 }
 
-/** Sends the request again after each answer. Returns the answers for each second, and for each second of CPU time. */
+/** Sends the request again after each response. Returns their number per second, and per second of CPU time. */
 const load = async (
   port: number,
   pid: number,
   request: Buffer
 ): Promise<{ readonly perSecond: number; readonly perCpuSecond: number }> => {
   let isMeasured = false
-  let answers = 0
+  let responses = 0
   const sockets = Array.from({ length: connections }, () => {
     const socket = net.connect(port, "127.0.0.1", () => socket.write(request))
     socket.setNoDelay(true)
@@ -67,7 +67,7 @@ const load = async (
       if (received.length < head + 4 + length) return
       if (!received.startsWith("HTTP/1.1 200")) throw new Error(received)
       received = ""
-      if (isMeasured) answers++
+      if (isMeasured) responses++
       socket.write(request)
     })
     return socket
@@ -82,7 +82,7 @@ const load = async (
   const measured = (performance.now() - start) / 1000
   const cpu = cpuSeconds(pid) - cpuBefore
   for (const socket of sockets) socket.destroy()
-  return { perSecond: answers / measured, perCpuSecond: answers / cpu }
+  return { perSecond: responses / measured, perCpuSecond: responses / cpu }
 }
 
 const port = await freePort()

@@ -64,10 +64,13 @@ const connectClient = (port: number, clientId: string): Promise<net.Socket> =>
 
 const request = (socketPath: string, path: string): Promise<number> =>
   new Promise((resolve, reject) => {
-    http.get({ socketPath, path: `/api/v1/${path}`, agent: false }, (answer) => {
+    http.get({ socketPath, path: `/api/v1/${path}`, agent: false }, (response) => {
       let bytes = 0
-      answer.on("data", (chunk: Buffer) => bytes += chunk.length)
-      answer.on("end", () => answer.statusCode === 200 ? resolve(bytes) : reject(new Error(`${answer.statusCode}`)))
+      response.on("data", (chunk: Buffer) => bytes += chunk.length)
+      response.on(
+        "end",
+        () => response.statusCode === 200 ? resolve(bytes) : reject(new Error(`${response.statusCode}`))
+      )
     }).once("error", reject)
   })
 

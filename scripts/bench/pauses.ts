@@ -15,7 +15,7 @@ import { longestWait } from "./longestWait.ts"
 import { type RuleLoad, ruleLoads } from "./ruleLoads.ts"
 
 const goalMillis = 20
-/** Some causes keep the broker busy after its last answer, so the measurement continues for this time. */
+/** Some causes keep the broker busy after its last response, so the measurement continues for this time. */
 const afterMillis = 1_500
 
 const times = <A>(count: number, make: (n: number) => A): Array<A> => Array.from({ length: count }, (_, n) => make(n))
@@ -37,8 +37,8 @@ class Client {
 
   static async connect(port: number, clientId: string): Promise<Client> {
     const client = new Client(port)
-    const answer = await client.ask({ cmd: "connect", clientId, keepalive: 0 })
-    if (answer.cmd !== "connack" || answer.returnCode !== 0) throw new Error(`the broker refused ${clientId}`)
+    const response = await client.ask({ cmd: "connect", clientId, keepalive: 0 })
+    if (response.cmd !== "connack" || response.returnCode !== 0) throw new Error(`the broker refused ${clientId}`)
     return client
   }
 
@@ -47,9 +47,9 @@ class Client {
     return new Promise((resolve, reject) => {
       const closed = () => reject(new Error(`the broker closed the connection after ${packet.cmd}`))
       this.socket.once("close", closed)
-      this.packets.once("packet", (answer: Packet) => {
+      this.packets.once("packet", (response: Packet) => {
         this.socket.off("close", closed)
-        resolve(answer)
+        resolve(response)
       })
       this.socket.write(generate(packet))
     })
@@ -58,8 +58,8 @@ class Client {
   async subscribe(filters: ReadonlyArray<string>, inOnePacket = 1_000): Promise<void> {
     for (let at = 0; at < filters.length; at += inOnePacket) {
       const subscriptions = filters.slice(at, at + inOnePacket).map((topic) => ({ topic, qos: 0 as const }))
-      const answer = await this.ask({ cmd: "subscribe", messageId: 1, subscriptions })
-      if (answer.cmd !== "suback" || answer.granted.some((code) => code !== 0)) {
+      const response = await this.ask({ cmd: "subscribe", messageId: 1, subscriptions })
+      if (response.cmd !== "suback" || response.granted.some((code) => code !== 0)) {
         throw new Error("the broker refused a subscription")
       }
     }

@@ -1,5 +1,5 @@
 // Measures the start of a broker whose store has 100,000 sessions and 1,000,000 queued messages. bench.ts uses it for
-// the scenario `recovery`. It measures the time until the port answers, and the highest memory use until then.
+// the scenario `recovery`. It measures the time until the port responds, and the highest memory use until then.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"

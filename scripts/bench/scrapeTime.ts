@@ -23,7 +23,7 @@ const connectPacket = (clientId: string): Buffer => {
   return Buffer.concat([Buffer.from([0x10, variable.length + id.length]), variable, id])
 }
 
-/** Resolves with the first answer of the broker, which is CONNACK. */
+/** Resolves with the first response of the broker, which is CONNACK. */
 const connectClient = (port: number, clientId: string): Promise<net.Socket> =>
   new Promise((resolve, reject) => {
     const socket = net.connect({ port, host: "127.0.0.1" }, () => socket.write(connectPacket(clientId)))
@@ -33,10 +33,13 @@ const connectClient = (port: number, clientId: string): Promise<net.Socket> =>
 
 const scrape = (port: number): Promise<number> =>
   new Promise((resolve, reject) => {
-    http.get({ host: "127.0.0.1", port, path: "/metrics", agent: false }, (answer) => {
+    http.get({ host: "127.0.0.1", port, path: "/metrics", agent: false }, (response) => {
       let bytes = 0
-      answer.on("data", (chunk: Buffer) => bytes += chunk.length)
-      answer.on("end", () => answer.statusCode === 200 ? resolve(bytes) : reject(new Error(`${answer.statusCode}`)))
+      response.on("data", (chunk: Buffer) => bytes += chunk.length)
+      response.on(
+        "end",
+        () => response.statusCode === 200 ? resolve(bytes) : reject(new Error(`${response.statusCode}`))
+      )
     }).once("error", reject)
   })
 

@@ -37,8 +37,8 @@ const subscriber = async (port: number, id: number, filters: number, expiry: num
   const { client } = await ProbeClient.connect(port, `meter-${id}`, expiry, `127.0.1.${1 + id % 250}`)
   const topics = Array.from({ length: filters }, (_, n) => `plant/${id}/${n}/${n % 5 === 4 ? "+" : "value"}`)
   client.send({ cmd: "subscribe", messageId: 1, subscriptions: topics.map((topic) => ({ topic, qos: 1 })) })
-  const answer = await client.next("suback")
-  if (answer.cmd !== "suback" || answer.granted.some((code) => code !== 1)) throw new Error("a filter was refused")
+  const response = await client.next("suback")
+  if (response.cmd !== "suback" || response.granted.some((code) => code !== 1)) throw new Error("a filter was refused")
   return client
 }
 

@@ -45,7 +45,7 @@ const repeated = async (times: number, measure: (run: number) => Promise<number>
 
 interface Stage extends RunningBroker {
   readonly data: string
-  /** Returns the answer at this path below /api/v1/streams. */
+  /** Returns the response at this path below /api/v1/streams. */
   readonly get: <A>(path: string) => Promise<A>
 }
 

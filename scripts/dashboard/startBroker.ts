@@ -74,7 +74,7 @@ export const startBroker = async (
   try {
     await eventually("the broker is ready", () => {
       if (child.exitCode !== null) throw new Error(`the broker has ended: ${log}`)
-      return fetch(`${url}/readyz`).then((answer) => answer.text().then(() => answer.ok), () => false)
+      return fetch(`${url}/readyz`).then((response) => response.text().then(() => response.ok), () => false)
     })
   } catch (error) {
     await stop()

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
-import { answers, hasEnded } from "../bench/brokers.ts"
+import { hasEnded, isListening } from "../bench/brokers.ts"
 
 const projectRoot = path.resolve(import.meta.dirname, "../..")
 const python = process.env["PYTHON"] ?? "python3"
@@ -29,7 +29,9 @@ const suiteFolder = (given: string): string => {
 }
 
 const startBroker = async (folder: string): Promise<ChildProcess> => {
-  if (await answers(port)) fail(`another program uses port ${port}. Choose another port with PORT=1884 make interop …`)
+  if (await isListening(port)) {
+    fail(`another program uses port ${port}. Choose another port with PORT=1884 make interop …`)
+  }
   const settings = path.join(projectRoot, "etc/paho.toml")
   const args = ["src/main.ts", "--config", settings, "--port", String(port), "--data", path.join(folder, "data")]
   const child = spawn(process.execPath, args, { cwd: projectRoot, stdio: ["ignore", "pipe", "pipe"] })
@@ -37,7 +39,7 @@ const startBroker = async (folder: string): Promise<ChildProcess> => {
   child.stdout.on("data", (chunk: Buffer) => (printed += chunk.toString()))
   child.stderr.on("data", (chunk: Buffer) => (printed += chunk.toString()))
   const deadline = Date.now() + 15_000
-  while (!(await answers(port))) {
+  while (!(await isListening(port))) {
     if (hasEnded(child) || Date.now() > deadline) {
       child.kill("SIGKILL")
       fail(`the broker did not start\n${printed}`)

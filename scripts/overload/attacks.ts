@@ -92,9 +92,9 @@ const flood = (attacker: Attacker, count: number): void => {
     let next = true
     attacker.open((socket, serial) => {
       next = true
-      socket.once("data", (answer: Buffer) => {
+      socket.once("data", (response: Buffer) => {
         // The bytes of a CONNACK: 0x20, length, flags, reason code.
-        const reason = answer[3] ?? 0
+        const reason = response[3] ?? 0
         if (reason === 0) {
           attacker.accepted++
           next = false

@@ -43,7 +43,7 @@ const row = (title: string, { attack, service }: Measured): string => {
     count(refused),
     count(service.sent),
     String(service.lost),
-    String(service.unanswered + service.broken),
+    String(service.pending + service.broken),
     service.p50.toFixed(2),
     service.p99.toFixed(2),
     service.max.toFixed(0)
@@ -52,7 +52,7 @@ const row = (title: string, { attack, service }: Measured): string => {
 }
 
 const lines = [
-  "| | connections opened | refused in CONNACK | messages | lost | unanswered or broken | p50 ms | p99 ms | max ms |",
+  "| | connections opened | refused in CONNACK | messages | lost | no response or broken | p50 ms | p99 ms | max ms |",
   "|---|---:|---:|---:|---:|---:|---:|---:|---:|"
 ]
 for (const [title, conditions] of rows) {

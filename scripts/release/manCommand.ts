@@ -7,7 +7,7 @@ const exitCodes: ReadonlyArray<readonly [code: number, when: string]> = [
   [0, "Success, or an orderly end after SIGTERM or SIGINT."],
   [1, "A part of the broker crashed too often, or a subcommand reports a problem or a refusal."],
   [2, "Wrong usage."],
-  [69, "The broker cannot listen on an address, no node answers ctl, or bridge test finds an error."],
+  [69, "The broker cannot listen on an address, no node responds to ctl, or bridge test finds an error."],
   [74, "A file or the data directory cannot be read or written."],
   [78, "The configuration has errors. Each is printed with its line."],
   [130, "A second SIGINT ended the broker at once."]

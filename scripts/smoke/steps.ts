@@ -63,7 +63,7 @@ const kill: Step = ["delivers an acknowledged message after a kill", async (brok
   await client.endAsync()
 }]
 
-const ctl: Step = ["answers ctl", async (broker) => {
+const ctl: Step = ["responds to ctl", async (broker) => {
   const { health, retained } = JSON.parse(await broker.output("ctl", "status", "--json"))
   assert.deepEqual([health.ok, retained.messages], [true, 1])
   const message = JSON.parse(await broker.output("ctl", "retained", "show", "plant/boiler", "--json"))

@@ -205,10 +205,10 @@ export class Broker {
       // Errors in the files of access rules end the start before it touches the store. But a source of the file
       // may have its address among the stored settings.
       const earlyRules = (yield* hasHadStored(ofFile.node)) ? undefined : yield* readAccessRules(early)
-      // Workers of one node share the ports of MQTT. The first one answers over HTTP for all.
+      // Workers of one node share the ports of MQTT. The first one responds over HTTP for all.
       const hasHttp = ofFile.node.worker <= 1
       const keysInFile = hasHttp ? yield* loadKeysFile(ofFile) : []
-      // Health checks are answered from here on, because the recovery can take minutes.
+      // Health checks are served from here on, because the recovery can take minutes.
       const health = new NodeHealth(early.clock.now)
       const deferred = yield* readDeferredHttp(ofFile.node.dataDir)
       const http = hasHttp ? yield* HttpListeners.open(early, health, deferred) : undefined
@@ -393,7 +393,7 @@ export class Broker {
         this.program.changeLogLevel(next.log.level)
       }
       const needRestart = changedForRestart(this.settings, next)
-      for (const key of needRestart) log.answer("warning", "setting changed: needs a restart", { key })
+      for (const key of needRestart) log.always("warning", "setting changed: needs a restart", { key })
       this.services.bans.change(next.bans)
       this.current = withLiveTables(this.settings, next)
       this.services.rewriter.change(this.current)
@@ -414,7 +414,7 @@ export class Broker {
         isReload || !sameSettings(listenerOf(former, name), listenerOf(next, name))
       )
       yield* recheckClients(this, this.current)
-      if (isReload) log.answer("info", "settings read again", { not_changed: failed.join(", ") || undefined })
+      if (isReload) log.always("info", "settings read again", { not_changed: failed.join(", ") || undefined })
       errors.push(...failed.map((name) => `listener ${name} not changed: the log says why`))
       return { faults: errors, need_restart: needRestart }
     })

@@ -54,7 +54,7 @@ export class Bridge {
   }
 
   status(node: string | undefined): BridgeStatus {
-    const { answers, dropped, messagesIn, messagesOut, reconnects } = this.tally
+    const { ackTimes, dropped, messagesIn, messagesOut, reconnects } = this.tally
     return {
       name: this.settings.name,
       node,
@@ -67,7 +67,7 @@ export class Bridge {
       reconnects,
       dropped: { ...dropped },
       nearlyFull: [...this.alarm.raised],
-      answers
+      ackTimes
     }
   }
 }

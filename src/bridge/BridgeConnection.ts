@@ -112,7 +112,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private protocols: ReturnType<typeof protocolsFor>
   private protocolIndex = 0
   /**
-   * True if the earlier protocol versions got no answer from the remote broker, not even a refusal. If the remote
+   * True if the earlier protocol versions got no response from the remote broker, not even a refusal. If the remote
    * broker accepts this version, the bridge tries the first version once more.
    */
   private isGuess = false
@@ -282,7 +282,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   /**
-   * While another address is in use, this checks now and then whether the first address answers again. If so, the
+   * While another address is in use, this checks now and then whether the first address responds again. If so, the
    * bridge returns to it.
    */
   private lookForFirst(connection: RemoteConnection, now: number): void {
@@ -290,15 +290,15 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     if (this.address === 0 || first === undefined || roundRobin || this.tls === undefined) return
     if (now - Math.max(this.lookedAt, connection.connectedAt) < retryMaxMillis) return
     this.lookedAt = now
-    const answered = (socket: TcpSocket): void => {
+    const onOpen = (socket: TcpSocket): void => {
       socket.destroy()
       if (this.connection !== connection) return
       this.address = 0
-      connection.disconnect(`${first} answers again`)
+      connection.disconnect(`${first} responds again`)
     }
     dial(
       { address: first, dialLimits, timeoutMillis: connectTimeoutMillis, tls: this.tls },
-      { open: answered, data: () => {}, drain: () => {}, close: () => {} },
+      { open: onOpen, data: () => {}, drain: () => {}, close: () => {} },
       () => {}
     )
   }
@@ -429,7 +429,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       this.protocolIndex = 0
       this.isGuess = false
       this.isAskedAgain = true
-      return connection.disconnect("the remote broker answers, so it is asked for the newest version of MQTT again")
+      return connection.disconnect("the remote broker responds, so it is asked for the newest version of MQTT again")
     }
     this.isAskedAgain = false
     if (this.protocolIndex === 0) this.accepted.add(this.addressInUse)
@@ -458,8 +458,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   /**
-   * A remote broker that does not know a version says so, or closes the connection without an answer. But a remote
-   * broker may also close it while it starts, or behind a proxy. So a missing answer counts as a refusal only if the
+   * A remote broker that does not know a version says so, or closes the connection without a response. But a remote
+   * broker may also close it while it starts, or behind a proxy. So a missing response counts as a refusal only if the
    * remote broker has never accepted the version.
    */
   private tryNextProtocol({ reasonCode }: RemoteEnding): boolean {
@@ -504,7 +504,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   /**
    * A remote broker with MQTT 3 cannot refuse a message, so some services close the connection whenever they get a
    * message that they do not accept. A bad link looks similar. So the bridge blames a message only if it was alone in
-   * flight, and the remote broker had just answered a PINGREQ. This has to happen several times.
+   * flight, and the remote broker had just responded to a PINGREQ. This has to happen several times.
    */
   private detectPoisonMessage(connection: RemoteConnection, { mayBlameMessage, step }: RemoteEnding): void {
     if (connection.acknowledged > 0) {
@@ -524,8 +524,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.strikes = 0
     if (this.refusedTopics.size < maxRefusedTopics) this.refusedTopics.add(topic)
     this.parts.tally.drop("refused", topic, "the remote broker closes the connection whenever it gets this message")
-    const answer = sent.qos === 2 ? PacketType.Pubrec : PacketType.Puback
-    session?.acknowledge(sent.packetIdentifier | ReasonCode.UnspecifiedError << 16 | answer << 24)
+    const ack = sent.qos === 2 ? PacketType.Pubrec : PacketType.Puback
+    session?.acknowledge(sent.packetIdentifier | ReasonCode.UnspecifiedError << 16 | ack << 24)
   }
 
   protected override closed(): void {

@@ -69,12 +69,12 @@ export class BridgeConnections {
       if (this.placement !== "opening") return
       this.placement = "here"
       this.use(before)
-      this.answer()
+      this.notify()
     })
     return true
   }
 
-  private answer(): void {
+  private notify(): void {
     const awaiting = [...this.awaiting]
     this.awaiting.clear()
     for (const done of awaiting) done()
@@ -85,7 +85,7 @@ export class BridgeConnections {
     this.placement = "elsewhere"
     this.spread.onTurn = null
     this.shorten(this.wanted)
-    this.answer()
+    this.notify()
   }
 
   /** Ends the connections for the given reason. Undefined lets them connect again. */
@@ -102,7 +102,7 @@ export class BridgeConnections {
   end(): Effect.Effect<void> {
     this.placement = "elsewhere"
     this.spread.onTurn = null
-    this.answer()
+    this.notify()
     return Effect.forEach(this.all.splice(0), (connection) => this.endConnection(connection), { discard: true })
   }
 
@@ -163,7 +163,7 @@ export class BridgeConnections {
       if (!isWanted()) return
       if (failure !== formerFailure) logNoSession(one.consumer, failure)
       one.bar("connecting", failure)
-      this.answer()
+      this.notify()
       run(Effect.sleep(sessionRetryMillis), () => isWanted() && this.openSessionOf(one, opened, failure))
     })
   }

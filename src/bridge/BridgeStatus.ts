@@ -47,7 +47,7 @@ export interface ConnectionStatus {
   readonly queuedBytes: number
   /** The age of the oldest of them in ms. Undefined: there is none, or it is not known. */
   readonly oldestMillis: number | undefined
-  /** The time from a PINGREQ or a message to the answer of the remote broker, in ms. Undefined: not measured. */
+  /** The time from a PINGREQ or a message to the response of the remote broker, in ms. Undefined: not measured. */
   readonly roundTripMillis: number | undefined
 }
 
@@ -69,5 +69,5 @@ export interface BridgeStatus {
   /** The queue limits that are at least 80 % used. */
   readonly nearlyFull: ReadonlyArray<QueueLimit>
   /** Samples of the time from a PUBLISH to its first acknowledgement by the remote broker. */
-  readonly answers: Histogram
+  readonly ackTimes: Histogram
 }

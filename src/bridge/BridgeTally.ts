@@ -6,7 +6,7 @@ import type { BridgeDrop } from "./BridgeStatus.ts"
 
 /** The limit of remembered pairs of reason and topic. A pair above the limit gets a log line for each message. */
 const loggedTopics = 1_000
-/** The shortest time between two measured answers, in ms. It keeps the cost from growing with the load. */
+/** The shortest time between two measured acks, in ms. It keeps the cost from growing with the load. */
 const measurePauseMillis = 10
 
 export class BridgeTally {
@@ -15,8 +15,8 @@ export class BridgeTally {
   reconnects = 0
   /** The sessions of the bridge also count their drops here. */
   readonly dropped: { [Reason in BridgeDrop]?: number }
-  /** Samples of the time from a PUBLISH with QoS 1 or 2 to the first answer of the remote broker. */
-  readonly answers = new Histogram()
+  /** Samples of the time from a PUBLISH with QoS 1 or 2 to the first ack of the remote broker. */
+  readonly ackTimes = new Histogram()
   private measuredAt = 0
   private readonly name: string
   private readonly log: EventLog
@@ -28,7 +28,7 @@ export class BridgeTally {
     this.dropped = dropped
   }
 
-  /** Returns true if the round trip of this answer should be measured. */
+  /** Returns true if the round trip of this ack should be measured. */
   measures(now: number): boolean {
     if (now - this.measuredAt < measurePauseMillis) return false
     this.measuredAt = now

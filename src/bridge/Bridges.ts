@@ -119,7 +119,7 @@ export class Bridges implements Extension {
     supervisor.startChild({ id: "watch", kind: "worker", restart: "permanent", start })
   }
 
-  /** Completes when `list` knows the ages of all messages that wait, or after a second without an answer of the store. */
+  /** Completes when `list` knows the ages of all messages that wait, or after a second if the store is silent. */
   get readWaiting(): Effect.Effect<void> {
     const own = [...this.byName.values()].flatMap(({ connections }) => connections.all)
     const all = Effect.forEach(own, ({ readWaiting }) => readWaiting, { concurrency: "unbounded", discard: true })

@@ -5,9 +5,9 @@ export interface Placement {
   /** The node that has to run the bridge. Undefined: no node has the bridge in its settings, or nobody knows yet. */
   nodeOf(bridge: string): string | undefined
   runsHere(bridge: string): boolean
-  /** `changed` is called when the answers may have changed. */
+  /** `changed` is called when the results may have changed. */
   follow(changed: () => void): void
-  /** The settings of this node have these bridges. Finishes when the other functions can answer. */
+  /** The settings of this node have these bridges. Finishes when the other functions can be called. */
   offer(bridges: ReadonlyArray<string>): Effect.Effect<void>
 }
 

@@ -5,7 +5,7 @@
 // Invariants: the remote broker's messages are acknowledged like those of clients. Packets are handled in their order.
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
-import type { OtherAnswer } from "../connection/RuleAsking.ts"
+import type { OtherResult } from "../connection/RuleAsking.ts"
 import { takeFrames } from "../connection/takeFrames.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
@@ -64,7 +64,7 @@ const lingerMillis = 2_000
 export class RemoteConnection extends SessionClient implements Publisher, Timed {
   /** The limits from the remote broker's CONNACK. */
   limits: ReceivedConnack | undefined = undefined
-  /** The time from a PINGREQ or a message to the answer of the remote broker, in ms. */
+  /** The time from a PINGREQ or a message to the response of the remote broker, in ms. */
   roundTripMillis: number | undefined = undefined
   /** Messages that the remote broker has acknowledged on this connection. */
   acknowledged = 0
@@ -73,13 +73,13 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   private readonly socket: TcpSocket
   private readonly owner: RemoteOwner
   private readonly input: RemoteInput
-  /** The store takes no messages. Those of the remote get no answer, so it sends them again on the next connection. */
+  /** The store takes no messages. Those of the remote get no ack, so it sends them again on the next connection. */
   private isDeferring = false
   private phase: Phase = Phase.AwaitingConnack
   private incoming: Incoming | null = null
   private timer: Timer<Timed> | undefined
   private readonly begunAt: number
-  /** When PINGREQ was sent. 0 means that no PINGREQ waits for an answer. */
+  /** When PINGREQ was sent. 0 means that no PINGREQ waits for a response. */
   private pingedAt = 0
   private nextPingAt = Infinity
   private pingMillis = Infinity
@@ -170,7 +170,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     if (this.socketGone && isAllRead && !this.isBusy) {
       return this.endedByRemote("the remote broker closed the connection")
     }
-    if (this.input.breach !== undefined && !this.isBusy && this.incoming?.holdsAnswers !== true) {
+    if (this.input.breach !== undefined && !this.isBusy && this.incoming?.holdsAcks !== true) {
       return this.reject(this.input.breach, ReasonCode.PacketTooLarge)
     }
     if (this.isDeferring && this.incoming?.isStoreClosed !== true) {
@@ -183,7 +183,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     return this.phase === Phase.Closed
   }
 
-  /** No packet is handled while the session is being opened or the access rules have to answer. */
+  /** No packet is handled while the session is being opened or the access rules have to respond. */
   private get isBusy(): boolean {
     return this.phase === Phase.Opening || this.phase === Phase.Waiting
   }
@@ -216,7 +216,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     const type = this.input.reader.header >> 4
     if (this.phase === Phase.AwaitingConnack) {
       if (type === PacketType.Connack) return this.onConnack(decodeConnack(this.input.reader, this.version))
-      return this.reject("the remote broker answered CONNECT with another packet", ReasonCode.ProtocolError)
+      return this.reject("the remote broker responded to CONNECT with another packet", ReasonCode.ProtocolError)
     }
     switch (type) {
       case PacketType.Publish:
@@ -263,7 +263,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   }
 
   /** Part of `FrameSource`. */
-  awaitAnswers(next: () => void, other: OtherAnswer): void {
+  awaitResults(next: () => void, other: OtherResult): void {
     this.phase = Phase.Waiting
     this.asking.wait(() => {
       if (this.isOver) return
@@ -299,7 +299,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     const exchange = this.exchangeOf(packetIdentifier)
     if (exchange === undefined || !exchange.sent) return
     this.roundTripMillis = this.scheduler.refresh() - exchange.sentAt
-    this.parts.tally.answers.record(this.roundTripMillis)
+    this.parts.tally.ackTimes.record(this.roundTripMillis)
   }
 
   private topicOf(packetIdentifier: number): string {
@@ -415,7 +415,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     if (this.phase !== Phase.Connected && this.phase !== Phase.Waiting) {
       return this.endedByRemote(
         this.phase === Phase.AwaitingConnack
-          ? "the remote broker does not answer CONNECT"
+          ? "the remote broker does not respond to CONNECT"
           : "the session was not there in time"
       )
     }
@@ -425,9 +425,9 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
       this.session?.wake()
     }
     if (this.pingedAt !== 0 && now - this.pingedAt >= answerTimeoutMillis) {
-      return this.endedByRemote("the remote broker does not answer any more")
+      return this.endedByRemote("the remote broker does not respond any more")
     }
-    if (this.hasUnanswered(now - answerTimeoutMillis)) {
+    if (this.hasUnacknowledged(now - answerTimeoutMillis)) {
       return this.endedByRemote("the remote broker did not acknowledge a message in time (answer_timeout)")
     }
     if (now >= this.nextPingAt) {
@@ -443,7 +443,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   }
 
   /** True if a message that this connection sent earlier than `before` is still unacknowledged. */
-  private hasUnanswered(before: number): boolean {
+  private hasUnacknowledged(before: number): boolean {
     if (this.connectedAt > before || this.outlet.congested) return false
     const inflight = this.parts.sessions.get(this.clientId)?.details.outgoing?.inflight
     if (inflight === undefined || inflight.size === 0) return false

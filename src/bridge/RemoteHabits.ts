@@ -7,7 +7,7 @@ import type { RemoteLogin } from "./remoteLogin.ts"
 export class RemoteHabits {
   /** The remote broker has sent a message above the Maximum Packet Size of the bridge. */
   ignoresPacketSize = false
-  /** A CONNECT got no answer. It may have begun a new session, which the next CONNACK calls present. */
+  /** A CONNECT got no response. It may have begun a new session, which the next CONNACK calls present. */
   mayHaveNewSession = false
   private refusesRetain = false
   private refusesQoS = false

@@ -1,5 +1,5 @@
 // Makes the SUBSCRIBE and UNSUBSCRIBE packets that give a bridge its subscriptions at the remote broker, and reads the
-// answers. Plain state of one RemoteConnection.
+// acks. Plain state of one RemoteConnection.
 // Invariants: no packet has more than the remote broker accepts. A subscription counts only if the remote broker has
 // confirmed it, so the next connection repeats a request that was lost or refused.
 import type { RemoteLimits } from "../config/remoteLimits.ts"
@@ -54,8 +54,8 @@ export class RemoteSubscriptions {
   private readonly version: ProtocolVersion
   /** The session counts its packet identifiers up from 1, so these count down from the other end. */
   private identifier = 65_535
-  /** The filters of each SUBSCRIBE and UNSUBSCRIBE that waits for its answer. */
-  private readonly unanswered = new Map<number, ReadonlyArray<string>>()
+  /** The filters of each SUBSCRIBE and UNSUBSCRIBE that waits for its ack. */
+  private readonly pending = new Map<number, ReadonlyArray<string>>()
   /** A copy of `atRemote` from before this connection. */
   private readonly before: RemoteFilters
 
@@ -105,7 +105,7 @@ export class RemoteSubscriptions {
   onSuback({ bodyStart, buffer, end }: FrameReader): ReadonlyArray<RefusedFilter> {
     const { atRemote, filters } = this.wanted
     const bytes = new ByteReader(buffer, bodyStart, end)
-    const topicFilters = this.answered(bytes.uint16())
+    const topicFilters = this.acknowledged(bytes.uint16())
     const propertiesLength = this.version === 5 ? bytes.variableByteInteger() : 0
     const codes = buffer.subarray(bytes.position + propertiesLength, end)
     const refused: Array<RefusedFilter> = []
@@ -119,19 +119,19 @@ export class RemoteSubscriptions {
   }
 
   onUnsuback({ bodyStart, buffer, end }: FrameReader): void {
-    for (const filter of this.answered(new ByteReader(buffer, bodyStart, end).uint16())) {
+    for (const filter of this.acknowledged(new ByteReader(buffer, bodyStart, end).uint16())) {
       this.wanted.atRemote.delete(filter)
     }
   }
 
   private identifierFor(topicFilters: ReadonlyArray<string>): number {
-    this.unanswered.set(this.identifier, topicFilters)
+    this.pending.set(this.identifier, topicFilters)
     return this.identifier--
   }
 
-  private answered(identifier: number): ReadonlyArray<string> {
-    const topicFilters = this.unanswered.get(identifier) ?? []
-    this.unanswered.delete(identifier)
+  private acknowledged(identifier: number): ReadonlyArray<string> {
+    const topicFilters = this.pending.get(identifier) ?? []
+    this.pending.delete(identifier)
     return topicFilters
   }
 

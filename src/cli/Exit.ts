@@ -11,7 +11,7 @@ export const ExitCode = {
   Denied: 1,
   /** Wrong usage: an unknown flag or an invalid value. */
   Usage: 2,
-  /** A port is in use or not permitted, no node answers, or the remote broker of a bridge cannot be used. */
+  /** A port is in use or not permitted, no node responds, or the remote broker of a bridge cannot be used. */
   Unavailable: 69,
   /** A file cannot be read or written, or the disk is full. */
   InputOutput: 74,

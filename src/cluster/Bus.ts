@@ -50,7 +50,7 @@ export const FrameKind = {
   StoreState: 0xa8,
   MessagesProgress: 0xa9,
   Overtake: 0xaa,
-  OvertakeAnswer: 0xab,
+  OvertakeResponse: 0xab,
   /** QueueRelay.ts: the queues of shared groups. 0xb8 to 0xbf */
   HasGroupQueues: 0xb8,
   GroupOffer: 0xb9,
@@ -58,7 +58,7 @@ export const FrameKind = {
   GroupLoad: 0xbb,
   /** Directory and take-over. 0x40 to 0x5f */
   Claim: 0x40,
-  ClaimAnswer: 0x41,
+  ClaimResponse: 0x41,
   Yield: 0x42,
   SessionPart: 0x43,
   SessionTaken: 0x44,
@@ -68,7 +68,7 @@ export const FrameKind = {
   Barrier: 0x48,
   BarrierPassed: 0x49,
   Question: 0x4a,
-  QuestionAnswer: 0x4b,
+  QuestionResponse: 0x4b,
   AllAnnounced: 0x4c,
   SessionEnded: 0x4d,
   Offer: 0x4e,
@@ -79,13 +79,13 @@ export const FrameKind = {
   Unsettled: 0x53,
   Connections: 0x54,
   ConnectionsQuestion: 0x55,
-  ConnectionsAnswer: 0x56,
+  ConnectionsResponse: 0x56,
   Wills: 0x57,
-  /** A claim that only the holder of the client id answers. */
+  /** A claim that only the holder of the client id responds. */
   Search: 0x58,
-  /** The answer to a search while the session is between two nodes. */
+  /** The response to a search while the session is between two nodes. */
   SearchAgain: 0x59,
-  /** A node asks this before an order closes a connection. The next two kinds are the answers. */
+  /** A node asks this before an order closes a connection. The next two kinds are the responses. */
   AskWanted: 0x5a,
   SessionWanted: 0x5b,
   SessionUnwanted: 0x5c,
@@ -103,24 +103,24 @@ export const FrameKind = {
   Introduction: 0x70,
   /** ApiRequests.ts: requests of the management API */
   ApiRequest: 0x71,
-  ApiAnswer: 0x72,
+  ApiResponse: 0x72,
   ApiCancel: 0x73,
   /** BridgePlacement.ts: the bridges of a node */
   Bridges: 0x74,
   /** StreamRequests.ts: readers of streams. 0xb0 to 0xb7 */
   StreamRequest: 0xb0,
-  StreamAnswer: 0xb1,
+  StreamResponse: 0xb1,
   StreamCancel: 0xb2,
   /** AwaitedMembers.ts and Resumptions.ts: sessions during a restart. 0x88 to 0x8f */
   AwaitsMembers: 0x88,
   Absence: 0x89,
   StopNoted: 0x8a,
   SessionQuery: 0x8b,
-  SessionQueryAnswer: 0x8c,
+  SessionQueryResponse: 0x8c,
   /** DelayedHandOver.ts: the delayed messages of a node that leaves. 0xc8 to 0xcf */
   TakesDelayed: 0xc8,
   DelayedChunk: 0xc9,
-  DelayedAnswer: 0xca,
+  DelayedAck: 0xca,
   /** OwnerCounts.ts: quotas. 0xd0 to 0xd7 */
   OwnerCounts: 0xd0,
   /** PeerRequests.ts: requests with a name. 0xd8 to 0xdf */

@@ -54,12 +54,12 @@ type Ack = readonly [id: string, sender: string]
 const keepAcks = requestKind<ReadonlyArray<Ack>, void>("delayed receipts")
 
 const chunkSize = { messages: 500, bytes: 256 * 1024 }
-/** A chunk without an answer is sent again after the first time, and taken back after the second one, in ms. */
+/** A chunk without a response is sent again after the first time, and taken back after the second one, in ms. */
 const repeatMillis = 2_000
 const patienceMillis = 60_000
 
 export class DelayedHandOver implements BusPart {
-  readonly kinds = [FrameKind.TakesDelayed, FrameKind.DelayedChunk, FrameKind.DelayedAnswer]
+  readonly kinds = [FrameKind.TakesDelayed, FrameKind.DelayedChunk, FrameKind.DelayedAck]
   /** While this node leaves: the members that may get its messages. */
   candidates: (() => ReadonlyArray<string>) | undefined
   private readonly options: DelayedHandOverOptions
@@ -221,7 +221,7 @@ export class DelayedHandOver implements BusPart {
   }
 
   private respond(sender: string, id: string, isTaken: boolean): void {
-    this.options.bus.send(sender, FrameKind.DelayedAnswer, new BodyWriter().text(id).uint8(Number(isTaken)).written())
+    this.options.bus.send(sender, FrameKind.DelayedAck, new BodyWriter().text(id).uint8(Number(isTaken)).written())
   }
 
   private onChunk(sender: string, reader: BodyReader): void {

@@ -1,5 +1,5 @@
 // Tells the other nodes whether the store of this node is down or full, when a link comes up and after each change. The
-// forwarder and the health checks of workers read their answers. A part of the cluster.
+// forwarder and the health checks of workers read their results. A part of the cluster.
 // Invariant: only peers with a link have a state here. Nodes of earlier releases never have one.
 import type { Journal } from "../store/Journal.ts"
 import { BodyReader } from "./BodyReader.ts"

@@ -1,6 +1,6 @@
 // Finds members by DNS: the addresses of a name (A, AAAA), as a headless service of Kubernetes provides them, or the
 // targets of an SRV name.
-// Invariant: an answer replaces the previous one completely. A failed query changes nothing.
+// Invariant: a response replaces the previous one completely. A failed query changes nothing.
 import { Effect } from "effect"
 import { lookup, resolveSrv } from "node:dns/promises"
 import { type NodeAddress, nodeAddressOf } from "../config/sections/cluster.ts"

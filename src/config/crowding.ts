@@ -1,4 +1,4 @@
-// Workers that share a core with many others answer late, and each wake-up finds the caches of the processor cold. So
+// Workers that share a core with many others respond late, and each wake-up finds the caches of the processor cold. So
 // they do regular work less often, and wait longer for each other. Plain functions of the settings of one worker.
 // Invariant: all members of a cluster have the same slowdown. So a node with members on other machines has none.
 import { availableParallelism } from "node:os"

@@ -17,7 +17,7 @@ export interface OpenTelemetrySettings {
   /** The variables with their defaults. */
   readonly variables: Readonly<Record<string, string>>
   readonly format: "protobuf" | "json"
-  /** The longest wait for the collector's answer to one request. */
+  /** The longest wait for the collector's response to one request. */
   readonly timeoutMillis: { readonly metrics: number; readonly traces: number }
   readonly traces: {
     readonly isOn: boolean

@@ -1,7 +1,7 @@
-// One client socket: it reads packets, passes them on, and writes answers and deliveries. The platform pushes chunks of
-// bytes and wakes the connection. The session posts events. The connection handles both in its own turn. Its parts are
-// the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (subscribe/) and the idle timer.
-// Invariants: packets are handled in the order in which they came, and none before CONNECT is answered.
+// One client socket: it reads packets, passes them on, and writes responses and deliveries. The platform pushes chunks
+// of bytes and wakes the connection. The session posts events. The connection handles both in its own turn. Its parts
+// are the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (subscribe/) and the idle timer.
+// Invariants: packets are handled in the order in which they came, and none before CONNECT is acknowledged.
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 import { sessionIdOf } from "../config/sessionIds.ts"
 import type { LimitsSettings } from "../config/Settings.ts"
@@ -23,7 +23,6 @@ import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { Outlet } from "../session/outgoing/Outlet.ts"
 import type { FollowedClient } from "../session/PacketFollower.ts"
 import type { Translation } from "../session/Translation.ts"
-import { acceptance, answerableVersion, fittingConnack, fittingDisconnect, refusalConnack } from "./answers.ts"
 import { BridgeClientTranslation } from "./BridgeClientTranslation.ts"
 import { ChunkMailbox } from "./ChunkMailbox.ts"
 import { ConnectAttempt } from "./connect/ConnectAttempt.ts"
@@ -37,7 +36,8 @@ import type { ListenerHandle } from "./ListenerHandle.ts"
 import { crashedEnding, endedFor, type Ending, endingOf, Phase, secondConnect, withoutDisconnect } from "./Phase.ts"
 import { Incoming, type Publisher } from "./publish/Incoming.ts"
 import type { Refusal } from "./Refusal.ts"
-import { type OtherAnswer, RuleAsking } from "./RuleAsking.ts"
+import { acceptance, connackVersion, fittingConnack, fittingDisconnect, refusalConnack } from "./responses.ts"
+import { type OtherResult, RuleAsking } from "./RuleAsking.ts"
 import { autoSubscribe } from "./subscribe/autoSubscribe.ts"
 import { FilterRequest } from "./subscribe/FilterRequest.ts"
 import { takeFrames } from "./takeFrames.ts"
@@ -91,13 +91,13 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private enhanced: EnhancedAuth | null = null
   /** The first PUBLISH makes it, because most connections of a large broker only subscribe. */
   private incoming: Incoming | null = null
-  /** A SUBSCRIBE or UNSUBSCRIBE that is not answered yet. */
+  /** A SUBSCRIBE or UNSUBSCRIBE that has no response yet. */
   private request: FilterRequest | null = null
   private hasRequested = false
-  /** Made when the connection first waits for an answer of the access rules. */
+  /** Made when the connection first waits for a response of the access rules. */
   private ruleAsking: RuleAsking | null = null
   private events: Array<ConnectionEvent> = noEvents
-  /** PINGREQ packets that are not answered yet. */
+  /** PINGREQ packets that have no response yet. */
   private pings = 0
   private drained = false
   private socketGone = false
@@ -269,7 +269,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     if (this.idle.hasFired) this.onDeadline()
   }
 
-  /** True while no packet is handled, because the connection waits for an answer or has ended. */
+  /** True while no packet is handled, because the connection waits for a response or has ended. */
   private get busy(): boolean {
     const { phase } = this
     return phase !== Phase.Connected && phase !== Phase.AwaitingConnect && phase !== Phase.Authenticating
@@ -285,7 +285,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
 
   /**
    * No packet is handled after the end [MQTT-3.14.4-2] [MQTT-3.1.4-5] [MQTT5-3.1.4-6]. If a client does not read its
-   * answers, the broker stops reading from it.
+   * responses, the broker stops reading from it.
    */
   get takesFrames(): boolean {
     return !this.busy && (this.socketGone || (!this.outlet.congested && !this.isHeld))
@@ -368,7 +368,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   private onRequest(session: SessionHandle, tag: "Subscribe" | "Unsubscribe"): void {
-    invariant(this.request === null, "a request is answered before the next packet is read")
+    invariant(this.request === null, "a request gets a response before the next packet is read")
     this.phase = Phase.Waiting
     this.request = new FilterRequest(this, session, this.incoming, new RequestDecoder(this.reader, this.version, tag))
     if (!this.hasRequested) this.request.joinBatch()
@@ -385,8 +385,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       case "Connect":
         return this.onConnect(packet)
       case "Pingreq":
-        // [MQTT-3.12.4-1] [MQTT5-3.12.4-1] The answer comes in the next turn, after the deliveries that earlier packets
-        // have caused.
+        // [MQTT-3.12.4-1] [MQTT5-3.12.4-1] The response comes in the next turn, after the deliveries that earlier
+        // packets have caused.
         this.pings++
         return this.wake()
       case "Disconnect":
@@ -400,7 +400,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return this.ruleAsking ??= new RuleAsking(this)
   }
 
-  awaitAnswers(next: () => void, other: OtherAnswer): void {
+  awaitResults(next: () => void, other: OtherResult): void {
     this.phase = Phase.Waiting
     this.asking.wait(() => {
       if (this.phase === Phase.Closed) return
@@ -421,7 +421,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   private awaitAuthentication(attempt: ConnectAttempt): void {
-    if (attempt.isAnswered) goOnConnecting(this, attempt, this.listener.sessions)
+    if (attempt.hasResult) goOnConnecting(this, attempt, this.listener.sessions)
     else if (attempt.isAwaited && this.socketGone) this.finish()
   }
 
@@ -519,7 +519,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
           break
         case "Subscribed":
         case "Unsubscribed":
-          this.answer(this.request?.take(event))
+          this.sendAck(this.request?.take(event))
           break
         case "Close":
           this.disconnect(event.reasonCode, event.reason, event.detail)
@@ -529,14 +529,14 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   /**
-   * Sends SUBACK or UNSUBACK, and continues reading. An answer above the client's Maximum Packet Size is not sent
+   * Sends SUBACK or UNSUBACK, and continues reading. A response above the client's Maximum Packet Size is not sent
    * [MQTT5-3.1.2-24].
    */
-  private answer(bytes: Uint8Array | undefined): void {
+  private sendAck(bytes: Uint8Array | undefined): void {
     if (bytes === undefined) return
     this.request = null
     if (bytes.length > this.maximumPacketSize) {
-      return this.disconnect(ReasonCode.PacketTooLarge, "the answer is larger than the client takes")
+      return this.disconnect(ReasonCode.PacketTooLarge, "the response is larger than the client takes")
     }
     if (bytes.length > 0) this.outlet.appendBytes(bytes)
     this.phase = Phase.Connected
@@ -550,9 +550,9 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     const reason = connectionLog.protocolError(this, error)
     if (this.phase === Phase.Authenticating) return this.refuse({ reasonCode, reason })
     if (this.phase !== Phase.AwaitingConnect) return this.disconnect(reasonCode, reason)
-    // [MQTT-3.1.2-2] [MQTT-3.2.2-6] [MQTT5-3.1.2-2] [MQTT5-4.13.1-1] A CONNECT gets an answer if its protocol version
+    // [MQTT-3.1.2-2] [MQTT-3.2.2-6] [MQTT5-3.1.2-2] [MQTT5-4.13.1-1] A CONNECT gets a response if its protocol version
     // can be read.
-    const version = answerableVersion(this.reader, error)
+    const version = connackVersion(this.reader, error)
     if (version !== undefined) {
       this.version = version
       this.sendConnack(refusalConnack(version, { reasonCode, reason }))
@@ -656,7 +656,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     const late = connectionLog.timedOut(this, this.phase, this.idle.idleMillis)
     const isWithoutConnect = this.phase === Phase.AwaitingConnect
     this.disconnect(ReasonCode.KeepAliveTimeout, "", late)
-    // A client that has sent no CONNECT gets no answer, so its socket is closed at the next tick.
+    // A client that has sent no CONNECT gets no response, so its socket is closed at the next tick.
     if (isWithoutConnect && !this.socketGone) this.idle.set(now)
   }
 

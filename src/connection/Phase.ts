@@ -6,9 +6,9 @@ import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import { expiryOfInterval } from "./sessionExpiry.ts"
 
 /**
- * AwaitingConnect: the client has sent no CONNECT. Authenticating: it answers in an exchange of AUTH packets. Opening:
- * authentication or the session has to answer before CONNACK. Waiting: the session or the access rules have to answer.
- * The connection reads no packets in Opening and Waiting.
+ * AwaitingConnect: the client has sent no CONNECT. Authenticating: it responds in an exchange of AUTH packets. Opening:
+ * authentication or the session has to respond before CONNACK. Waiting: the session or the access rules have to
+ * respond. The connection reads no packets in Opening and Waiting.
  */
 export const Phase = { AwaitingConnect: 0, Opening: 1, Connected: 2, Waiting: 3, Closed: 4, Authenticating: 5 } as const
 export type Phase = (typeof Phase)[keyof typeof Phase]

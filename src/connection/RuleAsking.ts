@@ -1,4 +1,4 @@
-// Asks the access rules for one connection. Some answers have to be fetched, for example from an HTTP service. This
+// Asks the access rules for one connection. Some results have to be fetched, for example from an HTTP service. This
 // class has the Permissions and the packet that waits for them. A Connection or a SessionClient owns it.
 // Invariants: only one packet waits, and the connection reads nothing while it waits, so packets stay in order. The
 // packet is handled in a turn of the connection, and never after the connection has ended.
@@ -14,17 +14,17 @@ interface Asker {
 }
 
 /**
- * Waits for an answer that does not come from the access rules, and calls `done` later. Returns a function that cancels
- * the wait, or undefined if no such answer is missing.
+ * Waits for a result that does not come from the access rules, and calls `done` later. Returns a function that cancels
+ * the wait, or undefined if no such result is missing.
  */
-export type OtherAnswer = (done: () => void) => (() => void) | undefined
+export type OtherResult = (done: () => void) => (() => void) | undefined
 
 export class RuleAsking {
   readonly permissions: Permissions
   private readonly asker: Asker
   private next: (() => void) | null = null
   private stop: (() => void) | null = null
-  private answered = false
+  private responded = false
 
   constructor(asker: Asker) {
     this.asker = asker
@@ -32,14 +32,14 @@ export class RuleAsking {
   }
 
   /**
-   * Calls `next` in a later turn of the connection, when the answers are there. `next` asks the rules again, and may
+   * Calls `next` in a later turn of the connection, when the results are there. `next` asks the rules again, and may
    * wait again. If there is nothing to fetch, the next turn calls it.
    */
-  wait(next: () => void, other?: OtherAnswer): void {
+  wait(next: () => void, other?: OtherResult): void {
     this.next = next
-    this.answered = false
+    this.responded = false
     const done = (): void => {
-      this.answered = true
+      this.responded = true
       this.asker.wake()
     }
     this.stop = other?.(done) ?? this.fetch(done)
@@ -52,8 +52,8 @@ export class RuleAsking {
 
   /** The connection calls it in each of its turns. */
   goOn(): void {
-    const { answered, next } = this
-    if (next === null || !answered) return
+    const { responded, next } = this
+    if (next === null || !responded) return
     this.next = null
     this.stop = null
     next()

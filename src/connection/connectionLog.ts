@@ -157,7 +157,7 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
   counters.connections_timed_out_total++
   const seconds = idleMillis / 1000
   if (connection.accepting) return `keep alive timeout: no packet for ${seconds} s`
-  const what = phase === Phase.AwaitingConnect ? "no CONNECT in time" : "CONNECT not answered in time"
+  const what = phase === Phase.AwaitingConnect ? "no CONNECT in time" : "CONNECT not acknowledged in time"
   log.info(
     what,
     () => ({

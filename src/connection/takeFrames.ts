@@ -1,7 +1,7 @@
 // Handles the packets that have arrived, in one turn of a client's connection or of a bridge's connection to its remote
 // broker.
 import type { Scheduler } from "../otp/Scheduler.ts"
-import type { OtherAnswer } from "./RuleAsking.ts"
+import type { OtherResult } from "./RuleAsking.ts"
 
 export interface FrameSource {
   /** False while no packet may be handled. */
@@ -10,8 +10,8 @@ export interface FrameSource {
   nextFrame(): boolean
   /** Handles the packet in the reader. */
   onFrame(): void
-  /** Reads nothing until the answers are there, then calls `next` in a turn of the connection. */
-  awaitAnswers(next: () => void, other: OtherAnswer): void
+  /** Reads nothing until the responses are there, then calls `next` in a turn of the connection. */
+  awaitResults(next: () => void, other: OtherResult): void
   /** Asks for another turn. */
   wake(): void
 }
@@ -23,7 +23,7 @@ const stepsPerFrame = 8
 
 /**
  * Reads the stream of bytes in its order [MQTT-7.1.1-1] [MQTT5-4.2-1]. Packets are handled one after the other, so their
- * answers have the same order [MQTT-4.6.0-2] [MQTT-4.6.0-3]. Returns false if the turn ended before all were handled.
+ * responses have the same order [MQTT-4.6.0-2] [MQTT-4.6.0-3]. Returns false if the turn ended before all were handled.
  */
 export const takeFrames = (source: FrameSource, scheduler: Scheduler): boolean => {
   let budget = framesPerTurn

@@ -73,7 +73,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
   private events: Array<ConnectionEvent> = []
   private ruleAsking: RuleAsking | null = null
   private isGone = false
-  /** The subscriptions that wait for their answer. */
+  /** The subscriptions that wait for their response. */
   private asked: ReadonlyArray<SubscriptionRequest> = []
 
   constructor(name: string, outlet: Outlet, parts: ConsumerParts) {
@@ -179,7 +179,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
     })
   }
 
-  /** The access rules may need time for their answer. They recognise the packet by object identity. */
+  /** The access rules may need time for their response. They recognise the packet by object identity. */
   private ask(session: SessionHandle, packet: Subscribe): void {
     const allowed = permitted(packet, this, null)
     if (allowed === undefined) return this.asking.wait(() => this.ask(session, packet))

@@ -47,10 +47,10 @@ export const texts = {
     previous: "Previous",
     next: "Next",
     number: (page: number) => `Page ${page}`,
-    unreachable: "The broker does not answer.",
+    unreachable: "The broker does not respond.",
     status: (status: number) => `The request has failed with status ${status}.`,
     noPath: "This name does not fit into the address of a request.",
-    missing: (nodes: ReadonlyArray<string>) => `This list is incomplete. There is no answer from ${nodes.join(", ")}.`,
+    missing: (nodes: ReadonlyArray<string>) => `This list is incomplete. No response from ${nodes.join(", ")}.`,
     defect: (defect: string) => `This part of the page has failed: ${defect}`
   },
   columns: {
@@ -97,7 +97,7 @@ export const texts = {
     storeFails: "The store cannot write",
     refuses: "Refusing new clients",
     unhealthy: (reasons: ReadonlyArray<string>) => `Not healthy: ${reasons.join("; ")}`,
-    missing: (nodes: number) => `No answer from ${counted(nodes, "node")}`,
+    missing: (nodes: number) => `No response from ${counted(nodes, "node")}`,
     about: (version: string, nodes: number, uptime: string) =>
       `Version ${version} · ${counted(nodes, "node")} · up ${uptime}`,
     old: (age: string) => `The data is ${age} old. The page keeps trying.`,
@@ -231,10 +231,10 @@ export const texts = {
     messages: "Messages",
     clear: "Clear",
     resume: (count: number) => count === 0 ? "Go on" : `Go on (${numberText(count)} new)`,
-    noMessages: "Connect and subscribe. Messages and the answers of the broker appear here.",
+    noMessages: "Connect and subscribe. Messages and the responses of the broker appear here.",
     noWildcards: "The topic of a message cannot contain + or #.",
     noWebSocket:
-      "The WebSocket was closed without an answer. A proxy has to pass the header Upgrade on, and the listener has to allow your address.",
+      "The WebSocket was closed without a response. A proxy has to pass the header Upgrade on, and the listener has to allow your address.",
     disconnected: "Disconnected.",
     lost: "The connection is lost.",
     moreProperties: (count: number) => `and ${numberText(count)} more`,
@@ -245,7 +245,7 @@ export const texts = {
     notSubscribed: (filter: string, reason: string) => `Not subscribed to ${filter}: ${reason}`,
     published: (topic: string, reason: string) => `Published to ${topic}: ${reason}`,
     notPublished: (topic: string, reason: string) => `Not published to ${topic}: ${reason}`,
-    sentOnly: (topic: string) => `Sent to ${topic}. With QoS 0 the broker does not answer.`,
+    sentOnly: (topic: string) => `Sent to ${topic}. With QoS 0 the broker does not respond.`,
     flooded: (most: number) =>
       `Disconnected, because more than ${
         counted(most, "message")

@@ -1,7 +1,7 @@
-// One HTTP/1 connection: reads requests, one after the other, and writes their answers. HttpServer.ts makes one for each
-// socket.
-// Invariant: the next request is not read before the answer to the present one is written. So a client that does not
-// read its answers fills only the kernel's buffers.
+// One HTTP/1 connection: reads requests, one after the other, and writes their responses. HttpServer.ts makes one for
+// each socket.
+// Invariant: the next request is not read before the response to the present one is written. So a client that does not
+// read its responses fills only the kernel's buffers.
 import { GrowingBytes } from "../platform/GrowingBytes.ts"
 import { endOfHead } from "../platform/httpHead.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
@@ -10,37 +10,37 @@ import type { HttpLimits } from "./HttpLimits.ts"
 import { type HttpRequest, parseRequest } from "./parseRequest.ts"
 import { RequestBodyReader } from "./RequestBodyReader.ts"
 import { type Upgraded, upgradeOf } from "./Upgrade.ts"
-import { answerHead, errorAnswer } from "./writeAnswer.ts"
+import { errorResponse, responseHead } from "./writeResponse.ts"
 
 /** The server as a connection sees it. */
 export interface ConnectionHost {
   readonly limits: HttpLimits
   /** Calls `onTimer` after this time in ms. The returned function cancels the call. */
   readonly after: (millis: number, connection: HttpConnection) => () => void
-  readonly answer: (
+  readonly respond: (
     request: HttpRequest,
     body: Buffer,
     connection: HttpConnection,
     signal: AbortSignal
   ) => Promise<Response>
-  /** True if the connection stays open after the answer. */
+  /** True if the connection stays open after the response. */
   readonly keeps: (request: HttpRequest, connection: HttpConnection) => boolean
   /** The head of a request is there. Returns an error if there is no room for the request. */
   readonly begin: (request: HttpRequest, connection: HttpConnection) => HttpError | undefined
   /** Counts bytes of its body. Returns an error if there is no room for them. */
   readonly hold: (connection: HttpConnection, bytes: number) => HttpError | undefined
-  /** The request is answered or given up. */
+  /** The request is completed or given up. */
   readonly end: (connection: HttpConnection) => void
   readonly onRefused: (error: HttpError, socket: TcpSocket) => void
 }
 
-/** A connection waits for a request, or for the answer to one. While it ends, it ignores all input. */
-type State = "waiting" | "answering" | "ending"
+/** A connection waits for a request, or for the response to one. While it ends, it ignores all input. */
+type State = "waiting" | "responding" | "ending"
 
 const nothing = Buffer.alloc(0)
 const goOn = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n")
 
-/** The time limit applies to each part of an answer, not to the whole answer, so a slow client can finish. */
+/** The time limit applies to each part of a response, not to the whole response, so a slow client can finish. */
 const partBytes = 256 * 1024
 
 const copiedBytes = 2048
@@ -62,7 +62,7 @@ export class HttpConnection {
   /** Ends the work on the present request if the client goes away. */
   private abort: AbortController | undefined
   private onDrained: (() => void) | undefined
-  /** The owner of the socket after an upgrade. The state then stays "answering". */
+  /** The owner of the socket after an upgrade. The state then stays "responding". */
   private upgraded: Upgraded | undefined
   private stopTimer: () => void
 
@@ -72,19 +72,19 @@ export class HttpConnection {
     this.stopTimer = server.after(server.limits.requestMillis, this)
   }
 
-  /** True while the broker works on a request or sends its answer. */
-  get isAnswering(): boolean {
-    return this.state === "answering"
+  /** True while the broker works on a request or sends its response. */
+  get isResponding(): boolean {
+    return this.state === "responding"
   }
 
   /** False while the broker works for the client. */
   get waitsForClient(): boolean {
-    return !this.isAnswering || this.onDrained !== undefined
+    return !this.isResponding || this.onDrained !== undefined
   }
 
-  /** True if enough further requests wait. A client may send them faster than the broker answers. */
+  /** True if enough further requests wait. A client may send them faster than the broker responds. */
   private get isInputFull(): boolean {
-    return this.isAnswering && this.input.length > this.server.limits.maxHeaderBytes
+    return this.isResponding && this.input.length > this.server.limits.maxHeaderBytes
   }
 
   onChunk(chunk: Buffer): void {
@@ -112,7 +112,7 @@ export class HttpConnection {
     this.onDrain()
   }
 
-  /** The client took too long: to send a request, to read an answer, or to close the connection. */
+  /** The client took too long: to send a request, to read a response, or to close the connection. */
   onTimer(): void {
     if (this.state === "waiting" && this.hasBegun) {
       return this.refuse({
@@ -124,11 +124,11 @@ export class HttpConnection {
     this.socket.destroy()
   }
 
-  /** Answers with an error and closes the connection, because the start of the next request is not known. */
+  /** Responds with an error and closes the connection, because the start of the next request is not known. */
   refuse(error: HttpError): void {
     this.server.onRefused(error, this.socket)
-    const answer = errorAnswer(this.server.limits.isFixed === true ? { ...error, limit: undefined } : error)
-    this.socket.write(answer, 0, answer.length)
+    const response = errorResponse(this.server.limits.isFixed === true ? { ...error, limit: undefined } : error)
+    this.socket.write(response, 0, response.length)
     this.close()
   }
 
@@ -144,7 +144,7 @@ export class HttpConnection {
     while (this.state === "waiting") {
       if (this.request === undefined && !this.readHead()) return
       if (this.body !== undefined && !this.body.isComplete && !this.readBody(this.body)) return
-      this.answer()
+      this.respond()
     }
   }
 
@@ -220,19 +220,19 @@ export class HttpConnection {
     this.input.append(rest.length <= copiedBytes ? Buffer.from(rest) : rest)
   }
 
-  private answer(): void {
+  private respond(): void {
     const { body, request } = this
     if (request === undefined) return
-    this.state = "answering"
+    this.state = "responding"
     this.request = this.body = undefined
     this.hasBegun = false
     this.stopTimer()
     this.abort = new AbortController()
     const signal = this.abort.signal
-    const answered = this.server.answer(request, body?.body ?? nothing, this, signal)
-    void answered.then((response) => this.write(request, response, signal)).then(
+    const pending = this.server.respond(request, body?.body ?? nothing, this, signal)
+    void pending.then((response) => this.write(request, response, signal)).then(
       (isKept) => this.finish(isKept),
-      // The client has gone, or the stream of the answer has failed. An incomplete answer must not look complete.
+      // The client has gone, or the stream of the response has failed. An incomplete response must not look complete.
       () => this.socket.destroy()
     )
   }
@@ -245,7 +245,7 @@ export class HttpConnection {
     }
     const upgrade = upgradeOf(response)
     if (upgrade !== undefined) {
-      // [RFC6455-4.1] A client sends nothing before it has the answer.
+      // [RFC6455-4.1] A client sends nothing before it has the response.
       if (this.input.length === 0) this.upgraded = upgrade(this.socket)
       // The new owner may have closed the socket at once.
       if (this.isEnding) this.onSocketClosed()
@@ -257,15 +257,15 @@ export class HttpConnection {
       if (request.method === "HEAD") {
         // A stream may never end, so it must not be read.
         await response.body.cancel()
-        await this.send(answerHead(response, "none", isKept))
+        await this.send(responseHead(response, "none", isKept))
         return isKept
       }
-      await this.send(answerHead(response, isChunked ? "chunked" : "until closed", isKept))
+      await this.send(responseHead(response, isChunked ? "chunked" : "until closed", isKept))
       await this.stream(response.body, isChunked, signal)
       return isKept && isChunked
     }
     const body = Buffer.from(await response.arrayBuffer())
-    const head = answerHead(response, hasNoBody(response) ? "none" : body.length, isKept)
+    const head = responseHead(response, hasNoBody(response) ? "none" : body.length, isKept)
     const isHeadOnly = request.method === "HEAD" || hasNoBody(response) || body.length === 0
     await this.send(isHeadOnly ? head : Buffer.concat([head, body]))
     return isKept

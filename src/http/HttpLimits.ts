@@ -3,7 +3,7 @@ export interface HttpLimits {
   /** True if no setting changes these limits. A refusal then names none. */
   readonly isFixed?: boolean
   readonly maxConnections: number
-  /** Requests that are answered at the same time. A streamed answer stops counting when its stream begins. */
+  /** Requests that are served at the same time. A streamed response stops counting when its stream begins. */
   readonly maxRequests: number
   readonly maxHeaderBytes: number
   /** Size limit of one body. */
@@ -14,7 +14,7 @@ export interface HttpLimits {
   readonly requestMillis: number
   /** Time without a request after which a connection is closed. */
   readonly idleMillis: number
-  /** Time limit for a client that does not read its answer. */
+  /** Time limit for a client that does not read its response. */
   readonly sendMillis: number
   /** Time limit for a client that does not close its side of the connection. */
   readonly closeMillis: number

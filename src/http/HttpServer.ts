@@ -26,7 +26,7 @@ export interface HttpRemote {
 }
 
 /**
- * Answers a request. The path in its URL has no prefix; its host is always "localhost". A response with the header
+ * Responds to a request. The path in its URL has no prefix; its host is always "localhost". A response with the header
  * `transfer-encoding: chunked` is streamed. The server reads any other response completely before it sends it. The
  * signal of the request is aborted, and the stream is cancelled, when the client has gone.
  */
@@ -39,7 +39,7 @@ export interface HttpServerRules {
   readonly prefix: string
   /** True if only a proxy reaches this server and writes the address of its client into X-Forwarded-For. */
   readonly trustForwardedFor: boolean
-  /** False closes the socket without an answer. */
+  /** False closes the socket without a response. */
   readonly admits: (address: string) => boolean
 }
 
@@ -138,10 +138,10 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     connection.onSocketClosed()
   }
 
-  /** Closes idle connections now. The others close after their answers, within a few seconds. */
+  /** Closes idle connections now. The others close after their responses, within a few seconds. */
   retire(): void {
     this.isClosing = true
-    for (const connection of this.connections) if (!connection.isAnswering) connection.socket.destroy()
+    for (const connection of this.connections) if (!connection.isResponding) connection.socket.destroy()
     this.after(retireMillis, { onTimer: () => this.closeAll() })
   }
 
@@ -186,7 +186,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     return version === "1.1" ? !wish.includes("close") : wish.includes("keep-alive")
   }
 
-  async answer(head: HttpRequest, body: Buffer, connection: HttpConnection, signal: AbortSignal): Promise<Response> {
+  async respond(head: HttpRequest, body: Buffer, connection: HttpConnection, signal: AbortSignal): Promise<Response> {
     const { socket } = connection
     const hasCredentials = head.headers.has("authorization")
     const done = this.slots.work(connection, hasCredentials || body.length > 0)
@@ -197,7 +197,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     const { prefix } = this.rules
     const path = pathOf(head.target, prefix)
     try {
-      if (path === undefined) return refusal(404, `this port answers below ${prefix}/ (http.path)`)
+      if (path === undefined) return refusal(404, `this port responds below ${prefix}/ (http.path)`)
       // The relative addresses of a page need the slash at the end.
       if (head.target === prefix && head.header("accept")?.includes("text/html") === true) {
         return new Response(null, { status: 307, headers: { location: `.${prefix.slice(prefix.lastIndexOf("/"))}/` } })
@@ -207,7 +207,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
       const remote = this.remoteOf(head, socket)
       const response = await this.options.handler(request, remote)
       if (hasCredentials && !signal.aborted && !this.slots.isKnown(connection)) {
-        // The handler may have found the password right. Then strangers cannot end this answer, which may be a stream.
+        // The handler may have found the password right. Then strangers cannot end a streamed response.
         const principal = this.options.recognize(head, remote.address)
         if (principal !== undefined) this.slots.begin(connection, principal, remote.address)
       }
@@ -215,7 +215,7 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     } catch (defect) {
       // A request that ends because its client has gone is not a defect.
       if (!signal.aborted) this.options.onDefect?.(defect, path ?? "")
-      return refusal(500, "the broker failed to answer; its log says why")
+      return refusal(500, "the broker failed to respond; its log says why")
     } finally {
       done()
     }

@@ -17,7 +17,7 @@ export interface Occupant {
   evict(error: HttpError): void
 }
 
-/** A request, from its head to the end of its answer. */
+/** A request, from its head to the end of its response. */
 interface Visit {
   /** Undefined for a stranger. */
   readonly principal: Holder | undefined
@@ -149,7 +149,7 @@ export class Slots<A extends Occupant> {
     }
   }
 
-  /** Called when the answer is written, or the request is given up. A second call does nothing. */
+  /** Called when the response is written, or the request is given up. A second call does nothing. */
   end(connection: A): void {
     const visit = this.visits.get(connection)
     if (visit === undefined) return

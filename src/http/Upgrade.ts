@@ -1,5 +1,5 @@
 // Lets a handler take the socket of its request for another protocol. The runtimes cannot make a Response with the
-// status 101, so the new owner writes that answer itself.
+// status 101, so the new owner writes that response itself.
 import type { TcpSocket } from "../platform/Tcp.ts"
 
 /** Gets the events of the socket from now on. */
@@ -14,7 +14,7 @@ type Upgrade = (socket: TcpSocket) => Upgraded
 const upgrades = new WeakMap<Response, Upgrade>()
 
 /** The handler has to return the same object, not a copy. */
-export const upgradeAnswer = (upgrade: Upgrade): Response => {
+export const upgradeResponse = (upgrade: Upgrade): Response => {
   const response = new Response(null, { status: 426 })
   upgrades.set(response, upgrade)
   return response

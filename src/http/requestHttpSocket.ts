@@ -4,7 +4,7 @@ import { type IncomingMessage, request as requestHttp } from "node:http"
 import { connectToSocket, type SocketFileFailed, socketFileFailed } from "../platform/unixSocket.ts"
 
 /**
- * Sends one request over the socket file. Only path and query of the URL matter. The answer has its whole body. Event
+ * Sends one request over the socket file. Only path and query of the URL matter. The response has its whole body. Event
  * streams and downloads are the exception: their parts can be read as they come.
  */
 export const requestHttpSocket = (
@@ -47,7 +47,7 @@ export const requestHttpSocket = (
       return Effect.sync(() => outgoing.destroy())
     }))
 
-/** The body of a streamed answer. If its reader cancels it, the connection closes. */
+/** The body of a streamed response. If its reader cancels it, the connection closes. */
 const partsOf = (incoming: IncomingMessage): ReadableStream<Uint8Array> => {
   const parts = incoming[Symbol.asyncIterator]()
   return new ReadableStream<Uint8Array>({

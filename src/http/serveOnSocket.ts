@@ -22,7 +22,7 @@ const limits: HttpLimits = {
   closeMillis: 5_000
 }
 
-/** Listens until the scope ends. The handler must turn its defects into answers, because this server has no log. */
+/** Listens until the scope ends. The handler must turn its defects into responses, because this server has no log. */
 export const serveOnSocket = Effect.fnUntraced(function* (
   path: string,
   handler: (request: Request) => Promise<Response>

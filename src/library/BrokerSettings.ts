@@ -75,7 +75,7 @@ export interface BrokerSettings {
     readonly topic_tree_memory?: string | number | undefined
     /** This limit and the following ones apply to each HTTP listener. One principal may take nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
     readonly max_connections?: number | undefined
-    /** Requests that are answered at the same time, 1 to 100,000. Others get status 503. */
+    /** Requests that are served at the same time, 1 to 100,000. Others get status 503. */
     readonly max_requests?: number | undefined
     /** Size of the head of a request, "1KiB" to "1MiB". A larger one gets 431. */
     readonly max_header?: string | number | undefined
@@ -158,7 +158,7 @@ export interface BrokerSettings {
     readonly max_connection_burst?: number | undefined
     /** Connections that the kernel holds until the broker accepts them, 1 to 65,535, but at most net.core.somaxconn. Further clients have to wait. */
     readonly backlog?: number | undefined
-    /** TCP keep alive. After this time without traffic the kernel checks whether the client's host still answers. If there is no answer for the same time again, the connection is closed. "10s" to "2h"; "0s" = never. This finds clients that have vanished and use a long MQTT keep alive or none. Raise it for devices that sleep longer and keep their connection. */
+    /** TCP keep alive. After this time without traffic the kernel checks whether the client's host still responds. If there is no response for the same time again, the connection is closed. "10s" to "2h"; "0s" = never. This finds clients that have vanished and use a long MQTT keep alive or none. Raise it for devices that sleep longer and keep their connection. */
     readonly tcp_keep_alive?: string | number | undefined
     /** false: this listener stays closed. */
     readonly enabled?: boolean | undefined
@@ -200,7 +200,7 @@ export interface BrokerSettings {
     readonly handshake_timeout?: string | number | undefined
     /** TLS handshakes at the same time, or connections that wait for their PROXY header, 1 to 1,000,000. A further connection is closed, so that connected clients keep their service. */
     readonly max_handshakes?: number | undefined
-    /** The path of the URL, as in ws://host:8083/mqtt, or a list of paths. MQTT.js asks for "/" if its URL has no path. A request for another path gets HTTP 404, and a request without WebSocket gets 426. Both answers explain what this port is. */
+    /** The path of the URL, as in ws://host:8083/mqtt, or a list of paths. MQTT.js asks for "/" if its URL has no path. A request for another path gets HTTP 404, and a request without WebSocket gets 426. Both responses explain what this port is. */
     readonly path?: string | ReadonlyArray<string> | undefined
     /** true: clients must offer the subprotocol "mqtt" ("mqttv3.1.1" and "mqttv3.1" also count), as MQTT requires. Others get HTTP 400. false: a client may offer none, but one that offers only unknown ones still gets HTTP 400. */
     readonly ws_require_subprotocol?: boolean | undefined
@@ -244,7 +244,7 @@ export interface BrokerSettings {
       readonly max_keep_alive?: number | undefined
       /** Levels of a topic name or filter, 1 to 1,024; "a/b/c" has three. A deeper one gets DISCONNECT 0x90 Topic Name invalid for a PUBLISH, or SUBACK 0x8F Topic Filter invalid (3.1.1: 0x80) for a subscription. */
       readonly max_topic_levels?: number | undefined
-      /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same answers as with max_topic_levels. */
+      /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same responses as with max_topic_levels. */
       readonly max_topic_length?: number | undefined
       /** true: refuse control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
       readonly refuse_control_characters?: boolean | undefined
@@ -426,9 +426,9 @@ export interface BrokerSettings {
   readonly bridges?: Named<{
     /** "automatic": always connected. "lazy": connected only while messages wait for the remote broker, so it receives nothing in between. "manual": connected after `emqttd ctl bridges start`. */
     readonly start?: "automatic" | "lazy" | "manual" | undefined
-    /** Where the remote broker is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883), ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If there are several, the bridge prefers the first one and uses the next when it does not answer. */
+    /** Where the remote broker is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883), ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If there are several, the bridge prefers the first one and uses the next when it does not respond. */
     readonly addresses?: ReadonlyArray<string> | undefined
-    /** false: while the bridge uses another address, it returns to the first one as soon as that answers. true: it stays where it is until the connection ends. */
+    /** false: while the bridge uses another address, it returns to the first one as soon as that responds. true: it stays where it is until the connection ends. */
     readonly round_robin?: boolean | undefined
     /** A cloud service: "aws" (AWS IoT Core), "azure-iot-hub", "event-grid" (Azure Event Grid) or "hivemq-cloud". The bridge then respects its limits, and the broker refuses settings that cannot work there. "" = any broker. Default: the service whose host name is in addresses. */
     readonly peer?: "" | "aws" | "azure-iot-hub" | "event-grid" | "hivemq-cloud" | undefined
@@ -456,9 +456,9 @@ export interface BrokerSettings {
     readonly alpn?: ReadonlyArray<string> | undefined
     /** false: accepts a certificate for another name. Its CA is still checked. */
     readonly verify_name?: boolean | undefined
-    /** The bridge sends something at least this often, "5s" to "18h". If the remote broker does not answer, the bridge connects again. */
+    /** The bridge sends something at least this often, "5s" to "18h". If the remote broker does not respond, the bridge connects again. */
     readonly keep_alive?: string | number | undefined
-    /** Time limit for each step of connecting: name, TCP, TLS, answer to CONNECT. "100ms" to "10m". */
+    /** Time limit for each step of connecting: name, TCP, TLS, response to CONNECT. "100ms" to "10m". */
     readonly connect_timeout?: string | number | undefined
     /** The remote broker has this time to acknowledge a message, "1s" to "1h". After it, the bridge connects again and repeats the message. */
     readonly answer_timeout?: string | number | undefined
@@ -524,14 +524,14 @@ export interface BrokerSettings {
   readonly access?: {
     /** Which clients may connect without a user name, if authentication.links has "anonymous": "loopback" (clients on this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If this node does not check user names at all, it accepts any name that a client sends (docs/authentication.md). On a network that you do not control, "anywhere" lets everybody use the broker. */
     readonly anonymous?: "loopback" | "anywhere" | "nowhere" | undefined
-    /** Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The answer is SUBACK 0x80 in all versions. */
+    /** Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The response is SUBACK 0x80 in all versions. */
     readonly refused_subscriptions?: ReadonlyArray<string> | undefined
   } | undefined
   /** Limits above which new clients are rejected, so that connected clients keep their service. Similar limits are listeners.*.max_connections, listeners.*.max_connection_rate and node.memory_high_watermark. The log gets one line when a limit is reached and one when the overload ends. `emqttd ctl status` shows the limits that are currently reached. */
   readonly overload?: {
     /** Connections of all listeners together, 0 to 10,000,000; 0 = only the listeners' own limits. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3). */
     readonly max_connections?: number | undefined
-    /** Connections whose CONNECT has no answer yet, 1 to 1,000,000, including TLS handshakes. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3), or is disconnected if its TLS handshake has not begun. Raise it if many distant clients reconnect at once. */
+    /** Connections whose CONNECT has no response yet, 1 to 1,000,000, including TLS handshakes. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3), or is disconnected if its TLS handshake has not begun. Raise it if many distant clients reconnect at once. */
     readonly max_handshakes?: number | undefined
     /** The same limit for one address (IPv6: for one /64 network), 0 to 1,000,000; 0 = no limit. Keep it below max_handshakes, so that one address cannot keep out all others. A load balancer without PROXY protocol counts as one address. */
     readonly max_handshakes_per_address?: number | undefined
@@ -544,13 +544,13 @@ export interface BrokerSettings {
   readonly authentication?: {
     /** "client_id_file", "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis", "ldap", "certificate", "anonymous", each at most once. Each authenticator has its own table of settings. "anonymous" follows access.anonymous; together with other authenticators it admits only clients without a user name. */
     readonly links?: ReadonlyArray<"client_id_file" | "password_file" | "dynamic_security" | "users" | "jwt" | "http" | "postgres" | "mysql" | "redis" | "ldap" | "certificate" | "anonymous"> | undefined
-    /** If an authenticator fails or does not answer in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore" (the next authenticator is asked; if none allows the client, it is rejected). */
+    /** If an authenticator fails or does not respond in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore" (the next authenticator is asked; if none allows the client, it is rejected). */
     readonly on_failure?: "deny" | "ignore" | undefined
     /** For connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address their listener no longer allows. */
     readonly when_revoked?: "disconnect" | "keep" | undefined
-    /** Time limit for the answer of one authenticator, "100ms" to "5m". listeners.*.connect_timeout limits all authenticators together. */
+    /** Time limit for the response of one authenticator, "100ms" to "5m". listeners.*.connect_timeout limits all authenticators together. */
     readonly timeout?: string | number | undefined
-    /** Clients that may wait for an answer at the same time, 1 to 1,000,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
+    /** Clients that may wait for a response at the same time, 1 to 1,000,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
     /** Passwords checked at the same time, 1 to 64, each on its own thread. Password hashes are slow by design, so this limits how much of the machine they use. */
     readonly hashes_at_a_time?: number | undefined
@@ -626,7 +626,7 @@ export interface BrokerSettings {
   } | undefined
   /** The authenticator and the rule source "http" ask an HTTP service. Parameters, paths and header values may have these placeholders: %u user name, %c client id, %P password, %a address, %l listener, %C common name and %d subject of the certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent sign. Values are escaped as their context requires. */
   readonly auth_http?: {
-    /** The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next authenticator. The answer may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. */
+    /** The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. */
     readonly auth_req?: string | undefined
     /** "post" (as a form), "get" (in the URL) or "json" (as a JSON body). */
     readonly auth_req_method?: "post" | "get" | "json" | undefined
@@ -650,19 +650,19 @@ export interface BrokerSettings {
     readonly ca?: string | undefined
     /** false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service. */
     readonly proxy_nearby?: boolean | undefined
-    /** Time limit for one answer, "100ms" to "1m". */
+    /** Time limit for one response, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Requests at the same time, 1 to 1,000. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
     /** Requests that may wait, 0 to 1,000,000. A further request fails. */
     readonly max_waiting?: number | undefined
-    /** Largest answer, "1KiB" to "1MiB". */
+    /** Largest response, "1KiB" to "1MiB". */
     readonly max_answer?: string | number | undefined
     /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
     /** Length of that pause, "100ms" to "10m". */
     readonly breaker_rest?: string | number | undefined
-    /** If the rule source gets no answer: "deny" or "ignore" (the next source is asked). */
+    /** If the rule source gets no response: "deny" or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
   } | undefined
   /** The authenticator "certificate": a client may connect from any address with a certificate that the listener has verified (listeners.*.ca, client_certificate). Its user name is the common name, or the subject if the listener has certificate_as = "user_name_dn". */
@@ -719,7 +719,7 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** As above. */
     readonly key?: string | undefined
-    /** Time limit from a request to its answer, including waiting and connecting, "100ms" to "1m". */
+    /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
@@ -760,7 +760,7 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** As above. */
     readonly key?: string | undefined
-    /** Time limit from a request to its answer, including waiting and connecting, "100ms" to "1m". */
+    /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
@@ -801,7 +801,7 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** As above. */
     readonly key?: string | undefined
-    /** Time limit from a request to its answer, including waiting and connecting, "100ms" to "1m". */
+    /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
@@ -811,7 +811,7 @@ export interface BrokerSettings {
     readonly breaker_failures?: number | undefined
     /** Length of that pause, "100ms" to "10m". */
     readonly breaker_rest?: string | number | undefined
-    /** Returns the password, or a list with password and salt. If the answer is empty, the next authenticator is asked. */
+    /** Returns the password, or a list with password and salt. If the response is empty, the next authenticator is asked. */
     readonly auth_cmd?: string | undefined
     /** As in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt". */
     readonly password_hash?: string | undefined
@@ -842,7 +842,7 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** As above. */
     readonly key?: string | undefined
-    /** Time limit from a request to its answer, including waiting and connecting, "100ms" to "1m". */
+    /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Number of connections, 1 to 256. */
     readonly pool_size?: number | undefined
@@ -866,7 +866,7 @@ export interface BrokerSettings {
     readonly super_group?: string | undefined
   } | undefined
   readonly authorization?: {
-    /** Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed), "acl_config" (the original's acl.config), "inline" (lines of such a file, in the list "rules"), "mosquitto" (its acl_file), "dynamic_security" (the roles in its dynamic-security.json), "toml" (docs/authorization.md), "built_in" (the rules of `emqttd ctl acl` in the store), "jwt" (rules from a token or from the answer of an HTTP service; asked first if it is not in the list), "http", "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file with the default rules as a start: sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }] In the environment: "acl_config:/etc/emqttd/acl.config". If a file has errors, the broker lists all of them with their lines and exits with code 78. SIGHUP reads the files again. New rules apply from the next packet on, also for connected clients. If the new file has errors, the old rules stay in force. Topics in rules do not include the mount point of a listener. */
+    /** Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed), "acl_config" (the original's acl.config), "inline" (lines of such a file, in the list "rules"), "mosquitto" (its acl_file), "dynamic_security" (the roles in its dynamic-security.json), "toml" (docs/authorization.md), "built_in" (the rules of `emqttd ctl acl` in the store), "jwt" (rules from a token or from the response of an HTTP service; asked first if it is not in the list), "http", "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file with the default rules as a start: sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }] In the environment: "acl_config:/etc/emqttd/acl.config". If a file has errors, the broker lists all of them with their lines and exits with code 78. SIGHUP reads the files again. New rules apply from the next packet on, also for connected clients. If the new file has errors, the old rules stay in force. Topics in rules do not include the mount point of a listener. */
     readonly sources?: ReadonlyArray<{ readonly type: "default" | "inline" | "acl_config" | "mosquitto" | "dynamic_security" | "toml" | "built_in" | "jwt" | "http" | "postgres" | "mysql" | "redis"; readonly path?: string }> | undefined
     /** The decision if no rule matches: "allow" or "deny". */
     readonly no_match?: "allow" | "deny" | undefined
@@ -880,7 +880,7 @@ export interface BrokerSettings {
     readonly max_built_in_rules?: number | undefined
     /** Topics for which a connection remembers the decision, 0 to 65,536. About 100 bytes each. */
     readonly cache_size?: number | undefined
-    /** How long a connection keeps an answer of the source "http", "0s" to "1d". A reload deletes these answers. */
+    /** How long a connection keeps a response of the source "http", "0s" to "1d". A reload deletes these responses. */
     readonly cache_ttl?: string | number | undefined
   } | undefined
   /** How fast clients may connect and publish. SIGHUP also changes these limits for connected clients. */
@@ -974,7 +974,7 @@ export interface BrokerSettings {
     readonly max_keep_alive?: number | undefined
     /** Levels of a topic name or filter, 1 to 1,024; "a/b/c" has three. A deeper one gets DISCONNECT 0x90 Topic Name invalid for a PUBLISH, or SUBACK 0x8F Topic Filter invalid (3.1.1: 0x80) for a subscription. */
     readonly max_topic_levels?: number | undefined
-    /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same answers as with max_topic_levels. */
+    /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same responses as with max_topic_levels. */
     readonly max_topic_length?: number | undefined
     /** true: refuse control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
     readonly refuse_control_characters?: boolean | undefined
@@ -1183,9 +1183,9 @@ export interface BrokerSettings {
     readonly max_members?: number | undefined
     /** Time between two probes: each time the node checks whether one other member is alive. "100ms" to "1m". */
     readonly probe_interval?: string | number | undefined
-    /** If a probe has no answer after this time, other members probe the same member. "50ms" to "1m". */
+    /** If a probe has no response after this time, other members probe the same member. "50ms" to "1m". */
     readonly probe_timeout?: string | number | undefined
-    /** If no member gets an answer, the probed member is suspected. It counts as dead if it does not answer within this time, "500ms" to "10m". In large clusters the time is longer automatically. */
+    /** If no member gets a response, the probed member is suspected. It counts as dead if it does not respond within this time, "500ms" to "10m". In large clusters the time is longer automatically. */
     readonly suspicion_timeout?: string | number | undefined
     /** Time between two heartbeats on a link without other traffic, "500ms" to "1m". A link that is silent for five times as long is closed. */
     readonly heartbeat_interval?: string | number | undefined
@@ -1195,7 +1195,7 @@ export interface BrokerSettings {
     readonly max_handshakes_per_address?: number | undefined
     /** The longest pause between two attempts to reach a member. "100ms" to "1h". */
     readonly max_backoff?: string | number | undefined
-    /** When a client connects, the node first asks the other nodes, because one of them may have its session. If there is no answer within this time, the node serves the client without it. "100ms" to "1m". */
+    /** When a client connects, the node first asks the other nodes, because one of them may have its session. If there is no response within this time, the node serves the client without it. "100ms" to "1m". */
     readonly claim_timeout?: string | number | undefined
     /** A session moves to the node to which its client connects. If a step of this move takes longer than this time, the client continues without the old session and gets the messages from it later. "1s" to "10m". */
     readonly takeover_timeout?: string | number | undefined
@@ -1215,7 +1215,7 @@ export interface BrokerSettings {
     readonly max_facts?: number | undefined
     /** Blocks of deduplication windows, which record the messages that sessions of this node have received. Above this number the node drops old blocks, and a merge of two sessions can repeat messages. 1 to 10,000,000. */
     readonly max_receipt_blocks?: number | undefined
-    /** Messages stored for one node that does not answer, 1 to 10,000,000. They also need memory. */
+    /** Messages stored for one node that does not respond, 1 to 10,000,000. They also need memory. */
     readonly outbox_messages?: number | undefined
     /** Bytes of these messages, "1MiB" to "64GiB". */
     readonly outbox_size?: string | number | undefined

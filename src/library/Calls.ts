@@ -11,13 +11,13 @@ import type { BrokerError, BrokerFunctions } from "./LibraryApi.ts"
 /** Clients can make a function fail again and again. So the process gets only a few warnings in this time. */
 const warningWindowMillis = 10_000
 
-/** A function whose answer the broker waits for. */
+/** A function whose result the broker waits for. */
 export interface Question<A> {
   readonly name: string
   readonly call: () => unknown
   /** Throws if the result has no meaning. */
   readonly read: (result: unknown) => A
-  /** The answer if the function fails or is late. */
+  /** The result if the function fails or is late. */
   readonly otherwise: A
 }
 
@@ -36,7 +36,7 @@ export class Calls {
     this.limitMillis = limitMillis
   }
 
-  /** Answers at once if the function does. The promise never rejects. */
+  /** Returns at once if the function does. The promise never rejects. */
   ask<A>({ call, name, otherwise, read }: Question<A>): A | Promise<A> {
     const failed = (cause: unknown): A => {
       this.report(functionFailed(name, cause))
@@ -63,7 +63,7 @@ export class Calls {
     })
   }
 
-  /** Stops the time limits, so that a function that never answers does not keep the process alive. */
+  /** Stops the time limits, so that a function that never returns does not keep the process alive. */
   close(): void {
     for (const timer of this.timers) clearTimeout(timer)
     this.timers.clear()
@@ -73,7 +73,7 @@ export class Calls {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         this.timers.delete(timer)
-        reject(new Error(`no answer within authentication.timeout (${this.limitMillis} ms)`))
+        reject(new Error(`no response within authentication.timeout (${this.limitMillis} ms)`))
       }, this.limitMillis)
       this.timers.add(timer)
       void Promise.resolve(result).then(resolve, reject).finally(() => {

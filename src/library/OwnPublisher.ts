@@ -12,7 +12,7 @@ import { isFields, isQoS, payloadOf, propertyError, shown, topicError } from "..
 import { messageLimitsOf, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
 import { publishAcknowledged } from "../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
-import { Answer, brokerSource } from "../publish/Source.ts"
+import { AckMode, brokerSource } from "../publish/Source.ts"
 import { brokerClosed, brokerError } from "./brokerError.ts"
 import type { BrokerError, PublishOptions } from "./LibraryApi.ts"
 
@@ -32,14 +32,14 @@ export class OwnPublisher implements Task {
   /** The messages that wait for a turn, from `taken` on. */
   private waiting: Array<Publication> = []
   private taken = 0
-  private readonly unanswered = new Set<Publication>()
-  private onAllAnswered: (() => void) | undefined
+  private readonly pending = new Set<Publication>()
+  private onDrained: (() => void) | undefined
 
   constructor(node: Broker) {
     this.node = node
     const services = this.services = node.services
     // The queue needs no limit, because only the program can make it grow.
-    this.queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, Infinity)
+    this.queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, Infinity)
   }
 
   publish(topic: string, payload: unknown, options: PublishOptions): Promise<void> {
@@ -48,7 +48,7 @@ export class OwnPublisher implements Task {
       const { catchUp: { closedBecause }, clusteredNode } = this.node
       if (closedBecause !== undefined) throw refused({ topic }, ReasonCode.ServerUnavailable, closedBecause)
       if (isOutOfCluster(clusteredNode)) throw refused({ topic }, ReasonCode.ServerMoved, leavingReason)
-      this.unanswered.add(publication)
+      this.pending.add(publication)
       if (this.waiting.push(publication) === 1) this.services.scheduler.enqueue(this)
     })
   }
@@ -60,9 +60,9 @@ export class OwnPublisher implements Task {
         const publication = next
         this.taken++
         try {
-          publishAcknowledged(services, queue, next.message, ({ reasonCode }) => this.answer(publication, reasonCode))
+          publishAcknowledged(services, queue, next.message, ({ reasonCode }) => this.complete(publication, reasonCode))
         } catch (defect) {
-          this.answer(publication, ReasonCode.UnspecifiedError)
+          this.complete(publication, ReasonCode.UnspecifiedError)
           throw defect
         }
         if (services.scheduler.spend(stepsPerMessage)) return
@@ -72,14 +72,14 @@ export class OwnPublisher implements Task {
     }
   }
 
-  /** Resolves when all messages have their answers. */
+  /** Resolves when all messages have their results. */
   finish(): Promise<void> {
-    return new Promise((resolve) => this.unanswered.size === 0 ? resolve() : this.onAllAnswered = resolve)
+    return new Promise((resolve) => this.pending.size === 0 ? resolve() : this.onDrained = resolve)
   }
 
   close(): void {
-    for (const { reject } of this.unanswered) reject(brokerClosed())
-    this.unanswered.clear()
+    for (const { reject } of this.pending) reject(brokerClosed())
+    this.pending.clear()
   }
 
   private goOn(): void {
@@ -90,11 +90,11 @@ export class OwnPublisher implements Task {
     if (this.waiting.length > 0) this.services.scheduler.enqueue(this)
   }
 
-  private answer(publication: Publication, reasonCode: number): void {
-    this.unanswered.delete(publication)
+  private complete(publication: Publication, reasonCode: number): void {
+    this.pending.delete(publication)
     if (reasonCode < 0x80) publication.resolve()
     else publication.reject(refused(publication.message, reasonCode, reasonName(reasonCode)))
-    if (this.unanswered.size === 0) this.onAllAnswered?.()
+    if (this.pending.size === 0) this.onDrained?.()
   }
 
   private messageOf(topic: string, given: unknown, options: PublishOptions): Message {

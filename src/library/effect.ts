@@ -104,7 +104,7 @@ const plainOptions = <R>(options: LayerOptions<R>, context: Context.Context<R>):
 const isEffect = <A, R>(result: A | Effect.Effect<A, unknown, R>): result is Effect.Effect<A, unknown, R> =>
   Effect.isEffect(result)
 
-/** An effect that does not wait answers at once, which spares the client a turn. */
+/** An effect that does not wait returns at once, which spares the client a turn. */
 const resultOf = <A, E, R>(effect: Effect.Effect<A, E, R>, context: Context.Context<R>): Plain.Result<A> => {
   const valueOf = (exit: Exit.Exit<A, E>): A => {
     if (Exit.isSuccess(exit)) return exit.value

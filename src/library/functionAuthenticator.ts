@@ -4,8 +4,8 @@ import { Effect, Predicate } from "effect"
 import { Buffer } from "node:buffer"
 import {
   allow,
-  type Answer,
   type Authenticator,
+  type AuthResult,
   type Credentials as Claims,
   type Deny,
   ignore
@@ -23,13 +23,13 @@ export const functionAuthenticator = (
   name,
   cacheable: false,
   check: (claims) => {
-    const answer = calls.ask({
+    const result = calls.ask({
       name,
       call: () => authenticate(credentialsOf(claims)),
-      read: (result) => answerOf(result, claims),
+      read: (result) => resultOf(result, claims),
       otherwise: deny(ReasonCode.ServerUnavailable, "authenticate has failed")
     })
-    return answer instanceof Promise ? Effect.promise(() => answer) : answer
+    return result instanceof Promise ? Effect.promise(() => result) : result
   }
 })
 
@@ -49,7 +49,7 @@ const credentialsOf = ({ address, certificateName, clientId, listener, password,
   }
 }
 
-const answerOf = (result: unknown, claims: Claims): Answer => {
+const resultOf = (result: unknown, claims: Claims): AuthResult => {
   if (result === undefined) return ignore
   if (result === true) return { ...allow, userName: claims.userName }
   if (result === false) {

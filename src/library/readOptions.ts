@@ -92,7 +92,7 @@ const defaultsFor = (given: Tree, { authenticate }: BrokerFunctions, isTemporary
   listeners: onFreeLocalPorts(["tcp", ...namesIn(given["listeners"]), handleListener]),
   http: "http" in given ? freeLocalPort : { enabled: false },
   http_listeners: onFreeLocalPorts(namesIn(given["http_listeners"])),
-  // A function that forgets to answer must let nobody in.
+  // A function that forgets to return a result must let nobody in.
   access: authenticate === undefined ? {} : { anonymous: "nowhere" }
 })
 

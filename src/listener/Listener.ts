@@ -1,5 +1,5 @@
 // Accepts clients on one address. It checks the limits for each new socket and starts a supervised connection for it.
-// Invariant: there are never more connections than `maxConnections`. Further clients get the reason as an answer to
+// Invariant: there are never more connections than `maxConnections`. Further clients get the reason as a response to
 // their CONNECT.
 import { Effect } from "effect"
 import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
@@ -161,7 +161,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     return this.begin(socket) ?? null
   }
 
-  /** Returns undefined if the socket was closed without an answer. */
+  /** Returns undefined if the socket was closed without a response. */
   private begin(socket: TcpSocket): Connection | undefined {
     const { overload, supervisor } = this.options
     const { services } = this

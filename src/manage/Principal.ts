@@ -23,7 +23,7 @@ export interface Principal {
   readonly mountpoint: string
 }
 
-/** Answers a request to the management API. The principal's credentials were checked before. */
+/** Responds to a request to the management API. The principal's credentials were checked before. */
 export type ApiHandler = (request: Request, principal: Principal) => Promise<Response>
 
 export class CurrentPrincipal

@@ -1,24 +1,24 @@
-// Says how several nodes, or the workers of one node, answer a request together. Each endpoint declares one of these
-// forms. server/jointAnswer.ts carries them out for the HTTP API, and `emqttd ctl` for the workers of a local node.
+// Says how several nodes, or the workers of one node, serve a request together. Each endpoint declares one of these
+// forms. server/jointResponse.ts carries them out for the HTTP API, and `emqttd ctl` for the workers of a local node.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
 import { Schema } from "effect"
 
 export const Missing = Schema.Struct({
   node: Schema.String,
-  /** The reason why the node has not answered, in a few words. */
+  /** The reason why the node has not responded, in a few words. */
   reason: Schema.String
 })
 export type Missing = typeof Missing.Type
 
-/** The nodes that have not answered in time. Only answers of several nodes have this field. */
+/** The nodes that have not responded in time. Only responses of several nodes have this field. */
 export const missing = Schema.optional(Schema.Array(Missing))
 
 /** The node that got the request comes first. */
 export type All<A> = readonly [A, ...Array<A>]
 
-export interface NodeAnswer<A> {
+export interface NodeResponse<A> {
   readonly node: string
-  readonly answer: A
+  readonly response: A
 }
 
 /** A request goes to all members of the cluster, or to the workers of the node that got it. */
@@ -33,11 +33,11 @@ export interface RequestParts {
 export interface Merged<A> {
   readonly _tag: "Merged"
   readonly among: Among
-  readonly merge: (all: All<NodeAnswer<A>>) => A
+  readonly merge: (all: All<NodeResponse<A>>) => A
   readonly addsMissing: boolean
 }
 
-/** `A` is the answer of the endpoint. The values below explain the forms. */
+/** `A` is the response of the endpoint. The values below explain the forms. */
 export type Combining<A> =
   | { readonly _tag: "Alone"; readonly isNeverPassedOn?: true }
   | Merged<A>
@@ -48,39 +48,39 @@ export type Combining<A> =
   | { readonly _tag: "Streams"; readonly lost: (missing: Missing) => object }
   | { readonly _tag: "NotWithWorkers"; readonly among: "workers"; readonly command: string }
 
-/** The node that got the request answers. That is right for everything that all nodes have, such as users and bans. */
+/** The node that got the request responds. That is right for everything that all nodes have, such as users and bans. */
 export const alone = { _tag: "Alone" } as const
 
-/** The node that got the request collects the data of all nodes itself. The answer may be too large to pass on. */
+/** The node that got the request collects the data of all nodes itself. The response may be too large to pass on. */
 export const gathered = { _tag: "Alone", isNeverPassedOn: true } as const
 
 /**
- * All nodes answer, and `merge` makes one answer of theirs. It gets the field `missing`, unless `addsMissing` is false,
- * as it has to be for a list. A header names the missing nodes in any case.
+ * All nodes respond, and `merge` makes one response of theirs. It gets the field `missing`, unless `addsMissing` is
+ * false, as it has to be for a list. A header names the missing nodes in any case.
  */
 export const merged = <A>(
   among: Among,
-  merge: (answers: All<A>, byNode: All<NodeAnswer<A>>) => A,
+  merge: (responses: All<A>, byNode: All<NodeResponse<A>>) => A,
   { addsMissing = true } = {}
 ): Merged<A> => ({
   _tag: "Merged",
   among,
-  merge: (all) => merge([all[0].answer, ...all.slice(1).map(({ answer }) => answer)], all),
+  merge: (all) => merge([all[0].response, ...all.slice(1).map(({ response }) => response)], all),
   addsMissing
 })
 
-/** The pages of all members become one page, and each row names its node. The handler has to use `answerPage`. */
+/** The pages of all members become one page, and each row names its node. The handler has to use `pageResponse`. */
 export const mergedPages = { _tag: "Pages" } as const
 
-/** The member that has the client answers, and the others answer 404. */
+/** The member that has the client responds, and the others respond with 404. */
 export const holder = { _tag: "Holder" } as const
 
-/** Every node carries out the request. The first refusal is the answer, or else the answer of the first node. */
+/** Every node carries out the request. The first refusal is the response, or else the response of the first node. */
 export const everyone = (among: Among) => ({ _tag: "Everyone", among }) as const
 
 /**
  * Every member carries out the requests that `when` selects. Success on one is enough, because the change reaches the
- * others. The node that got any other request answers it alone.
+ * others. The node that got any other request responds to it alone.
  */
 export const anyone = (when: (request: RequestParts) => boolean) => ({ _tag: "Anyone", when }) as const
 

@@ -1,5 +1,5 @@
 // Declares the endpoints of the management API. The file api.ts of each resource uses `group` and `endpoint`.
-// Invariant: a group takes only declared endpoints, so each of them says how the answers of several nodes combine.
+// Invariant: a group takes only declared endpoints, so each of them says how the responses of several nodes combine.
 import { Context } from "effect"
 import type { NonEmptyReadonlyArray } from "effect/Array"
 import { type HttpApiEndpoint, HttpApiGroup, OpenApi } from "effect/http-api"
@@ -14,12 +14,12 @@ interface About {
   readonly description: string
 }
 
-/** `A` is the answer of the endpoint. */
+/** `A` is the response of the endpoint. */
 export interface Declaration<A> extends About {
   readonly combining: Combining<A>
   /** By default viewers may use a GET, and administrators every method. */
   readonly roles?: ReadonlyArray<PrincipalRole>
-  /** The answer contains payloads, so viewers get it only with `http.viewer_payloads`. */
+  /** The response contains payloads, so viewers get it only with `http.viewer_payloads`. */
   readonly showsPayloads?: true
   /** Values for optional parameters, if a request without them makes no sense. */
   readonly exampleQuery?: Readonly<Record<string, string>>
@@ -29,7 +29,7 @@ export interface Declaration<A> extends About {
 type PageCheck<A> = [A] extends [{ readonly total: number; readonly next?: unknown }] ? unknown
   : { readonly combining: { readonly _tag: Exclude<Combining<A>["_tag"], "Pages"> } }
 
-type AnswerOf<E extends HttpApiEndpoint.Constraint> = E["~Success"]["Type"]
+type ResponseOf<E extends HttpApiEndpoint.Constraint> = E["~Success"]["Type"]
 
 interface Declared<E> {
   readonly endpoint: E
@@ -41,7 +41,7 @@ const Annotation = Context.Reference<object>("emqttd/manage/Declaration", {
 
 export const endpoint = <E extends HttpApiEndpoint.Constraint>(
   request: E & { readonly annotateMerge: (annotations: Context.Context<never>) => NoInfer<E> },
-  declaration: NoInfer<Declaration<AnswerOf<E>> & PageCheck<AnswerOf<E>>>
+  declaration: NoInfer<Declaration<ResponseOf<E>> & PageCheck<ResponseOf<E>>>
 ): Declared<E> => ({
   endpoint: request.annotateMerge(Context.add(described(declaration), Annotation, declaration))
 })
@@ -64,9 +64,9 @@ const described = ({ description, summary }: About) => OpenApi.annotations({ sum
 type Annotated = HttpApiEndpoint.Constraint & { readonly annotations: Context.Context<never> }
 
 export const declarationOf = <E extends Annotated>({ annotations }: E) =>
-  Context.get(annotations, Annotation) as Declaration<AnswerOf<E>>
+  Context.get(annotations, Annotation) as Declaration<ResponseOf<E>>
 
-export const combiningOf = <E extends Annotated>(endpoint: E): Combining<AnswerOf<E>> =>
+export const combiningOf = <E extends Annotated>(endpoint: E): Combining<ResponseOf<E>> =>
   declarationOf(endpoint).combining
 
 /** Returns the roles that may always use the endpoint, regardless of the settings. */

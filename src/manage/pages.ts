@@ -1,4 +1,4 @@
-// The format of all long lists in the management API, and the query parameters that they share. An answer has the
+// The format of all long lists in the management API, and the query parameters that they share. A response has the
 // entries of one page, the number of all entries that match, and `next`: the value of `after` for the next page.
 // Invariant: an entry that exists during all requests is on exactly one page, even if other entries come and go between
 // requests.
@@ -23,7 +23,7 @@ export const pageQuery = {
 
 /** The descriptions of all lists end with this text. */
 export const paging =
-  "prefix and search find entries by their names. limit is 1,000 by default and at most 10,000. next in the answer is the value of after for the next page."
+  "prefix and search find entries by their names. limit is 1,000 by default and at most 10,000. next in the response is the value of after for the next page."
 
 /** The fields of every page beside its entries. */
 export const pageFields = {
@@ -34,7 +34,7 @@ export const pageFields = {
   missing
 }
 
-/** Each row names its node if several nodes answer together. */
+/** Each row names its node if several nodes respond together. */
 export const nodeField = { node: Schema.optional(Schema.String) }
 
 export interface PageRequest {
@@ -83,6 +83,6 @@ export interface PageHead {
   readonly field: string
   readonly total: number
   readonly next: string | null
-  /** Further fields of the answer. No list has any, but the field is part of the format between nodes. */
+  /** Further fields of the response. No list has any, but the field is part of the format between nodes. */
   readonly more: object
 }

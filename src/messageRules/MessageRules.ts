@@ -12,7 +12,7 @@ import type { Message } from "../mqtt/Message.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
-import { Answer, brokerSource, type Source } from "../publish/Source.ts"
+import { AckMode, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { birthFilters } from "./birthFilters.ts"
@@ -107,7 +107,7 @@ export class MessageRules implements Extension {
       if (!deadLetters.restore(key, value)) reportDamaged(services, ruleOfKey(key), value.length)
     })
     const fork = Effect.runForkWith(yield* Effect.context<never>())
-    // The callers go on in a turn of their own, so a sink that answers at once cannot fill the stack.
+    // The callers go on in a turn of their own, so a sink that responds at once cannot fill the stack.
     const run: RunWrite = (write, done) =>
       fork(Effect.match(Effect.andThen(Effect.yieldNow, write), { onFailure: done, onSuccess: done }))
     const supervisor = yield* supervise("message rules")
@@ -134,7 +134,7 @@ export class MessageRules implements Extension {
     }
     this.queue = new PublishQueue(
       { ...services, publish: Object.assign(publish, { hooks: services.publish.hooks }) },
-      { ...brokerSource, answer: Answer.ReasonCode },
+      { ...brokerSource, ackMode: AckMode.ReasonCode },
       publishCapacity
     )
     ruleSessions.resultsOf = (session, message) => this.runner.resultsOf(session, message)
@@ -278,8 +278,8 @@ export class MessageRules implements Extension {
               done()
             }
           },
-          failing: (reason, retryMillis, answer) => {
-            active.answer = answer
+          failing: (reason, retryMillis, response) => {
+            active.response = response
             this.failing(active, reason, retryMillis)
           }
         }
@@ -409,7 +409,7 @@ export class MessageRules implements Extension {
 
   // --- status ------------------------------------------------------------------------------------------------------
 
-  /** Completes when `list` knows the ages of all results that wait, or after a second without an answer of the store. */
+  /** Completes when `list` knows the ages of all results that wait, or after a second if the store is silent. */
   get readWaiting(): Effect.Effect<void> {
     return this.statuses.readWaiting
   }

@@ -1,8 +1,8 @@
 // Brings the results of one message rule to its sink, in batches. Results of one client stay in their order, because
-// they go through the same partition. While the target does not answer, one batch is tried now and then, and the others
-// wait. If the target refuses a batch because of its data, the batch is halved until the bad result stands alone. If a
-// refusal may also mean wrong settings, the result is held until the target has taken another one. Invariant: each
-// result is reported once, as written, refused or expired.
+// they go through the same partition. While the target does not respond, one batch is tried now and then, and the
+// others wait. If the target refuses a batch because of its data, the batch is halved until the bad result stands
+// alone. If a refusal may also mean wrong settings, the result is held until the target has taken another one.
+// Invariant: each result is reported once, as written, refused or expired.
 import { Effect, type Fiber } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
 import { fnv1a } from "../router/textHash.ts"
@@ -16,10 +16,10 @@ export interface WriterOwner {
   /** These results are older than `max_age` of their rule. */
   expired(taken: ReadonlyArray<Taken>): void
   /**
-   * Reports that the target accepts no results at the moment. `undefined` means that it works again. `answer` has the
+   * Reports that the target accepts no results at the moment. `undefined` means that it works again. `response` has the
    * words of the target, which may quote values.
    */
-  failing(reason: string | undefined, retryMillis: number, answer?: string): void
+  failing(reason: string | undefined, retryMillis: number, response?: string): void
 }
 
 export type RunWrite = (
@@ -153,7 +153,7 @@ class Partition {
       const middle = Math.ceil(batch.length / 2)
       this.cut.unshift(batch.slice(0, middle), batch.slice(middle))
     } else this.settle(attempt, result.refused ?? new Map([[0, result]]))
-    this.parent.answered()
+    this.parent.responded()
     this.goOn()
   }
 
@@ -209,7 +209,7 @@ export class ResultWriter {
   private readonly heldSince = new WeakMap<Taken, number>()
   private retryHeld: ReturnType<typeof setTimeout> | undefined
   private refusedInARow = 0
-  /** The target answers, but its refusals point to wrong settings. The next written result ends this. */
+  /** The target responds, but its refusals point to wrong settings. The next written result ends this. */
   private suspicion: SinkFailed | undefined
   private isFailing = false
   /** A written result has ended the suspicion, so held results have to be tried again. */
@@ -288,13 +288,13 @@ export class ResultWriter {
     this.failing(failure, this.settings.retryMaxMillis)
   }
 
-  private failing({ answer, message }: SinkFailed, retryMillis: number): void {
+  private failing({ response, message }: SinkFailed, retryMillis: number): void {
     this.isFailing = true
-    this.owner.failing(message, retryMillis, answer)
+    this.owner.failing(message, retryMillis, response)
   }
 
-  /** The target has answered, so it works again, even if it has refused all results. */
-  answered(): void {
+  /** The target has responded, so it works again, even if it has refused all results. */
+  responded(): void {
     const wakesAll = this.probing !== undefined || this.hasReleased
     clearTimeout(this.retry)
     this.retry = undefined

@@ -10,7 +10,7 @@ export interface RuleStatus {
   /** Why it is in this state, in words. "" = running. */
   readonly reason: string
   /** The words of the sink about its failure. They may quote payloads. */
-  readonly sinkAnswer: string | undefined
+  readonly sinkResponse: string | undefined
   /** The sink is tried again within this time. Undefined unless the rule pauses after a failure. */
   readonly retryMillis: number | undefined
   /** The warnings about the rule, one line each. */

@@ -14,7 +14,7 @@ export interface RuleHealth {
   /** Why the sink fails. Undefined while it works. */
   sinkError: string | undefined
   /** The words of the sink about its failure. */
-  answer?: string | undefined
+  response?: string | undefined
   /** The end of the pause after a failure, as a time of `performance.now()`. */
   retryAt?: number
   error: string | undefined
@@ -56,7 +56,7 @@ export class RuleStatuses {
   }
 
   of(health: RuleHealth): RuleStatus {
-    const { answer, error, rule: { notices, settings: { name, sink }, tally, warnings }, sinkError } = health
+    const { response, error, rule: { notices, settings: { name, sink }, tally, warnings }, sinkError } = health
     const waiting = this.sessions.all().filter(({ ruleName }) => ruleName === name)
       .map((session) => this.waitingIn(session).look(session))
     const ages = waiting.flatMap(({ oldestMillis }) => oldestMillis ?? [])
@@ -67,7 +67,7 @@ export class RuleStatuses {
       state: stateOf(health),
       reason: error ?? sinkError ?? "",
       sink,
-      sinkAnswer: answer,
+      sinkResponse: response,
       retryMillis: retryMillis > 0 ? retryMillis : undefined,
       warnings,
       ...counts,

@@ -17,10 +17,10 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
   /** One line in the broker's own words, without secrets and without values. The log and all viewers may show it. */
   readonly message: string
   /** The words of the target. They may quote values, so only those who may read payloads see them. */
-  readonly answer?: string | undefined
+  readonly response?: string | undefined
   /**
-   * Only with "data": the same answer would also come if the settings were wrong, as a 404 does. The result waits, and
-   * is dead-lettered only if the target refuses it again after it has taken another one.
+   * Only with "data": the same response would also come if the settings were wrong, as a 404 does. The result waits,
+   * and is dead-lettered only if the target refuses it again after it has taken another one.
    */
   readonly isDoubtful?: boolean
   /** The target has asked for this pause. */
@@ -41,19 +41,19 @@ export type Verdict = FailureKind | "doubtful"
 
 export const sinkFailed = (
   verdict: Verdict,
-  said: Pick<SinkFailed, "answer" | "message" | "retryAfterMillis">
+  said: Pick<SinkFailed, "response" | "message" | "retryAfterMillis">
 ): SinkFailed =>
   new SinkFailed(
     verdict === "doubtful" ? { ...said, kind: "data", isDoubtful: true } : { ...said, kind: verdict }
   )
 
-/** A text is a `message` without an answer. */
+/** A text is a `message` without a response. */
 export type Refusal = string | SinkFailed
 
-/** The reason with the target's answer, for those who may read payloads. */
+/** The reason with the target's response, for those who may read payloads. */
 export const fullReason = (refusal: Refusal): string => {
   if (typeof refusal === "string") return refusal
-  return refusal.answer === undefined ? refusal.message : `${refusal.message}: ${refusal.answer}`
+  return refusal.response === undefined ? refusal.message : `${refusal.message}: ${refusal.response}`
 }
 
 /** The template of one rule, ready for one type of sink. */
@@ -93,6 +93,6 @@ export const failureOfDefect = (defect: unknown): SinkFailed => {
     kind: "data",
     isDoubtful: true,
     message: `the sink has failed with a defect (${name}${location === undefined ? "" : ` at ${location}`})`,
-    answer: message.replace(/\s+/g, " ").slice(0, 300)
+    response: message.replace(/\s+/g, " ").slice(0, 300)
   })
 }

@@ -113,7 +113,7 @@ export const republishing = (
       const refused = new Map<number, string>()
       let busyFrom = Infinity
       let left = results.length
-      const answered = () => {
+      const onResult = () => {
         if (--left > 0) return
         if (busyFrom < Infinity) resume(failed("passing", "this broker takes no messages now", refused, busyFrom))
         else if (refused.size === 0) resume(Effect.void)
@@ -123,14 +123,14 @@ export const republishing = (
         const message = messageOf(result)
         if (typeof message === "string") {
           refused.set(index, message)
-          return answered()
+          return onResult()
         }
         publishAcknowledged(parts, parts.queue, message, ({ quota, reasonCode }) => {
           // A retry would hold up the results of all other owners.
           if (quota !== undefined) refused.set(index, `${result.owner} has reached ${quota}`)
           else if (reasonCode === ReasonCode.QuotaExceeded) busyFrom = Math.min(busyFrom, index)
           else if (reasonCode >= 0x80) refused.set(index, `the broker refuses it: ${reasonName(reasonCode)}`)
-          answered()
+          onResult()
         })
       }
       if (results.length === 0) return resume(Effect.void)

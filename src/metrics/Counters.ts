@@ -38,7 +38,7 @@ export class Counters {
   overload_entered_total = 0
   /** New connections rejected because of such a limit. */
   overload_refused_total = 0
-  /** Closed without an answer because of `allow` or `deny` of the listener. */
+  /** Closed without a response because of `allow` or `deny` of the listener. */
   connections_denied_total = 0
   /** Rejected because of a connection rate, of a listener or of one address. Included in the refused connections. */
   connections_rate_exceeded_total = 0
@@ -57,7 +57,7 @@ export class Counters {
   tls_handshakes_refused_total = 0
   proxy_headers_failed_total = 0
   protocol_errors_total = 0
-  /** Answers of the authentication chain to a CONNECT. */
+  /** Responses of the authentication chain to a CONNECT. */
   authentications_allowed_total = 0
   authentications_denied_total = 0
   /** Clients that were let in without a password. Included in the allowed ones. */
@@ -141,7 +141,7 @@ export class Counters {
   publishers_rate_exceeded_total = 0
   /** Messages without a trace, because of OTEL_BSP_MAX_QUEUE_SIZE. */
   traces_dropped_total = 0
-  /** Requests that the collector of OpenTelemetry has refused or not answered. */
+  /** Requests that the collector of OpenTelemetry has refused or not responded to. */
   telemetry_exports_failed_total = 0
   /** Repeated QoS 2 PUBLISH packets, which were not published again. */
   messages_duplicate_total = 0
@@ -237,7 +237,7 @@ export class Counters {
   cluster_bytes_sent_total = 0
   /** Frames dropped because the queue of their link was full (cluster.max_send_queue). */
   cluster_queue_full_total = 0
-  /** Messages sent to other nodes, sent again after a reconnect, and stored for a node that did not answer. */
+  /** Messages sent to other nodes, sent again after a reconnect, and stored for a node that did not respond. */
   forward_sent_total = 0
   forward_resent_total = 0
   forward_stored_total = 0

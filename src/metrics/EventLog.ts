@@ -116,8 +116,8 @@ export class EventLog {
     this.sink("error", message, made(fields))
   }
 
-  /** For answers to the operator. They are never suppressed, because no client can cause them. */
-  answer(level: "info" | "warning", message: string, fields: LogFields): void {
+  /** For responses to the operator. They are never suppressed, because no client can cause them. */
+  always(level: "info" | "warning", message: string, fields: LogFields): void {
     if (this.writes(level)) this.sink(level, message, made(fields))
   }
 

@@ -71,7 +71,7 @@ export class PublishTimes {
   }
 
   /** The acknowledgement is in the output of the client. */
-  answered(since: number): void {
+  onAck(since: number): void {
     recordAtEndOfTurn(this.acknowledged, since)
   }
 }

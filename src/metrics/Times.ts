@@ -8,7 +8,7 @@ export class Times {
   readonly storeCommit = new Histogram()
   /** How late the clock of the broker ticks, ten times a second. All clients wait that long. */
   readonly eventLoopDelay = new Histogram()
-  /** The answers of each authenticator, by its type in the settings. */
+  /** The results of each authenticator, by its type in the settings. */
   readonly authenticators = new Map<string, Histogram>()
 
   authenticator(name: string): Histogram {

@@ -1,6 +1,6 @@
 // Adds up the metrics of a node's workers. A counter must never go down, because Prometheus treats that as a restart
 // and counts the whole value again. So this class remembers what each worker has counted. When a worker restarts, its
-// former counts stay in the sum. While a worker does not answer, the sum uses its last counts.
+// former counts stay in the sum. While a worker does not respond, the sum uses its last counts.
 // Invariant: no sum of counters goes down while the first worker runs.
 import { combineFamilies } from "./combineFamilies.ts"
 import type { Family } from "./Family.ts"
@@ -40,7 +40,7 @@ export class WorkerTotals {
     return added(families, seen.former)
   }
 
-  /** Returns the counts of a worker that does not answer. */
+  /** Returns the counts of a worker that does not respond. */
   missing(worker: number): Families {
     const seen = this.seen.get(worker)
     return seen === undefined ? [] : added(seen.last, seen.former)

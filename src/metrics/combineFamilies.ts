@@ -1,5 +1,5 @@
 // Combines the metrics of a node's workers, so that one request to the first worker shows the whole node. Pure.
-// Invariant: an added value is the sum over all workers that answered. Values that cannot be added keep the label of
+// Invariant: an added value is the sum over all workers that responded. Values that cannot be added keep the label of
 // their worker.
 import type { Family, Sample } from "./Family.ts"
 

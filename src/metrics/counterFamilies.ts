@@ -77,7 +77,7 @@ export const timeFamilies = ({ times }: Counters): ReadonlyArray<Family> => [
   histogramFamily("store_commit_seconds", "Time in which the store writes a batch.", [[{}, times.storeCommit]]),
   histogramFamily(
     "authentication_seconds",
-    "Time in which an authenticator answers.",
+    "Time in which an authenticator responds.",
     [...times.authenticators].map(([authenticator, histogram]) => [{ authenticator }, histogram])
   ),
   histogramFamily(

@@ -66,7 +66,7 @@ export interface Connect {
 export const noMaximumPacketSize = 268_435_460
 
 export interface SubscriptionRequest {
-  /** Not empty and valid UTF-8. The session answers 0x8F for a filter that it does not accept. */
+  /** Not empty and valid UTF-8. The session responds with 0x8F for a filter that it does not accept. */
   readonly topicFilter: string
   readonly qos: QoS
   readonly noLocal: boolean

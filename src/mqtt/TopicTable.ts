@@ -72,7 +72,7 @@ export class TopicName {
   /** True for the topic of a birth of Sparkplug B. */
   readonly isBirth: boolean
   readonly hasControl: boolean
-  /** The router caches its answer here. Only the router sets this field. */
+  /** The router caches its result here. Only the router sets this field. */
   route: unknown
   /** The cluster caches here which peers match. Only the cluster uses this field. */
   remote: { readonly table: object | undefined } | undefined

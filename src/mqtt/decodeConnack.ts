@@ -37,7 +37,7 @@ const oldReturnCodes: ReadonlyArray<number> = [
 ]
 
 /**
- * A broker that knows only MQTT 3 answers an MQTT 5 client in its own form. That counts as an unsupported version.
+ * A broker that knows only MQTT 3 responds to an MQTT 5 client in its own form. That counts as an unsupported version.
  * Throws ProtocolError.
  */
 export const decodeConnack = (reader: FrameReader, version: ProtocolVersion): ReceivedConnack => {

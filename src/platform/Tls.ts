@@ -216,7 +216,7 @@ const tlsServer = <S>(
     handshakeTimeout: options.handshakeTimeoutMillis,
     noDelay: true,
     // Deno also calls this for clients that send no server name. Bun does not, see `exchange`.
-    SNICallback: (serverName, answer) => answer(null, contexts().of(serverName))
+    SNICallback: (serverName, respond) => respond(null, contexts().of(serverName))
   })
   const isUnix = unixPath(listenOptions.address) !== undefined
   server.on("connection", (socket: Socket) => {

@@ -52,7 +52,7 @@ export const whenOpen = (
     if (error !== undefined) failed(error)
   }
   const timer = setTimeout(
-    () => end(Object.assign(new Error("no answer in time"), { code: "ETIMEDOUT" })),
+    () => end(Object.assign(new Error("no response in time"), { code: "ETIMEDOUT" })),
     timeoutMillis
   )
   socket.on("error", end)

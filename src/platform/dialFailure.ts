@@ -14,7 +14,7 @@ const systemReasons: ReadonlyMap<string, string> = new Map([
   ["ECONNREFUSED", "nothing listens there, or a firewall refuses the connection"],
   ["ECONNRESET", "the remote broker closed the connection without a reason"],
   ["EPIPE", "the remote broker closed the connection without a reason"],
-  ["ETIMEDOUT", "the remote broker does not answer"],
+  ["ETIMEDOUT", "the remote broker does not respond"],
   ["EHOSTUNREACH", "there is no route to the remote broker"],
   ["ENETUNREACH", "there is no route to the network of the remote broker"],
   ["EADDRNOTAVAIL", "there is no free local port, or the address cannot be reached from here"],
@@ -24,7 +24,7 @@ const systemReasons: ReadonlyMap<string, string> = new Map([
 
 const nameReasons: ReadonlyMap<string, string> = new Map([
   ["ENOTFOUND", "there is no host of this name"],
-  ["EAI_AGAIN", "the name server does not answer"]
+  ["EAI_AGAIN", "the name server does not respond"]
 ])
 
 /** With TLS 1.3 a client learns this only after the connection is open. */

@@ -1,4 +1,4 @@
-// Reads the head of HTTP requests and answers: the HTTP server and both sides of WebSocket use it. Pure.
+// Reads the head of HTTP requests and responses: the HTTP server and both sides of WebSocket use it. Pure.
 // Invariant: the cost depends only on the number of bytes. So no expression may read the same bytes repeatedly, and
 // blanks around a value are skipped by hand.
 

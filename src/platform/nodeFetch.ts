@@ -11,26 +11,26 @@ const idleMillis = 4_000
 const hasNoBody = (status: number): boolean => status === 204 || status === 205 || status === 304
 
 /** Throws for a status that HTTP does not have. */
-const responseOf = (answer: http.IncomingMessage): Response => {
-  const { headers, statusCode: status = 0 } = answer
+const responseOf = (incoming: http.IncomingMessage): Response => {
+  const { headers, statusCode: status = 0 } = incoming
   const init = {
     status,
     headers: Object.entries(headers).map(([name, value]): [string, string] => [name, String(value)])
   }
   if (hasNoBody(status)) {
-    answer.resume()
+    incoming.resume()
     return new Response(null, init)
   }
-  const chunks: AsyncIterator<Uint8Array> = answer[Symbol.asyncIterator]()
+  const chunks: AsyncIterator<Uint8Array> = incoming[Symbol.asyncIterator]()
   const body = new ReadableStream<Uint8Array>({
     pull: async (stream) => {
       const next = await chunks.next()
       if (next.done === true) stream.close()
       else stream.enqueue(next.value)
     },
-    // The connection of a complete answer can take the next request.
+    // The connection of a complete response can take the next request.
     cancel: async () => {
-      if (!answer.complete) return void answer.destroy()
+      if (!incoming.complete) return void incoming.destroy()
       while ((await chunks.next()).done !== true);
     }
   })
@@ -65,18 +65,18 @@ export const nodeFetch = ({ dialOptions, own, pem, verify }: NodeFetchOptions) =
       headers: { accept: "*/*", "user-agent": "emqttd", ...Object.fromEntries(new Headers(headers)) },
       ...(signal === undefined || signal === null ? {} : { signal })
     }
-    const answer = await new Promise<http.IncomingMessage>((resolve, reject) => {
+    const incoming = await new Promise<http.IncomingMessage>((resolve, reject) => {
       const request = url.protocol === "https:"
         ? https.request(url, { ...options, agent: secureAgent() }, resolve)
         : http.request(url, { ...options, agent: plain }, resolve)
       request.on("error", (error) => reject(signal?.aborted === true ? signal.reason : error))
-      request.on("close", () => reject(Object.assign(new Error("no answer"), { code: "ECONNRESET" })))
+      request.on("close", () => reject(Object.assign(new Error("no response"), { code: "ECONNRESET" })))
       request.end(content)
     })
     try {
-      return responseOf(answer)
+      return responseOf(incoming)
     } catch (error) {
-      answer.destroy()
+      incoming.destroy()
       throw error
     }
   }

@@ -37,14 +37,14 @@ export class HookFailures {
     this.events = events
   }
 
-  /** Undefined unless the hook has failed `maxFailures` times since its last answer. */
+  /** Undefined unless the hook has failed `maxFailures` times since its last result. */
   get failure(): string | undefined {
     return this.inARow < this.maxFailures
       ? undefined
       : `${this.inARow} failures in a row, the last one: ${this.lastReason}`
   }
 
-  answered(): void {
+  responded(): void {
     if (this.inARow === 0 || this.isOff) return
     this.inARow = this.pauses = 0
     this.senders.clear()

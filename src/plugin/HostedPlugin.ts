@@ -1,4 +1,4 @@
-// One plugin as the hooks of the broker see it. It counts the answers and applies the configured policy if an answer is
+// One plugin as the hooks of the broker see it. It counts the results and applies the configured policy if a result is
 // missing.
 // Invariants: the failures of one hook never switch another hook off. The log says when a hook goes off and on.
 import type { Effect } from "effect"
@@ -124,12 +124,12 @@ export class HostedPlugin {
     const failures = this.failures[hook]
     tally[results[outcome._tag]]++
     if (outcome._tag !== "Failed" && outcome._tag !== "Late") {
-      failures.answered()
+      failures.responded()
       return outcome
     }
     const isLate = outcome._tag === "Late"
     if (this.goneBecause === undefined && !failures.isOff) {
-      const reason = isLate ? `it has not answered within ${timeLimitMillis} ms` : outcome.reason
+      const reason = isLate ? `it has not responded within ${timeLimitMillis} ms` : outcome.reason
       this.failed(reason, hook)
       failures.failed(senderOf(origin), reason)
     }
@@ -138,8 +138,8 @@ export class HostedPlugin {
 
   private instead(policy: PluginPolicy, hook: Hook): Verdict {
     if (policy === "pass") return pass
-    // Only a message can be dropped. Connections and subscriptions need an answer, so they are refused.
+    // Only a message can be dropped. Connections and subscriptions need a result, so they are refused.
     if (policy === "drop" && hook === "onMessage") return { _tag: "Drop" }
-    return { _tag: "Refuse", reason: `the plugin ${this.parts.name} has no answer`, reasonCode: undefined }
+    return { _tag: "Refuse", reason: `the plugin ${this.parts.name} has no result`, reasonCode: undefined }
   }
 }

@@ -1,7 +1,7 @@
 // Takes messages to the plugins that want their topics, one plugin after the other. It runs in the turn of the
-// publisher, and goes on in the turn in which a plugin answers.
+// publisher, and goes on in the turn in which a plugin responds.
 // Invariants: each plugin gets the messages of a publisher in their order, because a batch goes to the next plugin only
-// when all of it is answered. Topics that no plugin wants cost only one read of a cached field.
+// when all of it is decided. Topics that no plugin wants cost only one read of a cached field.
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -102,7 +102,7 @@ export class MessagePipeline implements MessageHooks {
     this.goOn([...messages], "", done)
   }
 
-  whenAnswered(source: object, done: () => void): (() => void) | undefined {
+  whenDecided(source: object, done: () => void): (() => void) | undefined {
     const waiting = this.waiting.get(source)
     if (waiting === undefined || waiting.result !== undefined) return undefined
     waiting.wake = done
@@ -129,14 +129,14 @@ export class MessagePipeline implements MessageHooks {
   }
 
   /**
-   * Gives the messages to the plugin that follows the name `after`, and puts its answers in their places. The plugin is
+   * Gives the messages to the plugin that follows the name `after`, and puts its results in their places. The plugin is
    * found by name, because a new version may have replaced it while an earlier plugin worked.
    */
   private goOn(results: Array<HookResult>, after: string, done: (results: Array<HookResult>) => void): void {
     const plugin = this.all.find(({ parts }) => parts.name > after)
     if (plugin === undefined) return done(results)
     let open = 1
-    const answered = (): void => {
+    const onResult = (): void => {
       if (--open === 0) this.goOn(results, plugin.parts.name, done)
     }
     results.forEach((message, index) => {
@@ -144,10 +144,10 @@ export class MessagePipeline implements MessageHooks {
       open++
       plugin.ask({ hook: "onMessage", input: inputOf(message, this.parts.toSystemTime) }, message.origin, (verdict) => {
         results[index] = this.apply(plugin, message, verdict)
-        answered()
+        onResult()
       })
     })
-    answered()
+    onResult()
   }
 
   /** Returns the message to pass on, or the reason code for its publisher. */

@@ -1,4 +1,4 @@
-// The unanswered calls to the thread of a plugin. It decides which of them go to the thread next, and which one is to
+// The pending calls to the thread of a plugin. It decides which of them go to the thread next, and which one is to
 // blame if the thread hangs or ends. Pure.
 // Invariants: a call fails only if it is known to be the cause; all others run again in the next thread. There the calls
 // of the sender that was to blame come last. The calls of one publisher stay in their order.
@@ -7,7 +7,7 @@ import type { Call } from "./batch.ts"
 import type { Hook, Outcome, Question } from "./calls.ts"
 import { senderOf } from "./HookFailures.ts"
 
-/** Further calls wait for the next batch. Unpacking a much larger one would look like a thread that does not answer. */
+/** Further calls wait for the next batch. Unpacking a much larger one would look like a thread that hangs. */
 export const callsPerBatch = 2_048
 
 /** A sender that has stopped this many threads may have only `suspectBytes` in calls that wait. */
@@ -31,10 +31,10 @@ export class OpenCalls {
   private readonly calls = new Map<number, OpenCall>()
   private lastId = 0
   private unsent: Array<OpenCall> = []
-  /** The batches that a new thread gets first, each of them when the one before is answered. */
+  /** The batches that a new thread gets first, each of them when the one before is complete. */
   private repeated: Array<ReadonlyArray<OpenCall>> = []
   private isRepeating = false
-  /** The number of unanswered calls in the thread. */
+  /** The number of pending calls in the thread. */
   private inThread = 0
   /** The first batch that the thread has got. Undefined after the second one. */
   private onlyBatch: ReadonlyArray<OpenCall> | undefined
@@ -75,22 +75,22 @@ export class OpenCalls {
     return batch
   }
 
-  answer(id: number, outcome: Outcome): void {
+  complete(id: number, outcome: Outcome): void {
     const call = this.calls.get(id)
     if (call === undefined) return
     this.calls.delete(id)
     if (call.isSent) this.inThread--
-    // An answered call must not keep its payload in memory.
+    // A completed call must not keep its payload in memory.
     this.onlyBatch = undefined
     call.done(outcome)
   }
 
-  /** Answers the calls of this hook, or of all hooks, that are not in the thread. */
+  /** Completes the calls of this hook, or of all hooks, that are not in the thread. */
   cancel(outcome: Outcome, hook?: Hook): void {
     const stays = ({ isSent, question }: OpenCall): boolean => isSent || (hook !== undefined && question.hook !== hook)
     this.unsent = this.unsent.filter(stays)
     this.repeated = this.repeated.map((batch) => batch.filter(stays)).filter((batch) => batch.length > 0)
-    for (const { id } of [...this.calls.values()].filter((call) => !stays(call))) this.answer(id, outcome)
+    for (const { id } of [...this.calls.values()].filter((call) => !stays(call))) this.complete(id, outcome)
   }
 
   /** The thread is gone while the call `running` ran, or 0. Returns the call that is to blame, if that is known. */
@@ -115,7 +115,7 @@ export class OpenCalls {
     return found
   }
 
-  /** Sorts all calls into batches for a new thread. Returns the calls that are too many; answer them. */
+  /** Sorts all calls into batches for a new thread. Returns the calls that are too many; complete them. */
   threadReady(): ReadonlyArray<OpenCall> {
     const ranked = [...this.calls.values()].map((call) => ({ call, rank: this.rankOf(call) }))
       .toSorted((one, other) => one.rank - other.rank)

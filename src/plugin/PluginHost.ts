@@ -1,5 +1,5 @@
 // Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (InProcessHost.ts). A host ends
-// with the scope that it was opened in. Its unanswered calls then fail.
+// with the scope that it was opened in. Its pending calls then fail.
 import type { Effect } from "effect"
 import type { Origin } from "../mqtt/Origin.ts"
 import type { Deed, Hook, Outcome, PluginInfo, Question } from "./calls.ts"
@@ -12,7 +12,7 @@ export interface PluginHost {
   ask(question: Question, done: (outcome: Outcome) => void, origin: Origin): void
   /** The calls of this hook that have not begun fail. */
   cancel(hook: Hook): void
-  /** Waits until every call has its answer. */
+  /** Waits until every call has its result. */
   readonly drained: Effect.Effect<void>
 }
 

@@ -1,7 +1,7 @@
 // Runs one plugin: calls its hooks, checks what they return, and gives them their context. pluginThread.ts uses it in
 // the thread of a plugin, and InProcessHost.ts in the broker.
-// Invariants: each question gets one answer, unless the hook keeps the thread busy for ever. An asynchronous hook gets
-// the next message of a publisher only when it has answered the last one, or is late.
+// Invariants: each question gets one result, unless the hook keeps the thread busy for ever. An asynchronous hook gets
+// the next message of a publisher only when it has responded to the last one, or is late.
 import { Buffer } from "node:buffer"
 import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"
 import { HookMessage } from "./HookMessage.ts"
@@ -38,7 +38,7 @@ export class PluginRunner {
     return new PluginRunner(await loadPlugin(start.file, start.name), contextOf(start, deed), start.timeLimitMillis)
   }
 
-  /** Calls `done` at once if the hook answers at once. */
+  /** Calls `done` at once if the hook returns at once. */
   ask(question: Question, done: (outcome: Outcome) => void, id = 0): void {
     const call = { question, done, id }
     if (question.hook !== "onMessage") return void this.run(call)
@@ -48,7 +48,7 @@ export class PluginRunner {
     else if (!this.run(call)) this.queues.set(clientId, [])
   }
 
-  /** Returns false if the answer comes later. */
+  /** Returns false if the result comes later. */
   private run(call: Call): boolean {
     const { done, id, question: { hook, input } } = call
     const message = hook === "onMessage" ? input : undefined

@@ -9,7 +9,7 @@ import { Message } from "../mqtt/Message.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
-import { Answer, brokerSource } from "../publish/Source.ts"
+import { AckMode, brokerSource } from "../publish/Source.ts"
 import { type Deed, startOf } from "./calls.ts"
 import { openGuardWarning } from "./checkPlugins.ts"
 import { HostedPlugin } from "./HostedPlugin.ts"
@@ -28,7 +28,7 @@ interface Entry {
   readonly tally: PluginTally
   inProcess: boolean
   current: HostedPlugin | undefined
-  /** Ends `current` after its last answer. */
+  /** Ends `current` after its last result. */
   retire: Effect.Effect<void>
   /** Why its file cannot be loaded. It is "" if there is no error. */
   error: string
@@ -71,7 +71,7 @@ export class Plugins implements Extension {
     this.settings = settings
     this.limits = messageLimitsOf(settings)
     this.states = new PluginStates(journal)
-    this.queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, publishCapacity)
+    this.queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, publishCapacity)
     this.pipeline = new MessagePipeline({
       topics,
       limits: () => this.limits,
@@ -175,10 +175,10 @@ export class Plugins implements Extension {
       )
       yield* this.replace(entry, plugin, Effect.andThen(plugin.host.drained, Scope.close(scope, Exit.void)))
       const { log } = this.services
-      log.answer("info", "plugin loaded", { plugin: name, version: plugin.info.version || undefined })
+      log.always("info", "plugin loaded", { plugin: name, version: plugin.info.version || undefined })
       const warning = openGuardWarning(name, plugin.info, this.settings.plugins)
       if (warning !== undefined) {
-        log.answer("warning", "plugin lets everybody pass if it fails", { plugin: name, warning })
+        log.always("warning", "plugin lets everybody pass if it fails", { plugin: name, warning })
       }
     })
   }
@@ -204,7 +204,7 @@ export class Plugins implements Extension {
     })
   }
 
-  /** Gives new calls to `next`. The former version answers its calls in the background, and then ends. */
+  /** Gives new calls to `next`. The former version completes its calls in the background, and then ends. */
   private replace(entry: Entry, next: HostedPlugin | undefined, retire = Effect.void): Effect.Effect<unknown> {
     const before = entry.retire
     if (entry.current !== undefined) entry.current.successor = next

@@ -1,7 +1,7 @@
 // Runs a plugin in a thread of its own. The calls of one turn of the broker go to the thread as one batch; that is plain
-// code. A fiber watches the thread. If it does not answer in time, or ends, the call that is to blame fails, and a new
+// code. A fiber watches the thread. If it does not respond in time, or ends, the call that is to blame fails, and a new
 // thread takes the other calls.
-// Invariants: each call is answered once. If no thread can be started, the host tries again until its scope ends.
+// Invariants: each call is completed once. If no thread can be started, the host tries again until its scope ends.
 import { Deferred, Effect, Latch } from "effect"
 import type { Worker } from "node:worker_threads"
 import type { Origin } from "../mqtt/Origin.ts"
@@ -135,8 +135,8 @@ export class ThreadHost implements PluginHost {
       this.send()
     }
     for (const deed of deeds) this.events.deed?.(deed)
-    for (const id of passed) this.calls.answer(id, pass)
-    for (const { id, outcome } of replies) this.calls.answer(id, outcome)
+    for (const id of passed) this.calls.complete(id, pass)
+    for (const { id, outcome } of replies) this.calls.complete(id, outcome)
     if (this.calls.size === 0) this.isIdle.openUnsafe()
     else this.send()
   }
@@ -179,7 +179,7 @@ export class ThreadHost implements PluginHost {
       if (message._tag === "Error") return loaded(Effect.fail(new PluginError(message.reason)))
       this.info = message.info
       this.isReady = true
-      for (const { id } of this.calls.threadReady()) this.calls.answer(id, tooMany)
+      for (const { id } of this.calls.threadReady()) this.calls.complete(id, tooMany)
       this.send()
       loaded(Effect.void)
     })
@@ -221,8 +221,8 @@ export class ThreadHost implements PluginHost {
   private blame({ outcome, running }: Loss): void {
     this.dismiss()
     const guilty = this.calls.threadLost(running)
-    if (guilty !== undefined) this.calls.answer(guilty.id, outcome)
-    else this.events.crashed?.(outcome._tag === "Failed" ? outcome.reason : "its thread does not answer")
+    if (guilty !== undefined) this.calls.complete(guilty.id, outcome)
+    else this.events.crashed?.(outcome._tag === "Failed" ? outcome.reason : "its thread does not respond")
     if (this.calls.size === 0) this.isIdle.openUnsafe()
   }
 

@@ -1,4 +1,4 @@
-// The questions to a plugin and its answers, as plain data that can go to another thread.
+// The questions to a plugin and its results, as plain data that can go to another thread.
 import type { Settings } from "../config/Settings.ts"
 import type { Client, Properties, Subscription } from "./PluginApi.ts"
 

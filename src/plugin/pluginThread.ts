@@ -1,5 +1,5 @@
-// The entry point of the thread of one plugin. It takes batches of calls and answers them in batches.
-// Invariant: `progress` always says which call runs, so the broker knows the cause if the thread stops answering.
+// The entry point of the thread of one plugin. It takes batches of calls and responds to them in batches.
+// Invariant: `progress` always says which call runs, so the broker knows the cause if the thread stops responding.
 import { parentPort, workerData } from "node:worker_threads"
 import { canInterruptThreads, runInterruptibly } from "../platform/busyThreads.ts"
 import { type Batch, unpackCalls } from "./batch.ts"
@@ -34,7 +34,7 @@ export type FromThread =
     readonly isFree: boolean
   }
 
-/** Answers do not wait longer than this for the rest of their batch. */
+/** Results do not wait longer than this for the rest of their batch. */
 const batchMillis = 5
 
 const ownOutcome = (outcome: Outcome): Outcome =>
@@ -61,7 +61,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
     replies = []
     deeds = []
   }
-  /** Sends answers and side effects that occur between two batches. */
+  /** Sends results and side effects that occur between two batches. */
   const flushSoon = (): void => {
     if (isDue || isBusy) return
     isDue = true
@@ -86,7 +86,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
   }
   runner.onRunning = (id) => Atomics.store(progress, 0, id)
   runner.timeLimit.onTick = () => Atomics.add(progress, 2, 1)
-  const answer = (id: number, outcome: Outcome): void => {
+  const respond = (id: number, outcome: Outcome): void => {
     if (outcome._tag === "Pass") passed.push(id)
     else replies.push({ id, outcome: ownOutcome(outcome) })
     if (performance.now() - flushedAt < batchMillis) flushSoon()
@@ -104,7 +104,7 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
       for (const end = performance.now() + batchMillis; next.done !== true; next = calls.next()) {
         if (!canInterruptThreads && performance.now() > end) return
         const { id, question } = next.value
-        runner.ask(question, (outcome) => answer(id, outcome), id)
+        runner.ask(question, (outcome) => respond(id, outcome), id)
       }
     }
     while (next.done !== true && Atomics.load(progress, 3) === 0) runInterruptibly(runSome, interruptMillis)

@@ -57,7 +57,7 @@ const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, p
   reasonForClient: reason
 })
 
-/** Asks about all filters of a packet at once. It does not wait for one answer before it asks the next question. */
+/** Asks about all filters of a packet at once. It does not wait for one result before it asks the next question. */
 const askForAll = (
   plugins: ReadonlyArray<HostedPlugin>,
   client: Subject,
@@ -67,7 +67,7 @@ const askForAll = (
 ): void => {
   const refused = new Set<number>()
   let left = 1
-  const answered = (): void => {
+  const onResult = (): void => {
     if (--left === 0) done(refused)
   }
   subscriptions.forEach(({ denied, qos, topicFilter }, index) => {
@@ -79,8 +79,8 @@ const askForAll = (
         refused.add(index)
         refusedFilter(plugin, client, topicFilter, refusal.reason)
       }
-      answered()
+      onResult()
     })
   })
-  answered()
+  onResult()
 }

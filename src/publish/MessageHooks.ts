@@ -12,20 +12,20 @@ import type { Birth } from "./sparkplug/Births.ts"
  */
 export type HookResult = Message | number
 
-/** Undefined: the answer comes later. */
+/** Undefined: the result comes later. */
 export type MaybeResult = HookResult | undefined
 
 export interface MessageHooks {
   /**
-   * If this returns undefined, the publisher waits with `whenAnswered` and publishes the same message again. Each
+   * If this returns undefined, the publisher waits with `whenDecided` and publishes the same message again. Each
    * publisher has a source of its own and waits for one message at a time.
    */
   run(message: Message, source: Source): MaybeResult
   /**
-   * Calls `done` when the answer is there, never within this call. Returns a function that stops this, or undefined if
+   * Calls `done` when the result is there, never within this call. Returns a function that stops this, or undefined if
    * the source does not wait for a hook.
    */
-  whenAnswered(source: object, done: () => void): (() => void) | undefined
+  whenDecided(source: object, done: () => void): (() => void) | undefined
   /** True if a plugin in a thread wants the topic. Then `runAll` is much cheaper than `run` for each message. */
   takesBatches(topicName: TopicName): boolean
   /** The greatest number of messages for `runAll`. */
@@ -63,13 +63,13 @@ export interface MessagePreparer {
   prepare(message: Message, arrived: Message, source: object): boolean
   /** Returns the `message` of `prepare` if this source has waited with `arrived`. So the plugins get it only once. */
   resume(arrived: Message, source: object): Message | undefined
-  /** Like `MessageHooks.whenAnswered`. */
+  /** Like `MessageHooks.whenDecided`. */
   whenPrepared(source: object, done: () => void): (() => void) | undefined
 }
 
 /** Waits for the hook that has kept a message of this source back. Returns undefined if there is none. */
-export const whenHookAnswers = (hooks: Hooks, source: object, done: () => void): (() => void) | undefined =>
-  hooks.messages?.whenAnswered(source, done) ?? hooks.preparer?.whenPrepared(source, done)
+export const whenHookDecides = (hooks: Hooks, source: object, done: () => void): (() => void) | undefined =>
+  hooks.messages?.whenDecided(source, done) ?? hooks.preparer?.whenPrepared(source, done)
 
 export interface Hooks {
   /** The last message whose topic had a control character, for `emqttd ctl attention`. */

@@ -1,13 +1,13 @@
 // The messages of one publisher without a socket: a will, `$SYS`, the HTTP API or a message rule. A message is usually
-// published at once. If a step needs time for its answer, this message and the next ones wait here in their order.
+// published at once. If a step needs time for its result, this message and the next ones wait here in their order.
 // Other publishers do not wait. Invariant: the queue is bounded; when it is full, the newest message is refused and
 // counted.
 import type { Counters } from "../metrics/Counters.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Scheduler, Task } from "../otp/Scheduler.ts"
-import { whenHookAnswers } from "./MessageHooks.ts"
-import { later, type Publish, type PublishResult, refusedWith, whenAnswered } from "./publish.ts"
+import { whenHookDecides } from "./MessageHooks.ts"
+import { later, type Publish, type PublishResult, refusedWith, whenDecided } from "./publish.ts"
 import type { Source } from "./Source.ts"
 
 export interface PublishQueueParts {
@@ -19,7 +19,7 @@ export interface PublishQueueParts {
 interface Waiting {
   readonly message: Message
   /** Called once, with the result of the message. Read the result at once. */
-  readonly answered: (result: PublishResult) => void
+  readonly onResult: (result: PublishResult) => void
 }
 
 const full = refusedWith(ReasonCode.QuotaExceeded)
@@ -46,22 +46,22 @@ export class PublishQueue implements Task {
     return this.waiting.length
   }
 
-  push(message: Message, answered: (result: PublishResult) => void = ignore): void {
+  push(message: Message, onResult: (result: PublishResult) => void = ignore): void {
     if (this.waiting.length === 0) {
       const result = this.parts.publish(message, this.source)
-      if (result !== later) return answered(result)
-      this.waiting.push({ message, answered })
+      if (result !== later) return onResult(result)
+      this.waiting.push({ message, onResult })
       return this.fetch()
     }
     if (this.waiting.length < this.capacity) {
-      this.waiting.push({ message, answered })
+      this.waiting.push({ message, onResult })
       return
     }
     this.parts.counters.messages_refused_publish_queue_full_total++
-    answered(full)
+    onResult(full)
   }
 
-  /** Publishes the first message again, because the answer for it has arrived. */
+  /** Publishes the first message again, because the result for it has arrived. */
   run(): void {
     const [first] = this.waiting
     if (first === undefined) return
@@ -73,7 +73,7 @@ export class PublishQueue implements Task {
       if (result === later) this.fetch()
       else {
         this.next()
-        first.answered(result)
+        first.onResult(result)
       }
     }
   }
@@ -81,9 +81,9 @@ export class PublishQueue implements Task {
   private fetch(): void {
     const { counters, publish, scheduler } = this.parts
     const again = () => scheduler.enqueue(this)
-    if (whenHookAnswers(publish.hooks, this.source, again) !== undefined) return
+    if (whenHookDecides(publish.hooks, this.source, again) !== undefined) return
     counters.rule_answers_awaited_total++
-    whenAnswered(publish, this.source, again)
+    whenDecided(publish, this.source, again)
   }
 
   private next(): void {

@@ -4,8 +4,8 @@
 import type { Permissions } from "../access/rules/Permissions.ts"
 
 /** The ways to tell a publisher that its message was refused. */
-export const Answer = {
-  /** The publisher gets no answer: a will, the broker itself. */
+export const AckMode = {
+  /** The publisher gets no result: a will, the broker itself. */
   None: 0,
   /**
    * MQTT 3.1 and 3.1.1: PUBACK and PUBREC cannot say why, so a message is refused only when the store cannot take it.
@@ -14,19 +14,19 @@ export const Answer = {
   /** MQTT 5: PUBACK and PUBREC carry a reason code. */
   ReasonCode: 2
 } as const
-export type Answer = (typeof Answer)[keyof typeof Answer]
+export type AckMode = (typeof AckMode)[keyof typeof AckMode]
 
 export interface Source {
   /**
    * The access step asks these rules. It is null for the broker itself, which may publish everything. If
-   * `permissions.publish` returns `awaited`, the answer comes later, and `permissions.fetch` reports its arrival.
+   * `permissions.publish` returns `awaited`, the result comes later, and `permissions.fetch` reports its arrival.
    */
   readonly permissions:
     | (Pick<Permissions, "publish" | "fetch" | "settle"> & Partial<Pick<Permissions, "subject">>)
     | null
   /** The mount point, with which all topics of this publisher begin. */
   readonly mountpoint: string
-  readonly answer: Answer
+  readonly ackMode: AckMode
   /**
    * True if the packet identifier of the message, or the will, is on disk. Then a crash of this node must neither lose
    * the message nor send it to other nodes twice. Read for QoS 2 only.
@@ -42,7 +42,7 @@ export interface Source {
 export const brokerSource: Source = {
   permissions: null,
   mountpoint: "",
-  answer: Answer.None,
+  ackMode: AckMode.None,
   isDurable: false,
   isLocal: false
 }

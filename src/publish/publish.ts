@@ -1,6 +1,6 @@
 // Every message enters the broker here: from clients, wills and the broker itself. The steps run from top to bottom in
 // the publisher's turn. A step may refuse the message, or ask the publisher to try again later. Invariant: a message
-// that is refused, or that waits for an answer, is neither retained nor delivered.
+// that is refused, or that waits for a result, is neither retained nor delivered.
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import type { Decision } from "../access/rules/Rule.ts"
@@ -18,8 +18,8 @@ import { hasDurableSubscriber } from "../router/hasDurableSubscriber.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
-import { type HookResult, type Hooks, whenHookAnswers } from "./MessageHooks.ts"
-import { Answer, type Source } from "./Source.ts"
+import { type HookResult, type Hooks, whenHookDecides } from "./MessageHooks.ts"
+import { AckMode, type Source } from "./Source.ts"
 
 /** Says whether a message was accepted, and what its acknowledgement has to wait for. */
 export interface PublishResult {
@@ -29,7 +29,7 @@ export interface PublishResult {
   readonly receivers: number
   /** The acknowledgement waits until the store has committed this batch; 0: nothing was recorded. */
   readonly batch: number
-  /** The acknowledgement waits for these answers of other nodes; null: it waits for none. */
+  /** The acknowledgement waits for these acks of other nodes; null: it waits for none. */
   readonly forward: Forward | null
   /** The access rule that refused the message. */
   readonly denied: Decision | undefined
@@ -45,7 +45,7 @@ export interface PublishResult {
 
 export interface Publish {
   /**
-   * The result is one object, used again for the next message: read it at once. `hookResult` is the answer of the
+   * The result is one object, used again for the next message: read it at once. `hookResult` is the result of the
    * plugins, if they have seen the message already. A delayed message is only checked now, and then `keep` takes it.
    */
   (message: Message, source: Source, hookResult?: HookResult, keep?: () => PublishResult): PublishResult
@@ -64,8 +64,8 @@ export const refusedWith = (reasonCode: number, denied?: Decision): PublishResul
 })
 
 /**
- * A step needs time for its answer, and nothing was done with the message yet. The publisher keeps the message, and
- * publishes it again when the answer is there. A client's connection has WaitingPublishes for this. Other publishers
+ * A step needs time for its result, and nothing was done with the message yet. The publisher keeps the message, and
+ * publishes it again when the result is there. A client's connection has WaitingPublishes for this. Other publishers
  * have a PublishQueue.
  */
 export const later: PublishResult = refusedWith(ReasonCode.UnspecifiedError)
@@ -74,8 +74,8 @@ export const later: PublishResult = refusedWith(ReasonCode.UnspecifiedError)
  * Waits for the step that returned `later`, then calls `done`, never within this call. Returns a function that cancels
  * the wait.
  */
-export const whenAnswered = ({ hooks }: Publish, source: Source, done: () => void): () => void =>
-  whenHookAnswers(hooks, source, done) ?? source.permissions?.fetch(done) ?? soon(done)
+export const whenDecided = ({ hooks }: Publish, source: Source, done: () => void): () => void =>
+  whenHookDecides(hooks, source, done) ?? source.permissions?.fetch(done) ?? soon(done)
 
 /** Used if a source without permissions has waited for a hook that no longer exists. */
 const soon = (done: () => void): () => void => {
@@ -155,9 +155,9 @@ export const makePublish = (parts: PublishParts): Publish => {
     if (preparer !== null && !preparer.prepare(message, arrived, source)) return later
 
     // 3. Limits: only if the publisher can be told that its message is refused
-    if (source.answer !== Answer.None) {
+    if (source.ackMode !== AckMode.None) {
       if (message.qos > 0 && cannotStore(parts, message, source)) return refuse(counters, unstorable)
-      const refusal = source.answer === Answer.ReasonCode ? refusalOf(parts, message) : undefined
+      const refusal = source.ackMode === AckMode.ReasonCode ? refusalOf(parts, message) : undefined
       if (refusal !== undefined) return refusal
     }
     if (keep !== undefined) return keep()
@@ -177,7 +177,7 @@ export const makePublish = (parts: PublishParts): Publish => {
     // 5. Retain: [MQTT-3.3.1-12] [MQTT5-3.3.1-8] Without RETAIN nothing is stored, removed or replaced. `Sys` itself
     // keeps the messages under `$SYS`.
     if (message.retain && !message.topicName.isSystem) {
-      const isRetained = source.answer === Answer.None
+      const isRetained = source.ackMode === AckMode.None
         ? retainAccepted(parts, message, source)
         : retainer.store(message)
       if (!isRetained) counters.retained_rejected_total++
@@ -211,7 +211,7 @@ export const makePublish = (parts: PublishParts): Publish => {
   return Object.assign(publish, { hooks })
 }
 
-/** Whether the access rules allow the message now, without an answer that has to be fetched. */
+/** Whether the access rules allow the message now, without a result that has to be fetched. */
 export const isAllowed = (message: Message, { mountpoint, permissions }: Source): boolean =>
   permissions === null || decisionOf(permissions, mountpoint, message).allowed
 

@@ -69,7 +69,7 @@ class Waiting implements Task, Waiter {
     forward?.wait(this)
   }
 
-  /** The store has committed or failed, or all other nodes have answered. */
+  /** The store has committed or failed, or all other nodes have responded. */
   wake(): void {
     if (this.isQueued || this.isOver) return
     this.isQueued = true
@@ -81,7 +81,7 @@ class Waiting implements Task, Waiter {
     if (this.isOver) return
     const { journal } = this.parts
     if (this.forward?.settled === true) {
-      // This node has stored the message for a node that did not answer.
+      // This node has stored the message for a node that did not respond.
       this.batch = Math.max(this.batch, this.forward.batch)
       this.forward = null
     }

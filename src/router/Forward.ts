@@ -7,9 +7,9 @@ export interface ForwardWaiter {
 }
 
 export class Forward {
-  /** How many nodes have not answered yet. */
+  /** How many nodes have not responded yet. */
   open = 0
-  /** The batch of the journal that stores the message for a node that did not answer. 0: there is none. */
+  /** The batch of the journal that stores the message for a node that did not respond. 0: there is none. */
   batch = 0
   private waiter: ForwardWaiter | undefined = undefined
 
@@ -17,7 +17,7 @@ export class Forward {
     return this.open === 0
   }
 
-  /** Wakes `waiter` once, when all nodes have answered. */
+  /** Wakes `waiter` once, when all nodes have responded. */
   wait(waiter: ForwardWaiter): void {
     this.waiter = waiter
   }

@@ -1,5 +1,5 @@
 // The subscribers of one topic. The RouteTable makes it, the TopicName keeps it, and the packet path reads it.
-// Invariant: while `table` is set, this is what that table would answer now. After `table` is cleared, the answer is
+// Invariant: while `table` is set, this is what that table would return now. After `table` is cleared, the result is
 // empty, so that an unused topic keeps no session in memory.
 import type { Route } from "./Route.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
@@ -14,7 +14,7 @@ export class Matches {
   forwardedRoutes: ReadonlyArray<Route>
   /** One member of each group gets the message. */
   groups: ReadonlyArray<SharedGroup>
-  /** The table that made this answer. Undefined: the answer is not valid any more. */
+  /** The table that made this result. Undefined: the result is not valid any more. */
   table: object | undefined
 
   constructor(routes: ReadonlyArray<Route>, groups: ReadonlyArray<SharedGroup>, table: object) {

@@ -35,7 +35,7 @@ export interface MessageId {
 export interface ForwardResult {
   /** How many other nodes get the message, and how many members of shared groups there. */
   readonly receivers: number
-  /** The acknowledgement of the message waits for these answers; null: it waits for no other node. */
+  /** The acknowledgement of the message waits for these acks; null: it waits for no other node. */
   readonly forward: Forward | null
 }
 

@@ -29,7 +29,7 @@ export interface Share {
   readonly name: string
 }
 
-/** Replaces a subscriber that has ended, so that an old answer keeps no session in memory. */
+/** Replaces a subscriber that has ended, so that an old result keeps no session in memory. */
 const nobody: Subscriber = { clientId: "", connected: false, deliver: () => {} }
 
 export class Route {

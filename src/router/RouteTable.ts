@@ -1,9 +1,9 @@
-// All subscriptions of this node by topic filter, and a cache of recent answers by topic. Plain code, owned by the
-// Router: only the Router changes it, but any part may read it. Invariant: a cached answer whose `table` is this table
+// All subscriptions of this node by topic filter, and a cache of recent results by topic. Plain code, owned by the
+// Router: only the Router changes it, but any part may read it. Invariant: a cached result whose `table` is this table
 // is what `match` would compute now.
 //
-// A change of a filter without wildcards invalidates the answer for one topic. A change of a filter with wildcards
-// invalidates all answers. The cache is bounded. So invalidating answers never costs more than computing them did.
+// A change of a filter without wildcards invalidates the result for one topic. A change of a filter with wildcards
+// invalidates all results. The cache is bounded. So invalidating results never costs more than computing them did.
 import { isOfClient } from "../config/sessionIds.ts"
 import type { SharedStrategy } from "../config/Settings.ts"
 import { Tally } from "../ledger/Tally.ts"
@@ -23,12 +23,12 @@ export interface RouteTableOptions {
   readonly strategy?: SharedStrategy
   readonly random?: Random
   /**
-   * How many topics the cache holds. When it is full, the oldest answer is removed. An answer takes about 200 bytes.
+   * How many topics the cache holds. When it is full, the oldest result is removed. A result takes about 200 bytes.
    */
   readonly topicCache?: number
   readonly remote?: RemoteRoutes
   readonly queues?: Queues
-  /** Called with the cost of an answer that was not in the cache: the nodes visited plus the subscriptions found. */
+  /** Called with the cost of a result that was not in the cache: the nodes visited plus the subscriptions found. */
   readonly spend?: (visits: number) => void
 }
 
@@ -51,7 +51,7 @@ export class RouteTable {
   private readonly trie = new TopicTrie<Leaf>()
   /** A session may have both "$local/a" and "a". They match the same topics but are two subscriptions. */
   private readonly localTrie = new TopicTrie<Leaf>()
-  private readonly answers = new Map<string, Matches>()
+  private readonly cache = new Map<string, Matches>()
   private oldest: IterableIterator<string> | undefined = undefined
   private readonly found: Array<Leaf> = []
   private readonly memberships = new Tally<Subscriber>()
@@ -142,17 +142,17 @@ export class RouteTable {
   }
 
   /**
-   * Returns the subscribers of a topic. This takes two reads if the topic still has a valid answer from an earlier
+   * Returns the subscribers of a topic. This takes two reads if the topic still has a valid result from an earlier
    * call.
    */
   match(topicName: TopicName): Matches {
     const memo = topicName.route
     if (memo instanceof Matches && memo.table === this) return memo
-    let matches = this.answers.get(topicName.text)
+    let matches = this.cache.get(topicName.text)
     if (matches === undefined) {
-      matches = this.answer(topicName.text)
-      if (this.answers.size >= this.topicCache) this.forgetOldest()
-      this.answers.set(topicName.text, matches)
+      matches = this.compute(topicName.text)
+      if (this.cache.size >= this.topicCache) this.forgetOldest()
+      this.cache.set(topicName.text, matches)
     }
     topicName.route = matches
     return matches
@@ -183,7 +183,7 @@ export class RouteTable {
     return leaf instanceof FilterSubscribers ? leaf.group(parsed.group) : undefined
   }
 
-  /** Called when another table replaces this one. Invalidates all its answers. */
+  /** Called when another table replaces this one. Invalidates all its results. */
   retire(): void {
     this.forgetAll()
   }
@@ -250,7 +250,7 @@ export class RouteTable {
       several.addGroup(group)
       this.changed(filter)
     }
-    // Answers contain the group and not its members, so they stay valid when members join or leave.
+    // Results contain the group and not its members, so they stay valid when members join or leave.
     const existed = group.join(subscriber, subscription)
     if (!existed) {
       this.count(subscriber, filter, 1)
@@ -298,34 +298,34 @@ export class RouteTable {
   }
 
   private changed(filter: string): void {
-    if (this.answers.size === 0) return
+    if (this.cache.size === 0) return
     if (isWildcard(filter)) {
       this.forgetAll()
       return
     }
-    const matches = this.answers.get(filter)
+    const matches = this.cache.get(filter)
     if (matches === undefined) return
     matches.invalidate()
-    this.answers.delete(filter)
+    this.cache.delete(filter)
   }
 
   private forgetAll(): void {
-    if (this.answers.size === 0) return
-    for (const matches of this.answers.values()) matches.invalidate()
-    this.answers.clear()
+    if (this.cache.size === 0) return
+    for (const matches of this.cache.values()) matches.invalidate()
+    this.cache.clear()
     this.oldest = undefined
   }
 
   /** The iterator continues where it stopped, because a Map keeps the order of insertion. It skips deleted entries. */
   private forgetOldest(): void {
-    let next = (this.oldest ??= this.answers.keys()).next()
-    if (next.done === true) next = (this.oldest = this.answers.keys()).next()
+    let next = (this.oldest ??= this.cache.keys()).next()
+    if (next.done === true) next = (this.oldest = this.cache.keys()).next()
     if (next.done === true) return
-    this.answers.get(next.value)?.invalidate()
-    this.answers.delete(next.value)
+    this.cache.get(next.value)?.invalidate()
+    this.cache.delete(next.value)
   }
 
-  private answer(topic: string): Matches {
+  private compute(topic: string): Matches {
     const { found, localTrie, trie } = this
     const before = trie.visits + localTrie.visits
     found.length = 0

@@ -1,6 +1,6 @@
-// The actor that owns the RouteTable. Sessions send it requests to subscribe and unsubscribe, and it answers by a
+// The actor that owns the RouteTable. Sessions send it requests to subscribe and unsubscribe, and it responds by a
 // callback. Publishing does not use the mailbox: it reads the table at once, in the publisher's turn. Invariants: when
-// the answer comes, the table has all subscriptions that the session recorded before its request, even if the router
+// the response comes, the table has all subscriptions that the session recorded before its request, even if the router
 // crashed in between. After a crash, waiting requests are kept, and readers use the old table until the new one is
 // ready.
 import type { SharedStrategy } from "../config/Settings.ts"

@@ -1,4 +1,4 @@
-// Makes the answer for a topic that several filters match: one route for each subscriber, and all shared groups. Used
+// Makes the result for a topic that several filters match: one route for each subscriber, and all shared groups. Used
 // by the RouteTable. The cost is linear in the number of routes and groups, even if one client has thousands of
 // overlapping filters.
 import type { FilterSubscribers } from "./FilterSubscribers.ts"

@@ -30,7 +30,7 @@ export type ConnectionEvent =
   }
 
 export interface ClientConnection {
-  /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the answer to the last one waits for the store. */
+  /** More portions of the same SUBSCRIBE or UNSUBSCRIBE follow. Only the ack of the last one waits for the store. */
   readonly asksMore?: boolean
   /** True while a SUBACK waits in the mailbox of the connection. */
   readonly owesSuback?: boolean
@@ -42,7 +42,7 @@ export interface ClientConnection {
   readonly sessionId: string
   /** The client as the access rules know it. */
   readonly subject: Subject
-  /** The client's permissions, for access rules whose answers take time. */
+  /** The client's permissions, for access rules whose responses take time. */
   readonly asking: { readonly permissions: Permissions }
   readonly version: ProtocolVersion
   /** The address of the client, for the log. */
@@ -83,7 +83,7 @@ export interface ClientConnection {
  */
 export class AdministratorRequest {
   readonly asksMore = false
-  /** Gets the answer once it is on disk: "Subscribed", "Unsubscribed", or "Close" if the session refuses. */
+  /** Gets the response once it is on disk: "Subscribed", "Unsubscribed", or "Close" if the session refuses. */
   readonly post: (event: ConnectionEvent) => void
 
   constructor(post: (event: ConnectionEvent) => void) {
@@ -91,7 +91,7 @@ export class AdministratorRequest {
   }
 }
 
-/** Sends SUBSCRIBE and UNSUBSCRIBE, and gets their answers. */
+/** Sends SUBSCRIBE and UNSUBSCRIBE, and gets their responses. */
 export type Requester = ClientConnection | AdministratorRequest
 
 export type SessionCommand =

@@ -58,7 +58,7 @@ export class DurableState {
     this.changedIn = this.journal.subscription({ session: this.number, ...subscriptionRow(subscription) })
   }
 
-  /** The position in a stream has changed. No answer waits for it: after a crash the client gets messages again. */
+  /** The position in a stream has changed. No ack waits for it: after a crash the client gets messages again. */
   advanced(subscription: Subscription): void {
     if (!this.over) this.journal.subscription({ session: this.number, ...subscriptionRow(subscription) })
   }
@@ -93,7 +93,7 @@ export class DurableState {
     return this.over ? 0 : this.journal.awaitingPubrel(this.number, packetIdentifier, since)
   }
 
-  /** Ends the session in the store. Use it if no answer has to wait for the commit. */
+  /** Ends the session in the store. Use it if no ack has to wait for the commit. */
   leave(): void {
     if (this.over) return
     this.over = true

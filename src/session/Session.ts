@@ -27,7 +27,7 @@ import {
   type SessionHandle
 } from "./ClientConnection.ts"
 import { DurableState, userColumns } from "./DurableState.ts"
-import { type HeldAnswer, HeldAnswers } from "./HeldAnswers.ts"
+import { type HeldAck, HeldAcks } from "./HeldAcks.ts"
 import { Inbox } from "./Inbox.ts"
 import type { MovedMessages } from "./move/MovedMessages.ts"
 import { hasClusterColumns, type MovingSession, SessionMove } from "./move/SessionMove.ts"
@@ -116,7 +116,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   /** How many deliveries are in the store and not in memory, as long as there is no `lazyOutgoing`. */
   private stored = 0
   /** CONNACK, SUBACK and UNSUBACK that wait for the store. */
-  private answers: HeldAnswers | null = null
+  private heldAcks: HeldAcks | null = null
   /** Retained messages go in the next turn, after the connection has written SUBACK. */
   private awaitsSuback = false
 
@@ -210,8 +210,8 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   }
 
   /** True while CONNACK, SUBACK or UNSUBACK has not left yet. */
-  get awaitsAnswer(): boolean {
-    return this.answers !== null || this.awaitsConnack
+  get awaitsAck(): boolean {
+    return this.heldAcks !== null || this.awaitsConnack
   }
 
   // --- the ledger --------------------------------------------------------------------------------------------------
@@ -354,7 +354,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   protected receive(): void {
     if (this.isFinished) return
     const { inbox } = this
-    if (this.answers !== null) this.releaseAnswers(this.answers)
+    if (this.heldAcks !== null) this.releaseAcks(this.heldAcks)
     this.lazyOutgoing?.readBack()
     if (inbox.acknowledgementCount > 0 && this.lazyOutgoing?.exchangesUnread !== true) {
       if (this.isBehind) this.connection?.wake()
@@ -418,7 +418,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
       case "Unsubscribe":
         return unsubscribe(this, command.connection, command.packet)
       case "Unsubscribed":
-        return this.answer({ connection: command.connection, event: command, replays: noReplays })
+        return this.sendAck({ connection: command.connection, event: command, replays: noReplays })
       case "Step":
         return command.run()
       case "End":
@@ -430,7 +430,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   /**
    * The command came too late for this session. A connection that wanted to attach gets another session. A step and an
-   * administrator learn that the session has ended. The other commands need no answer.
+   * administrator learn that the session has ended. The other commands need no ack.
    */
   private refuse(command: SessionCommand): void {
     if (command._tag === "Attach") this.registry.reopen(command, this.clientId)
@@ -484,7 +484,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     inCluster?.attached(sessionPresent, command.connect.cleanStart)
     this.save()
     this.keepWill()
-    this.answer(
+    this.sendAck(
       { connection, event: { _tag: "Attached", session: this, sessionPresent }, replays: noReplays },
       command.batch
     )
@@ -564,23 +564,23 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (!this.isLeaving && !this.isFinished) this.services.groups.takeBack(this)
   }
 
-  // --- answers that wait for the store -----------------------------------------------------------------------------
+  // --- acks that wait for the store -----------------------------------------------------------------------------
 
-  /** Sends an answer to the connection as soon as the store has committed the changes that it confirms. */
-  answer(answer: HeldAnswer, batch = 0): void {
+  /** Sends an ack to the connection as soon as the store has committed the changes that it confirms. */
+  sendAck(ack: HeldAck, batch = 0): void {
     const { journal } = this.services
-    const needed = answer.connection.asksMore === true ? 0 : Math.max(batch, this.durable?.changedIn ?? 0)
-    if (this.answers === null && needed <= journal.committed) return this.give(answer)
-    this.answers ??= new HeldAnswers(journal, this)
-    this.answers.hold(answer, needed)
+    const needed = ack.connection.asksMore === true ? 0 : Math.max(batch, this.durable?.changedIn ?? 0)
+    if (this.heldAcks === null && needed <= journal.committed) return this.give(ack)
+    this.heldAcks ??= new HeldAcks(journal, this)
+    this.heldAcks.hold(ack, needed)
   }
 
-  private releaseAnswers(answers: HeldAnswers): void {
-    for (const answer of answers.takeCommitted()) this.give(answer)
-    if (answers.isEmpty) this.answers = null
+  private releaseAcks(heldAcks: HeldAcks): void {
+    for (const ack of heldAcks.takeCommitted()) this.give(ack)
+    if (heldAcks.isEmpty) this.heldAcks = null
   }
 
-  private give({ event, connection, replays, undo }: HeldAnswer): void {
+  private give({ event, connection, replays, undo }: HeldAck): void {
     if (event._tag === "Attached" && this.services.pendingEnds.areRulesSplit) return this.postLater(connection, event)
     connection.post(event)
     if (undo !== undefined) return this.command(undo)
@@ -599,7 +599,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.awaitsSuback = this.lazyOutgoing !== null
   }
 
-  private postLater(connection: HeldAnswer["connection"], event: ConnectionEvent): void {
+  private postLater(connection: HeldAck["connection"], event: ConnectionEvent): void {
     this.services.pendingEnds.after(this.clientId, () => connection.post(event))
   }
 

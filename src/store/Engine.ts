@@ -211,7 +211,7 @@ export const storeFailure = (kind: StoreFailureKind, message: string): StoreFail
   message
 })
 
-/** True if the store as a whole does not answer at the moment. The same page can be read later. */
+/** True if the store as a whole does not respond at the moment. The same page can be read later. */
 export const mayPass = ({ kind }: StoreFailure): boolean =>
   kind === "full" || kind === "read_only" || kind === "unreachable" || kind === "locked"
 
@@ -274,7 +274,7 @@ export interface Engine {
     limit: number
   ): Effect.Effect<DeliveryPage, StoreFailure>
   /**
-   * The same for several sessions, for the cost of one round trip. The answer ends after `deliveryPageBytes`, so it may
+   * The same for several sessions, for the cost of one round trip. The result ends after `deliveryPageBytes`, so it may
    * have pages only for the first ones. It has at least one.
    */
   readPages?(wanted: ReadonlyArray<PageWanted>): Effect.Effect<ReadonlyArray<DeliveryPage>, StoreFailure>

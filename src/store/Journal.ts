@@ -459,7 +459,7 @@ export class Journal implements Task {
         ...handed.changes,
         messages: messages.filter(({ message }) => !withdrawn.has(message)),
         deliveries: deliveries.filter(({ message }) => !withdrawn.has(message)),
-        // The failed attempt may have succeeded without an answer, so these deliveries are also deleted.
+        // The failed attempt may have succeeded without a response, so these deliveries are also deleted.
         deliveriesDone: [...deliveriesDone, ...deliveries.filter(({ message }) => withdrawn.has(message))]
       }
       this.withdrawn = new Set()

@@ -1,4 +1,4 @@
-// The engine that keeps everything in memory, for `durability = "memory"` and for tests. Its answers are the reference
+// The engine that keeps everything in memory, for `durability = "memory"` and for tests. Its results are the reference
 // for the other engines.
 // Invariant: a message exists exactly as long as a delivery refers to it.
 import { Effect } from "effect"

@@ -1,6 +1,6 @@
-// Requests of sessions to read stored deliveries. Plain code asks, and the reader's fiber answers. Each session has at
+// Requests of sessions to read stored deliveries. Plain code asks, and the reader's fiber responds. Each session has at
 // most one request here.
-// Invariant: every request gets an answer. A failed page is read again and does not block others. An unreadable
+// Invariant: every request gets a response. A failed page is read again and does not block others. An unreadable
 // delivery is skipped and logged, so no session waits for ever.
 import { Effect } from "effect"
 import { type DeliveryPage, type Engine, mayPass, type PageWanted, type StoreFailure, storeFailure } from "./Engine.ts"
@@ -18,9 +18,9 @@ interface Asked {
 }
 
 export class StoreReads {
-  /** All unanswered requests, oldest first. */
+  /** All pending requests, oldest first. */
   private readonly open = new Set<Asked>()
-  /** Unanswered requests that no fiber of the reader has taken yet. */
+  /** Pending requests that no fiber of the reader has taken yet. */
   private ready = new Set<Asked>()
   private idle: Array<() => void> = []
 
@@ -30,7 +30,7 @@ export class StoreReads {
     this.offer(asked)
   }
 
-  /** After a crash of the reader, all unanswered requests start again. */
+  /** After a crash of the reader, all pending requests start again. */
   begin(): void {
     this.idle = []
     this.ready = new Set(this.open)
@@ -67,7 +67,7 @@ export class StoreReads {
     this.idle.shift()?.()
   }
 
-  answer(asked: Asked, page: DeliveryPage): void {
+  complete(asked: Asked, page: DeliveryPage): void {
     if (this.open.delete(asked)) asked.wanted.reply(page)
   }
 }
@@ -104,7 +104,7 @@ export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptio
   }
   const readAlone = (asked: Asked) =>
     Effect.matchEffect(page(asked), {
-      onSuccess: (rows) => Effect.sync(() => reads.answer(asked, rows)),
+      onSuccess: (rows) => Effect.sync(() => reads.complete(asked, rows)),
       onFailure: (failure) => Effect.asVoid(again(asked, failure))
     })
   const readPages = engine.readPages?.bind(engine)
@@ -117,7 +117,7 @@ export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptio
         for (const [index, asked] of group.entries()) {
           const page = pages[index]
           if (page === undefined) return readTogether(group.slice(index))
-          reads.answer(asked, page)
+          reads.complete(asked, page)
         }
         return Effect.void
       },

@@ -1,4 +1,4 @@
-// Lets the control plane wait for a batch: an administrator's command answers when its changes are on disk.
+// Lets the control plane wait for a batch: an administrator's command responds when its changes are on disk.
 import { Effect } from "effect"
 import type { StoreFailure } from "./Engine.ts"
 import type { Journal, Waiter } from "./Journal.ts"

@@ -148,7 +148,7 @@ export class Streams {
       if (stream.settings === undefined || streams.includes(stream.settings)) continue
       stream.settings = undefined
       yield* this.route(stream, [])
-      this.parts.log.answer("info", "stream: removed, its messages stay until they expire", { stream: stream.name })
+      this.parts.log.always("info", "stream: removed, its messages stay until they expire", { stream: stream.name })
     }
     for (const cursor of this.cursors) cursor.seekSoon()
   })

@@ -1,11 +1,11 @@
-// Answers /openapi.json and /docs: the description of the management API for programs and for people. Both need no
+// Responds to /openapi.json and /docs: the description of the management API for programs and for people. Both need no
 // credentials, because they are the same for every broker of this version.
-import type { SitePart, SiteRequest } from "./SiteRequest.ts"
-import { errorAnswer } from "./answers.ts"
 import { Html, html, htmlPage } from "./htmlPage.ts"
 import { type ApiDocument, type JsonSchema, openApi, type Operation } from "./openApi.ts"
 import { exampleOf, exampleRequest, type Schemas } from "./openApiExample.ts"
 import { isKnownHost, type PageRules } from "./pageGuard.ts"
+import { errorResponse } from "./responses.ts"
+import type { SitePart, SiteRequest } from "./SiteRequest.ts"
 
 /** `rules` returns the settings in force. */
 export const docsPart = (rules: () => PageRules): SitePart => (asked) => {
@@ -13,7 +13,7 @@ export const docsPart = (rules: () => PageRules): SitePart => (asked) => {
   if (pathname !== "/openapi.json" && pathname !== "/docs") return undefined
   const { method } = asked.request
   if (method !== "GET" && method !== "HEAD") {
-    return Promise.resolve(errorAnswer(405, "MethodNotAllowed", `${pathname} only answers GET.`, { allow: "GET" }))
+    return Promise.resolve(errorResponse(405, "MethodNotAllowed", `${pathname} only allows GET.`, { allow: "GET" }))
   }
   if (!isKnownHost(asked.request, rules())) return Promise.resolve(unknownHost())
   return Promise.resolve(
@@ -22,7 +22,7 @@ export const docsPart = (rules: () => PageRules): SitePart => (asked) => {
 }
 
 export const unknownHost = (): Response =>
-  errorAnswer(403, "Forbidden", "The broker does not know this host name. Add it to the setting http.hosts.")
+  errorResponse(403, "Forbidden", "The broker does not know this host name. Add it to the setting http.hosts.")
 
 /** The address under which the reader sees the broker. Behind a proxy, the scheme may differ. */
 const addressOf = ({ remote, request }: SiteRequest): string =>
@@ -78,8 +78,8 @@ const operationPart = (
 ${description.split("\n\n").map((paragraph) => html`<p>${paragraph}</p>`)}
 ${fields.length === 0 ? "" : html`<table><tr><th>Field</th><th>In</th><th>Value</th></tr>${fields}</table>`}
 <pre>${curlCommand(address, operation, exampleRequest(method, path, operation, schemas))}</pre>
-<table><tr><th>Status</th><th>Answer</th></tr>
-${Object.entries(responses).map(([status, answer]) => answerRow(status, answer, schemas))}</table>`
+<table><tr><th>Status</th><th>Response</th></tr>
+${Object.entries(responses).map(([status, response]) => responseRow(status, response, schemas))}</table>`
 }
 
 const fieldRow = (name: string, location: string, isRequired: boolean, schema: JsonSchema): Html =>
@@ -91,7 +91,7 @@ const fieldRow = (name: string, location: string, isRequired: boolean, schema: J
     </tr>
   `
 
-const answerRow = (
+const responseRow = (
   status: string,
   { content, description }: Operation["responses"][string],
   schemas: Schemas

@@ -1,6 +1,6 @@
-// The health checks for Kubernetes, containers and load balancers. They need no credentials, answer from memory, and
+// The health checks for Kubernetes, containers and load balancers. They need no credentials, respond from memory, and
 // work before the rest of the site does.
-import { errorAnswer, textAnswer } from "./answers.ts"
+import { errorResponse, textResponse } from "./responses.ts"
 
 export interface HealthCheck {
   readonly name: string
@@ -19,7 +19,7 @@ export interface HealthChecks {
 const alive: ReadonlyArray<HealthCheck> = [{ name: "event_loop", error: undefined }]
 
 /** Returns undefined for other paths. */
-export const answerHealth = (request: Request, health: HealthChecks): Response | undefined => {
+export const healthResponse = (request: Request, health: HealthChecks): Response | undefined => {
   const { pathname, searchParams } = new URL(request.url)
   const checks = pathname === "/livez"
     ? alive
@@ -30,7 +30,7 @@ export const answerHealth = (request: Request, health: HealthChecks): Response |
     : undefined
   if (checks === undefined) return undefined
   if (request.method !== "GET" && request.method !== "HEAD") {
-    return errorAnswer(405, "MethodNotAllowed", "Health checks are GET requests.", { allow: "GET, HEAD" })
+    return errorResponse(405, "MethodNotAllowed", "Health checks are GET requests.", { allow: "GET, HEAD" })
   }
   const excluded = searchParams.getAll("exclude")
   const counted = checks.filter(({ name }) => !excluded.includes(name))
@@ -39,6 +39,6 @@ export const answerHealth = (request: Request, health: HealthChecks): Response |
   const lines = shown.map(({ error, name }) => error === undefined ? `[+] ${name} ok` : `[-] ${name}: ${error}`)
   const headers = { "cache-control": "no-store" }
   return failed.length === 0
-    ? textAnswer(200, [...lines, "ok", ""].join("\n"), headers)
-    : textAnswer(503, [...lines, "failed", ""].join("\n"), { ...headers, "retry-after": "1" })
+    ? textResponse(200, [...lines, "ok", ""].join("\n"), headers)
+    : textResponse(503, [...lines, "failed", ""].join("\n"), { ...headers, "retry-after": "1" })
 }

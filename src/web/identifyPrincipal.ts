@@ -1,6 +1,6 @@
 // Finds out who sends an HTTP request: an API key or an MQTT user, both by Basic authentication. Every request needs
 // one of them, also on this machine, because behind a proxy every visitor looks local.
-// Invariant: no answer says whether the name or the secret was wrong.
+// Invariant: no response says whether the name or the secret was wrong.
 import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
 import { type Authentication, type AuthenticationInForce, chainFor } from "../access/authentication/Authentication.ts"
@@ -15,12 +15,12 @@ import type { HttpRemote } from "../http/HttpServer.ts"
 import type { Principal } from "../manage/Principal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
-import { errorAnswer } from "./answers.ts"
 import { basicCredentials, bearerToken } from "./authorizationHeader.ts"
 import type { KnownPrincipals } from "./KnownPrincipals.ts"
 import type { LoginLinks } from "./loginLinks.ts"
 import { cookieOf, refuseCookie } from "./loginLinksCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
+import { errorResponse } from "./responses.ts"
 
 export interface IdentifyParts {
   readonly keys: ApiKeys
@@ -46,10 +46,10 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
   const checks = new Map<string, ReturnType<typeof principalWithPassword>>()
   const check = (chain: Authentication, credentials: Credentials) => {
     const same = credentialsKey(credentials)
-    const answer = checks.get(same) ??
+    const result = checks.get(same) ??
       principalWithPassword(chain, credentials, settings()).finally(() => checks.delete(same))
-    checks.set(same, answer)
-    return answer
+    checks.set(same, result)
+    return result
   }
   return async (request, remote, options) => {
     const { authentication: { failurePauseMillis }, http: { usersOf } } = settings()
@@ -91,12 +91,12 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
     if (chain.pauseOf(credentials) !== undefined) {
       const seconds = Math.ceil(failurePauseMillis / 1000)
       const message = `There were too many wrong passwords from this address. Try again in ${seconds} seconds.`
-      return errorAnswer(429, "TooManyFailures", message, { "retry-after": String(seconds) })
+      return errorResponse(429, "TooManyFailures", message, { "retry-after": String(seconds) })
     }
     if (key !== undefined) return principalWithKey(key, remote)
     const user = keys.find(name) === undefined ? await check(chain, credentials) : undefined
     if (user === "busy") {
-      return errorAnswer(503, "Busy", "The source of users does not answer at the moment.", { "retry-after": "1" })
+      return errorResponse(503, "Busy", "The source of users does not respond at the moment.", { "retry-after": "1" })
     }
     if (user !== undefined) known.remember(basic, address, user)
     else if (isKnown) known.forget(basic, address)
@@ -116,7 +116,7 @@ const usersMayCall = ({ authentication, http, listeners }: Settings): boolean =>
 
 const unauthorized = (message: string, haveUsers: boolean): Response => {
   const users = !haveUsers ? "" : " To publish and receive, the name and password of an MQTT user also work."
-  return errorAnswer(
+  return errorResponse(
     401,
     "Unauthorized",
     `${message} Send an API key as user name and password (Basic authentication). ` +
@@ -162,7 +162,7 @@ const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, remote: HttpRemo
 }
 
 const banned = (): Response =>
-  errorAnswer(403, "Forbidden", "This user or address is banned. `emqttd ctl bans` lists the bans.")
+  errorResponse(403, "Forbidden", "This user or address is banned. `emqttd ctl bans` lists the bans.")
 
 const principalWithKey = ({ name, role, topics }: ApiKey, { address }: HttpRemote): Principal => ({
   name: `key ${name}`,
@@ -205,7 +205,7 @@ const principalWithPassword = async (
   const { address, listener: name, userName: givenName = "" } = credentials
   const listener = listeners.find((one) => one.name === name)
   if (listener === undefined) return undefined
-  const verdict = await answerOf(chain, credentials)
+  const verdict = await resultOf(chain, credentials)
   if (verdict._tag === "Deny") return isTemporary(verdict.reasonCode) ? "busy" : undefined
   const userName = checkedUserName(credentials, verdict)
   // A client that may connect without a password has no rights here. Otherwise a deleted key would still be let in.
@@ -221,8 +221,8 @@ const principalWithPassword = async (
 const isTemporary = (reasonCode: number): boolean =>
   reasonCode === ReasonCode.ServerBusy || reasonCode === ReasonCode.ServerUnavailable
 
-const answerOf = (chain: Authentication, credentials: Credentials): Promise<Verdict> =>
+const resultOf = (chain: Authentication, credentials: Credentials): Promise<Verdict> =>
   new Promise((resolve) => {
-    const answer = chain.ask(credentials, resolve)
-    if (answer._tag !== "Awaited") resolve(answer)
+    const result = chain.ask(credentials, resolve)
+    if (result._tag !== "Awaited") resolve(result)
   })

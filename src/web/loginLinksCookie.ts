@@ -2,9 +2,9 @@
 // Invariant: a cookie alone changes nothing, because browsers add it to the requests of other pages too. A change needs
 // the Origin of the broker, and the token. Only the broker's own pages can read the token.
 import { createHmac } from "node:crypto"
-import { errorAnswer } from "./answers.ts"
 import { hashOf, type LoginLinks, sessionHours } from "./loginLinks.ts"
 import { isOwnPage } from "./pageGuard.ts"
+import { errorResponse } from "./responses.ts"
 import type { SiteRequest } from "./SiteRequest.ts"
 
 export const tokenHeader = "emqttd-token"
@@ -33,7 +33,7 @@ export const refuseCookie = (secret: string, request: Request): Response | undef
   const isOwn = origin === null ? isReading : isOwnPage(origin, request)
   return isOwn && (isReading || hashOf(token) === hashOf(tokenOf(secret)))
     ? undefined
-    : errorAnswer(403, "Forbidden", "The login of a browser only counts for the dashboard. Programs need an API key.")
+    : errorResponse(403, "Forbidden", "The login of a browser only counts for the dashboard. Programs need an API key.")
 }
 
 /**

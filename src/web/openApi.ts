@@ -69,9 +69,9 @@ const introduction = `The management API of emqttd, which "emqttd ctl" uses too.
 
 Every request needs credentials by Basic authentication: an API key ("emqttd ctl keys add NAME" makes one), or the name and password of an MQTT user. Each operation names the roles that may use it.
 
-In a cluster, one node answers for all. Add the parameter node=NAME to ask one of them.
+In a cluster, one node responds for all. Add the parameter node=NAME to ask one of them.
 
-Bodies are JSON. Times are milliseconds since 1970. Errors have the form {"_tag": "NotFound", "message": "…"}: programs read the status and _tag, and people read the message. Later versions add fields to answers, so ignore fields that you do not know.`
+Bodies are JSON. Times are milliseconds since 1970. Errors have the form {"_tag": "NotFound", "message": "…"}: programs read the status and _tag, and people read the message. Later versions add fields to responses, so ignore fields that you do not know.`
 
 const securitySchemes = {
   api_key: {
@@ -174,7 +174,7 @@ const isNumeric = (ast: SchemaAST.AST | undefined): boolean =>
   ast !== undefined && (SchemaAST.isNumber(ast) || (SchemaAST.isUnion(ast) && ast.types.some(isNumeric)))
 
 /**
- * Shortens the schemas. Also allows extra fields in answers, because later versions may add some. The limits of safe
+ * Shortens the schemas. Also allows extra fields in responses, because later versions may add some. The limits of safe
  * integers say nothing to a reader.
  */
 const tidy = (value: unknown, isRequest = false): unknown => {

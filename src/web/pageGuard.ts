@@ -2,7 +2,7 @@
 // with passwords that the browser remembers. Browsers say which page sends a request (Origin); other programs do not.
 // Invariant: a page of another site changes and reads nothing, unless `http.origins` names its site.
 import { isIP } from "node:net"
-import { errorAnswer } from "./answers.ts"
+import { errorResponse } from "./responses.ts"
 
 export interface PageRules {
   /** `http.origins`. */
@@ -11,11 +11,11 @@ export interface PageRules {
   readonly hosts: ReadonlyArray<string>
 }
 
-/** Returns the answer to a preflight request, or to a page that may not send this request. */
+/** Returns the response to a preflight request, or to a page that may not send this request. */
 export const refusePage = (request: Request, rules: PageRules): Response | undefined => {
   const origin = request.headers.get("origin")
   if (origin === null) {
-    return embeds(request) ? forbidden("Pages of other sites may not embed answers of the API.") : undefined
+    return embeds(request) ? forbidden("Pages of other sites may not embed responses of the API.") : undefined
   }
   if (isOwnPage(origin, request)) {
     // A page with an https origin has shown the certificate of its host. Any other host name may come from DNS
@@ -47,12 +47,12 @@ export const refusePage = (request: Request, rules: PageRules): Response | undef
   )
 }
 
-/** Adds the headers with which a browser lets the page read the answer. */
+/** Adds the headers with which a browser lets the page read the response. */
 export const withOrigin = (request: Request, response: Response, rules: PageRules): Response => {
   if (rules.origins.length === 0) return response
-  // The headers of an answer that came from another node cannot be changed.
+  // The headers of a response that came from another node cannot be changed.
   const headers = new Headers(response.headers)
-  // Caches must not give the answer for one page to another one.
+  // Caches must not give the response for one page to another one.
   headers.append("vary", "origin")
   const origin = request.headers.get("origin")
   if (origin !== null && !isOwnPage(origin, request) && isAllowed(origin, rules)) {
@@ -62,7 +62,7 @@ export const withOrigin = (request: Request, response: Response, rules: PageRule
   return new Response(response.body, { status: response.status, headers })
 }
 
-const forbidden = (message: string): Response => errorAnswer(403, "Forbidden", message)
+const forbidden = (message: string): Response => errorResponse(403, "Forbidden", message)
 
 /**
  * True for an image, a script or a similar part of a page of another site. Browsers send no origin with them, but they
@@ -72,7 +72,7 @@ const embeds = ({ headers }: Request): boolean =>
   headers.get("sec-fetch-mode") === "no-cors" && /^(?:cross|same)-site$/.test(headers.get("sec-fetch-site") ?? "")
 
 /**
- * False if a page of another site may have given its own name to this machine's address (DNS rebinding). Answers
+ * False if a page of another site may have given its own name to this machine's address (DNS rebinding). Responses
  * without credentials need this check.
  */
 export const isKnownHost = (request: Request, { hosts }: PageRules): boolean => {

@@ -1,5 +1,5 @@
-// Answers the requests to the HTTP listener. Each part of the site answers the paths that it knows. This file is loaded
-// at the first request, so a broker without requests spends no memory on it.
+// Responds to the requests to the HTTP listener. Each part of the site responds to the paths that it knows. This file
+// is loaded at the first request, so a broker without requests spends no memory on it.
 // Invariant: only three things need no credentials: the description of the API, the files of the dashboard, and the
 // metrics if `http.open_metrics` allows it. Health checks do not come here.
 import type { HttpHandler } from "../http/HttpServer.ts"
@@ -11,7 +11,6 @@ import { type ManagedNode, showsPayloads } from "../manage/server/ManagedNode.ts
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { lockAdvice, lockReason } from "../store/Losses.ts"
-import { errorAnswer } from "./answers.ts"
 import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
 import { emqxPart } from "./emqx/emqxPart.ts"
@@ -20,6 +19,7 @@ import { tokenHeader } from "./loginLinksCookie.ts"
 import { metricsPart } from "./metrics/metricsPart.ts"
 import { refusePage, withOrigin } from "./pageGuard.ts"
 import { publishPart } from "./publish/publishPart.ts"
+import { errorResponse } from "./responses.ts"
 import type { SitePart, SiteRequest } from "./SiteRequest.ts"
 import { whileAllowed } from "./whileAllowed.ts"
 
@@ -32,13 +32,13 @@ export interface SiteParts extends IdentifyParts {
 export const site = (parts: SiteParts): HttpHandler => {
   const identify = identifyPrincipal(parts)
   const api = allNodes(lazyApi(parts.node, "refuse"), parts.node)
-  const answering: ReadonlyArray<SitePart> = [
+  const siteParts: ReadonlyArray<SitePart> = [
     metricsPart(parts.node, parts.settings),
     docsPart(() => parts.settings().http),
     dashboardPart({ ...parts, api }),
     publishPart(parts.node, api, () => parts.settings().http),
     apiPart(api),
-    // This part comes last, because it answers all paths below /api/v5.
+    // This part comes last, because it responds to all paths below /api/v5.
     emqxPart({ ...parts, api, identify })
   ]
   /** A stream ends when one of these changes. */
@@ -46,11 +46,11 @@ export const site = (parts: SiteParts): HttpHandler => {
     `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${mountpoint}`
   return async (request, remote) => {
     if (parts.node.losses.isLocked) {
-      return errorAnswer(503, "Locked", `Requests are refused, because ${lockReason}. ${lockAdvice}.`)
+      return errorResponse(503, "Locked", `Requests are refused, because ${lockReason}. ${lockAdvice}.`)
     }
     const { closedBecause } = parts.node.catchUp
     if (closedBecause !== undefined) {
-      return errorAnswer(503, "NotReady", `Requests are refused, because ${closedBecause}.`, { "retry-after": "1" })
+      return errorResponse(503, "NotReady", `Requests are refused, because ${closedBecause}.`, { "retry-after": "1" })
     }
     const rules = parts.settings().http
     const refused = refusePage(request, rules)
@@ -69,12 +69,12 @@ export const site = (parts: SiteParts): HttpHandler => {
       return !(found instanceof Response) && rightsOf(found) === rights
     }
     const asked: SiteRequest = { request, url, remote, principal, isStillAllowed }
-    for (const part of answering) {
-      const answer = part(asked)
-      if (answer === undefined) continue
-      const answered = await answer
-      if (upgradeOf(answered) !== undefined) return answered
-      const response = withOrigin(request, answered, rules)
+    for (const part of siteParts) {
+      const pending = part(asked)
+      if (pending === undefined) continue
+      const ofPart = await pending
+      if (upgradeOf(ofPart) !== undefined) return ofPart
+      const response = withOrigin(request, ofPart, rules)
       return rights === undefined ? response : whileAllowed(response, isStillAllowed)
     }
     return withOrigin(request, notFound(url.pathname), rules)
@@ -84,10 +84,10 @@ export const site = (parts: SiteParts): HttpHandler => {
 /** The paths below /api/v2 to /api/v4 are those of EMQ and EMQX. */
 const notFound = (path: string): Response => {
   const text = /^\/api\/v[234]\//.test(path) ? `This broker does not support ${path}.` : `There is nothing at ${path}.`
-  return errorAnswer(404, "NotFound", `${text} /docs describes the API, which is below /api/v1/.`)
+  return errorResponse(404, "NotFound", `${text} /docs describes the API, which is below /api/v1/.`)
 }
 
-/** The management API, which `emqttd ctl` uses too. In a cluster the answers are those of all nodes. */
+/** The management API, which `emqttd ctl` uses too. In a cluster the responses are those of all nodes. */
 const apiPart = (api: ApiHandler): SitePart => ({ principal, request, url }) =>
   url.pathname.startsWith("/api/v1/")
     ? principal().then((found) => found instanceof Response ? found : api(request, found))

@@ -1,9 +1,9 @@
 // The status page of the original and of EMQX: two lines of text that install scripts and uptime monitors look for. It
-// needs no credentials, answers from memory, and says the same as /readyz.
+// needs no credentials, responds from memory, and says the same as /readyz.
 import type { Settings } from "../config/Settings.ts"
 import { nodeOfWorker } from "../config/workerSettings.ts"
-import { errorAnswer, textAnswer } from "./answers.ts"
 import type { HealthChecks } from "./health.ts"
+import { errorResponse, textResponse } from "./responses.ts"
 
 /** The name of the product that HTTP clients of each path expect. */
 const products: ReadonlyMap<string, string> = new Map([
@@ -13,7 +13,7 @@ const products: ReadonlyMap<string, string> = new Map([
 ])
 
 /** Returns undefined for other paths. */
-export const answerStatus = (
+export const statusResponse = (
   request: Request,
   { cluster, node }: Pick<Settings, "cluster" | "node">,
   health: HealthChecks
@@ -22,7 +22,7 @@ export const answerStatus = (
   const product = products.get(pathname)
   if (product === undefined) return undefined
   if (request.method !== "GET" && request.method !== "HEAD") {
-    return errorAnswer(405, "MethodNotAllowed", "The status is a GET request.", { allow: "GET, HEAD" })
+    return errorResponse(405, "MethodNotAllowed", "The status is a GET request.", { allow: "GET, HEAD" })
   }
   const name = (node.worker === 0 ? undefined : nodeOfWorker(node.name)) ?? node.name
   const isRunning = health.ready().every(({ error }) => error === undefined)
@@ -35,5 +35,5 @@ export const answerStatus = (
       status: code,
       headers
     })
-    : textAnswer(code, `Node ${name} is ${broker}\n${product} is ${app}`, headers)
+    : textResponse(code, `Node ${name} is ${broker}\n${product} is ${app}`, headers)
 }

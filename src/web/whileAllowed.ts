@@ -1,12 +1,12 @@
-// Ends a streamed answer when its principal has lost the right to it: the key was deleted or has expired, the password
-// has changed, or the principal is banned.
-// Invariant: a stream goes on only if a check confirms its principal. While the answer of a check is missing, nothing
+// Ends a streamed response when its principal has lost the right to it: the key was deleted or has expired, the
+// password has changed, or the principal is banned.
+// Invariant: a stream goes on only if a check confirms its principal. While a check is pending, nothing
 // is sent.
 
 /** The interval between two checks of the credentials, in ms. The manual promises an end within 5 s. */
 export const checkMillis = 4_000
 
-/** An answer that is not streamed is returned unchanged. */
+/** A response that is not streamed is returned unchanged. */
 export const whileAllowed = (
   response: Response,
   isAllowed: () => Promise<boolean>,

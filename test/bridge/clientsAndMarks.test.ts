@@ -46,13 +46,13 @@ it("a client that claims to be a bridge and repeats a message stops no message o
   for (let count = 0; count < 120; count++) await guest.publish("alarm", "on", { qos: 1 })
   await net.settle()
   await payloadsOf(reader)
-  const answers = await subscriber(here, "answer")
+  const responses = await subscriber(here, "response")
   for (const payload of ["off", "on"]) await sensor.publish("alarm", payload, { qos: 1 })
   await guest.publish("alarm", "another payload", { qos: 1 })
-  await (await there.connect(5)).publish("answer", "on", { qos: 1 })
+  await (await there.connect(5)).publish("response", "on", { qos: 1 })
   await net.settle()
   expect(await payloadsOf(reader)).toEqual(["another payload", "off", "on"])
-  expect(await payloadsOf(answers)).toEqual(["on"])
+  expect(await payloadsOf(responses)).toEqual(["on"])
 })
 
 it("a client that publishes the next marks with the same topic and payload stops no message", async () => {
@@ -73,29 +73,29 @@ it("a client that publishes the next marks with the same topic and payload stops
   expect(await payloadsOf(reader)).toHaveLength(5)
 })
 
-it("an answer with the properties of its question arrives, however long the conversation is", async () => {
-  const [asking, answering] = [await likeBridge(here, "answer"), await likeBridge(there, "question")]
+it("a response with the properties of its question arrives, however long the conversation is", async () => {
+  const [asking, responding] = [await likeBridge(here, "response"), await likeBridge(there, "question")]
   await asking.publish("question", "0", { qos: 1 })
   for (let round = 1; round < 5; round++) {
-    await answering.publish("answer", `answer ${round}`, withMark(await markOf(answering)))
+    await responding.publish("response", `response ${round}`, withMark(await markOf(responding)))
     await asking.publish("question", `question ${round}`, withMark(await markOf(asking)))
   }
-  await answering.receive("publish", { payload: "question 4" })
+  await responding.receive("publish", { payload: "question 4" })
 })
 
-it("an answer with the properties and the payload of its question is a duplicate, which a trace shows", async () => {
+it("a response with the properties and the payload of its question is a duplicate, which a trace shows", async () => {
   const socket = join(there.broker.services.settings.node.dataDir, "emqttd.sock")
-  const url = new URL("http://localhost/api/v1/trace?topic=answer")
+  const url = new URL("http://localhost/api/v1/trace?topic=response")
   const response = await Effect.runPromise(requestHttpSocket(socket, url, { method: "GET", headers: {} }))
   const trace = response.body?.pipeThrough(new TextDecoderStream()).getReader()
-  const answering = await likeBridge(there, "question")
-  const reader = await subscriber(there, "answer")
+  const responding = await likeBridge(there, "question")
+  const reader = await subscriber(there, "response")
   await (await here.connect(4)).publish("question", "same", { qos: 1 })
-  await answering.publish("answer", "same", withMark(await markOf(answering)))
+  await responding.publish("response", "same", withMark(await markOf(responding)))
   expect(await payloadsOf(reader)).toEqual([])
   expect(there.broker.counters.messages_bridged_repeated_total).toBe(1)
   let text = ""
   while (!text.includes("dropped")) text += (await trace?.read())?.value ?? expect.fail(text)
   await trace?.cancel()
-  expect(text).toContain("1 message on answer of the client dropped: it is a duplicate")
+  expect(text).toContain("1 message on response of the client dropped: it is a duplicate")
 })

@@ -51,7 +51,7 @@ const dropped = (broker: RestartedBroker): unknown => {
 const count = (text: string, pattern: RegExp): number => text.match(new RegExp(pattern, "g"))?.length ?? 0
 
 describe("a remote broker that refuses messages", () => {
-  it("answers with a reason code: the message is dropped, and the log names its topic once", async () => {
+  it("responds with a reason code: the message is dropped, and the log names its topic once", async () => {
     const { broker, remote, publish } = await start({})
     for (const payload of ["1", "2", "3"]) {
       await publish(tooDeep, "never")

@@ -68,7 +68,7 @@ it("subscribes again if the remote broker has a new session and its CONNACK was 
   await filtersAfter(1)
   link.cut()
   await (await remote.connect(5, { clientId: "bridge", clean: true })).disconnect()
-  link.breaksAtAnswer = first("connack")
+  link.breaksAtResponse = first("connack")
   link.restore()
   expect(await filtersAfter(2)).toEqual(["in"])
 })

@@ -67,7 +67,7 @@ describe("the status of a bridge", () => {
       const publish = async (count: number, qos: 0 | 1) => {
         const client = await broker.connect(5, { clientId: "sensor" })
         for (let n = 0; n < count; n++) await client.publish("a", "x", { qos })
-        // The answer says that the broker has handled all before it.
+        // The response says that the broker has handled all before it.
         await client.ping()
       }
       await publish(8, 1)
@@ -104,7 +104,7 @@ describe("the status of a bridge", () => {
     }
   })
 
-  it("has the rates of both directions and the time until the remote broker answers", async () => {
+  it("has the rates of both directions and the time until the remote broker responds", async () => {
     const remote = await startInnerBroker()
     const broker = await startInnerBroker(withBridge({
       start: "automatic",
@@ -130,9 +130,9 @@ describe("the status of a bridge", () => {
         const { messagesIn, messagesOut } = await statusOf(broker)
         return messagesIn >= 20 && messagesOut >= 20
       })
-      const { answers, connections: [connection], messagesIn, messagesOut } = await statusOf(broker)
+      const { ackTimes, connections: [connection], messagesIn, messagesOut } = await statusOf(broker)
       assert.deepStrictEqual([messagesIn, messagesOut], [20, 20])
-      assert.isAtLeast(answers.counts.reduce((sum, count) => sum + count), 1)
+      assert.isAtLeast(ackTimes.counts.reduce((sum, count) => sum + count), 1)
       assert.isNumber(connection?.roundTripMillis)
     } finally {
       await broker.stop()

@@ -59,7 +59,7 @@ describe("a ban", () => {
     }
   )
 
-  it("by address: closed unanswered at the door, one line; a ban that has ended holds for nobody", async () => {
+  it("by address: closed without a response at the door, one line; a ban that has ended holds for nobody", async () => {
     const broker = await start()
     const { bans, counters, scheduler } = broker.broker.services
     bans.add(ban("address", "127.0.0.0/8"))

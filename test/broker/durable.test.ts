@@ -220,7 +220,7 @@ describe.each(ways)("after a %s", (way) => {
     const first = await broker.durable(5, "s")
     await first.subscribe("q", 1)
     await first.disconnect({ properties: { sessionExpiryInterval: 0 } })
-    // DISCONNECT has no answer; one that waits for a later batch tells that it is committed.
+    // DISCONNECT has no response; one that waits for a later batch tells that it is committed.
     await broker.durable(5, "other")
     await broker[way]()
     const again = await broker.durable(5, "s")

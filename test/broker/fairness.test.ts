@@ -23,7 +23,7 @@ describe("a request with thousands of filters", () => {
   const count = 3_000
   const filters = Array.from({ length: count }, (_, n) => `many/${n}/+`)
 
-  /** Sends the request; returns the reason codes of its one answer, and how many filters the router was asked for at a time. */
+  /** Sends the request; returns the reason codes of its one response, and how many filters the router was asked for at a time. */
   const portionsOf = async (request: Buffer) => {
     const { router } = inner.broker.services
     const { subscribe, unsubscribe } = router
@@ -42,13 +42,13 @@ describe("a request with thousands of filters", () => {
       properties: { sessionExpiryInterval: 100 }
     })
     client.send(request)
-    const answer = await client.nextFrame()
+    const response = await client.nextFrame()
     await client.disconnect()
     Object.assign(router, { subscribe, unsubscribe })
-    return { header: answer[0], codes: [...answer.subarray(6)], portions }
+    return { header: response[0], codes: [...response.subarray(6)], portions }
   }
 
-  it("[MQTT-3.8.4-4] SUBSCRIBE is done a thousand filters at a time, and answered once", async () => {
+  it("[MQTT-3.8.4-4] SUBSCRIBE is done a thousand filters at a time, and acknowledged once", async () => {
     const requests = filters.flatMap((filter, n) => [text(filter), Buffer.of(n % 3)])
     const { codes, header, portions } = await portionsOf(frame(0x82, "00 01", props(5), ...requests))
     assert.strictEqual(header, 0x90)

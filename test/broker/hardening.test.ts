@@ -12,7 +12,7 @@ describe("hardening", () => {
   })
   afterEach(() => inner.stop())
 
-  it("a SUBSCRIBE with the same filter 200,000 times is answered once each and holds nobody up", async () => {
+  it("a SUBSCRIBE with the same filter 200,000 times is acknowledged once each and holds nobody up", async () => {
     const client = await inner.connect(4)
     const entry = bytes(text("x"), "00")
     client.send(frame(0x82, "00 09", Buffer.concat(Array.from({ length: 200_000 }, () => entry))))

@@ -27,7 +27,7 @@ beforeAll(async () => {
 })
 afterAll(() => broker.stop())
 
-/** What a client does to reach the limit; the broker has answered it or closed the connection then. */
+/** What a client does to reach the limit; the broker has responded to it or closed the connection then. */
 type Reach = () => Promise<unknown>
 
 const publishing =

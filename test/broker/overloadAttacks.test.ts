@@ -1,6 +1,6 @@
-// The service of connected clients while strangers attack: nothing lost, everything answered. A broker of its own process and an attacker of
-// its own; three seconds each, or EMQTTD_OVERLOAD_SECONDS (`make test-overload` takes 30). Latency is printed, not
-// asserted.
+// The service of connected clients while strangers attack: nothing lost, everything acknowledged. A broker of its own
+// process and an attacker of its own; three seconds each, or EMQTTD_OVERLOAD_SECONDS (`make test-overload` takes 30).
+// Latency is printed, not asserted.
 import { assert, describe, it } from "@effect/vitest"
 import { type Conditions, type Measured, tlsListener, underAttack } from "../../scripts/overload/underAttack.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
@@ -10,10 +10,10 @@ const timeout = seconds * 1000 + 60_000
 
 const measured = async (conditions: Omit<Conditions, "seconds">): Promise<Measured> => {
   const result = await underAttack({ ...conditions, seconds })
-  const { broken, lost, p50, p99, sent, unanswered } = result.service
+  const { broken, lost, p50, p99, sent, pending } = result.service
   console.log(`${conditions.attack}: ${sent} messages, p50 ${p50} ms, p99 ${p99} ms`)
   assert.isAbove(sent, 0)
-  assert.deepStrictEqual({ lost, unanswered, broken }, { lost: 0, unanswered: 0, broken: 0 })
+  assert.deepStrictEqual({ lost, pending, broken }, { lost: 0, pending: 0, broken: 0 })
   return result
 }
 const reached = ({ status }: Measured): ReadonlyArray<string> => status.overload.map(({ setting }) => setting)

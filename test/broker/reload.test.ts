@@ -11,7 +11,7 @@ import { hashPassword } from "../../src/access/authentication/passwords/verifyPa
 import { makeUser } from "../../src/access/users/makeUser.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
-import { heldAnswer } from "../support/heldAnswer.ts"
+import { heldAck } from "../support/heldAck.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
 
@@ -117,12 +117,12 @@ describe("a reload of the rules", () => {
     const first = await broker.connect(5, kept("c"))
     for (const filter of ["secret/a", "open/a"]) await first.subscribe(filter)
     await first.disconnect()
-    const attached = heldAnswer(broker.session("c"))
+    const attached = heldAck(broker.session("c"))
     const client = await broker.open(5)
     client.sendConnect(kept("c"))
-    const answer = await attached
+    const respond = await attached
     await reload(broker, noSecrets)
-    answer()
+    respond()
     await client.receive("connack", { sessionPresent: true })
     await settle(client)
     assert.deepStrictEqual(filters(broker, "c"), ["open/a"])

@@ -30,10 +30,10 @@ describe("a slow consumer", () => {
     let seen = 0
     await new Promise<void>((resolve, reject) => {
       socket.on("error", reject)
-      socket.on("data", function answered(chunk) {
+      socket.on("data", function responded(chunk) {
         seen += chunk.length
         if (seen < 9) return
-        socket.off("data", answered)
+        socket.off("data", responded)
         resolve()
       })
     })

@@ -79,7 +79,7 @@ const away = async () => {
 }
 
 describe("while the store is slow", () => {
-  it("store.max_held_answers: a publisher with so many answers waiting is not read, and is answered in the end", async () => {
+  it("store.max_held_answers: a publisher with so many acks waiting is not read, and is acknowledged in the end", async () => {
     await begin({ maxHeldAnswers: 4 })
     const other = await away()
     const { counters } = broker.broker
@@ -111,7 +111,7 @@ describe("while the store is slow", () => {
     while (counters.connections_held_total === 0) await other.ping()
     expect(services.journal.pendingBytes).toBeGreaterThan(MIB)
     expect(services.journal.pendingBytes).toBeLessThan(2 * MIB)
-    // Nothing is to be answered here: the first goes in, the second waits.
+    // Nothing is to be acknowledged here: the first goes in, the second waits.
     for (const topic of ["r/1", "r/2"]) retaining.send(publishBytes(5, 0x31, topic, { payload: "kept" }))
     while (counters.connections_held_total === 1) await other.ping()
     await other.ping()

@@ -95,7 +95,7 @@ describe("a defect", () => {
     await unharmed()
   })
 
-  it("in the router: it is restarted, subscriptions still match, the request is answered, nobody is disconnected", async () => {
+  it("in the router: it is restarted, subscriptions still match, the request gets a response, nobody is disconnected", async () => {
     const unharmed = await bystanders()
     const client = await inner.connect(5)
     await client.subscribe("before/#", 0)
@@ -143,7 +143,7 @@ describe("a defect", () => {
     await unharmed()
   })
 
-  it("in the registry: CONNECTs that come after it are answered", async () => {
+  it("in the registry: CONNECTs that come after it get a response", async () => {
     const unharmed = await bystanders()
     Object.defineProperty(inner.broker.sessions, "open", { value: boom, configurable: true })
     const lost = await inner.open()

@@ -25,7 +25,7 @@ const askInProcess = (...args: ReadonlyArray<string>) => runInProcess(["acl", "t
 const good = ["--config", "good.toml"]
 
 describe("emqttd acl test", () => {
-  const answers: ReadonlyArray<readonly [args: ReadonlyArray<string>, answer: string]> = [
+  const results: ReadonlyArray<readonly [args: ReadonlyArray<string>, result: string]> = [
     [[...good, "--user", "bob", "--address", "10.0.0.1", "publish", "plant/a"], "allow: acl.config:1"],
     [[...good, "--user", "eve", "--address", "10.0.0.1", "publish", "plant/a"], "deny: acl.config:2"],
     [[...good, "--listener", "tls", "--qos", "2", "publish", "big/a"], "deny: rules.toml:1"],
@@ -57,16 +57,16 @@ describe("emqttd acl test", () => {
     await new Promise((resolve) => server.close(resolve))
     const away = await askInProcess(...asked, "a/b")
     assert.deepStrictEqual([away.stdout, away.code], [
-      `deny: http cannot answer (auth_http.acl_on_failure = "deny")\n`,
+      `deny: http cannot respond (auth_http.acl_on_failure = "deny")\n`,
       1
     ])
     const invalid = await askInProcess("--set", "authorization.sources=http", "publish", "a")
     assert.deepStrictEqual([invalid.code, invalid.stderr.includes("auth_http.acl_req: needed by")], [78, true])
   })
 
-  it.each(answers)("%j: %s", async (args, answer) => {
+  it.each(results)("%j: %s", async (args, result) => {
     const { code, stderr, stdout } = await ask(...args)
-    assert.deepStrictEqual([stdout, stderr, code], [`${answer}\n`, "", answer.startsWith("allow") ? 0 : 1])
+    assert.deepStrictEqual([stdout, stderr, code], [`${result}\n`, "", result.startsWith("allow") ? 0 : 1])
   })
 
   it("files with errors: every one of them, exit 78; `emqttd check` says the same", async () => {

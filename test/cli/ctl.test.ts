@@ -160,10 +160,10 @@ describe("emqttd ctl", () => {
     }
   )
 
-  it("names that do not fit into a path get an answer of one line", async () => {
+  it("names that do not fit into a path get a response of one line", async () => {
     const asked = [["users", "delete", ".."], ["keys", "delete", "."], ["keys", "add", ".."], ["clients", "kick", ".."]]
-    const answers = await Promise.all(asked.map((args) => ask(...args)))
-    assert.deepStrictEqual(answers.map(({ code, stderr }) => `${code} ${stderr}`), [
+    const responses = await Promise.all(asked.map((args) => ask(...args)))
+    assert.deepStrictEqual(responses.map(({ code, stderr }) => `${code} ${stderr}`), [
       "1 emqttd: there is no user ..\n",
       "1 emqttd: there is no key . in the store\n",
       `1 emqttd: the name of a key cannot be "." or ".."\n`,
@@ -293,7 +293,7 @@ describe("emqttd ctl", () => {
     assert.deepStrictEqual(none, {
       code: 69,
       stdout: "",
-      stderr: `emqttd: no node answers on ${path.join(fs.realpathSync(directory), "empty/emqttd.sock")}. ` +
+      stderr: `emqttd: no node responds on ${path.join(fs.realpathSync(directory), "empty/emqttd.sock")}. ` +
         "Start it, or name its data directory with --data or its socket with --socket.\n"
     })
     assert.deepStrictEqual([off.code, off.stderr], [

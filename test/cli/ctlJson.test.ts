@@ -25,7 +25,7 @@ it.each([
   ["clients list --sort size", 2, "Invalid", /--sort.*\nTry 'emqttd ctl clients list --help'/],
   ["nothing", 2, "Invalid", /^Unknown subcommand/],
   ["status --url URL --key a:b", 1, "Unauthorized", /keys add/],
-  ["status --socket missing.sock", 69, "Unavailable", /^no node answers/]
+  ["status --socket missing.sock", 69, "Unavailable", /^no node responds/]
 ])("%s prints its error as JSON on stderr", async (words, exitCode, tag, text) => {
   const { code, stderr, stdout } = await ctl(words)
   const { _tag, message } = JSON.parse(stderr)

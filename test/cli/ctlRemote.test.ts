@@ -56,11 +56,14 @@ describe("emqttd ctl --url", { timeout: 300_000 }, () => {
     try {
       // Without a time limit between the nodes, ctl would give up after 10 s.
       const list = await ctl("clients", "list", "--json")
-      assert.deepInclude(list, { code: 0, stderr: "emqttd: b@test has not answered: it did not answer in time\n" })
-      assert.deepStrictEqual(JSON.parse(list.stdout).missing, [{ node: "b@test", reason: "it did not answer in time" }])
+      assert.deepInclude(list, { code: 0, stderr: "emqttd: b@test has not responded: it did not respond in time\n" })
+      assert.deepStrictEqual(JSON.parse(list.stdout).missing, [{
+        node: "b@test",
+        reason: "it did not respond in time"
+      }])
       const kick = await ctl("clients", "kick", "on-b")
       assert.deepInclude(kick, { code: 69, stdout: "" })
-      assert.match(kick.stderr, /do not have it. These have not answered: b@test/)
+      assert.match(kick.stderr, /do not have it. These have not responded: b@test/)
     } finally {
       b.process.signal("SIGCONT")
     }

@@ -1,4 +1,4 @@
-// `emqttd ctl reload` as a process, against a broker as a process: what came of it is its answer.
+// `emqttd ctl reload` as a process, against a broker as a process: what came of it is its response.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as net from "node:net"
@@ -77,11 +77,11 @@ const connects = (port: number): Promise<boolean> =>
 
 describe("SIGHUP", () => {
   const file = () => path.join(directory, "emqttd.toml")
-  /** Its answer in the log. */
-  const hangUp = (answer: RegExp) => {
+  /** Its response in the log. */
+  const hangUp = (response: RegExp) => {
     const from = broker?.stderr.length ?? 0
     broker?.signal("SIGHUP")
-    return broker?.until(String(answer), (stderr) => answer.exec(stderr.slice(from)))
+    return broker?.until(String(response), (stderr) => response.exec(stderr.slice(from)))
   }
   const readAgain = /settings read again/
 
@@ -134,7 +134,7 @@ describe("SIGHUP", () => {
     fs.rmSync(file())
   })
 
-  it("is answered after one that met a file that is nested too deeply", async () => {
+  it("gets a response after one that met a file that is nested too deeply", async () => {
     write("emqttd.toml", `a = ${"[".repeat(100_000)}${"]".repeat(100_000)}`)
     await hangUp(/settings not changed: emqttd\.toml:1: syntax: nested deeper than 32 levels/)
     settings()

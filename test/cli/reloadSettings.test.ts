@@ -30,8 +30,8 @@ describe("a reload", () => {
         loaded,
         Effect.as(crashIn("read"), loaded)
       )
-      const answers = [yield* reload, yield* reload, yield* reload]
-      assert.deepStrictEqual(answers.map(({ faults }) => faults), [
+      const responses = [yield* reload, yield* reload, yield* reload]
+      assert.deepStrictEqual(responses.map(({ faults }) => faults), [
         ["reading the settings again failed: RangeError: crash in read"],
         ["reading the settings again failed: RangeError: crash in change"],
         []

@@ -159,7 +159,7 @@ describe("workers", { timeout: 300_000 }, () => {
     expect((await trace.ended).code).toBe(0)
   })
 
-  it("while one is away ctl answers for the others and names it; when the parent is killed they end", async () => {
+  it("while one is away ctl responds for the others and names it; when the parent is killed they end", async () => {
     const node = await start()
     const clients = await node.spread()
     const pids = (await node.status()).workers.map((one) => one.process)
@@ -167,13 +167,13 @@ describe("workers", { timeout: 300_000 }, () => {
       const folder = away === 1 ? node.directory : path.join(node.directory, `worker-${away}`)
       fs.renameSync(path.join(folder, "emqttd.sock"), path.join(folder, "away"))
       const reason = new RegExp(
-        `^emqttd: worker ${away} of the node does not answer on .*\\. It is starting, or restarting`
+        `^emqttd: worker ${away} of the node does not respond on .*\\. It is starting, or restarting`
       )
       const status = await node.ctlInProcess("status")
       expect(status).toMatchObject({ code: 0 })
       expect(status.stderr).toMatch(reason)
       expect(status.stdout).toMatch(/^health +ok$/m)
-      expect(status.stdout).toMatch(new RegExp(`^${away} +does not answer `, "m"))
+      expect(status.stdout).toMatch(new RegExp(`^${away} +does not respond `, "m"))
       // What all have alike any of them says; what all have to do wants all.
       expect(await node.ctlInProcess("bans", "list")).toMatchObject({ code: 0, stderr: "" })
       if (away === 2) {
@@ -200,7 +200,7 @@ describe("workers", { timeout: 300_000 }, () => {
     await until(() => !pids.some(isAlive))
     const nobody = await node.ctlInProcess("status")
     expect(nobody).toMatchObject({ code: 69, stdout: "" })
-    expect(nobody.stderr).toMatch(/^emqttd: no node answers on .*emqttd\.sock\. Start it/)
+    expect(nobody.stderr).toMatch(/^emqttd: no node responds on .*emqttd\.sock\. Start it/)
   })
 
   it(
@@ -239,7 +239,7 @@ describe("workers", { timeout: 300_000 }, () => {
     }
   )
 
-  it("SIGTERM ends one that does not answer after node.shutdown_timeout and two seconds, with a line in the log", async () => {
+  it("SIGTERM ends one that does not respond after node.shutdown_timeout and two seconds, with a line in the log", async () => {
     const node = await start("--set", "node.shutdown_timeout=1s")
     const pids = (await node.status()).workers.map((one) => one.process)
     process.kill(pids[1] ?? 0, "SIGSTOP")

@@ -4,7 +4,7 @@ import type { Broker } from "../../src/app/Broker.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { resources } from "../../src/manage/Api.ts"
 
-// Vitest compiles a file at its first import. That must not count towards the time in which a node has to answer.
+// Vitest compiles a file at its first import. That must not count towards the time in which a node has to respond.
 await Promise.all([import("../../src/manage/server/webHandler.ts"), ...resources.map(({ load }) => load())])
 
 const roles = ["administrator", "viewer", "publisher"] as const

@@ -128,7 +128,7 @@ describe("Directory", () => {
     assert.strictEqual(b.directory.heldCount, 0)
   })
 
-  it("without an answer a node serves its client, and says so when there is a link again", () => {
+  it("without a response a node serves its client, and says so when there is a link again", () => {
     const { network, nodes: [a, b], nodes: all } = nodes("a", "b")
     if (a === undefined || b === undefined) throw new Error()
     const key = Array.from({ length: 100 }, (_, index) => `k${index}`).find((one) =>
@@ -195,7 +195,7 @@ describe("Directory", () => {
     const after = keys.slice(5).map((key) => a.claim(key))
     network.advance(500)
     for (const granted of [...underWay, ...after]) assert.deepStrictEqual(granted.map(({ from }) => from), ["b"])
-    assert.strictEqual(a.directory.claims.unanswered, 0)
+    assert.strictEqual(a.directory.claims.timedOut, 0)
   })
 
   const keysOf = (member: string, count: number, tail = "") =>
@@ -316,7 +316,7 @@ describe("Directory", () => {
     network.congest("a", "c", false)
     network.advance(10)
     assert.strictEqual(total(all), 1)
-    // The answer to b and the order to a.
+    // The response to b and the order to a.
     for (const peer of ["a", "b"]) network.congest("c", peer, true)
     const granted = b.claim(key)
     network.advance(500)

@@ -52,7 +52,7 @@ describe("DirectoryTable", () => {
     const directory = new DirectoryTable(
       new HybridClock(() => 1),
       {
-        answer: ({ claimant, request }, token, from) =>
+        respond: ({ claimant, request }, token, from) =>
           said.push(`${claimant}#${request} ${token === 0 ? "superseded" : from === "" ? "alone" : `from ${from}`}`),
         yieldTo: (holder, clientId, _, to, wanted) =>
           said.push(`${holder} gives ${clientId} to ${to}, ${["state", "end", "merge"][wanted]}`),

@@ -1,4 +1,4 @@
-// A node keeps the answers and orders that a full link refuses.
+// A node keeps the responses and orders that a full link refuses.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { FrameQueue } from "../../src/cluster/sessions/gossip/FrameQueue.ts"

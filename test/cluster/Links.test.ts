@@ -238,8 +238,8 @@ describe("Links", () => {
     const message = Buffer.from([0, 0, 0, 2, FrameKind.Messages, 0x78])
     const intruder = connect(a.port, "127.0.0.1")
     sockets.push(intruder)
-    const answer: Array<Buffer> = []
-    intruder.on("data", (chunk: Buffer) => answer.push(chunk))
+    const response: Array<Buffer> = []
+    intruder.on("data", (chunk: Buffer) => response.push(chunk))
     let closed = false
     intruder.on("close", () => {
       closed = true
@@ -249,8 +249,8 @@ describe("Links", () => {
     await until(() => closed)
     assert.deepStrictEqual(a.seen, [])
     const kinds = [
-      answer[0]?.readUInt8(4),
-      Buffer.concat(answer).includes(Buffer.from([FrameKind.Refused, Refusal.Malformed]))
+      response[0]?.readUInt8(4),
+      Buffer.concat(response).includes(Buffer.from([FrameKind.Refused, Refusal.Malformed]))
     ]
     assert.deepStrictEqual(kinds, [FrameKind.Challenge, true])
 

@@ -91,7 +91,7 @@ describe("Membership", () => {
     }
   })
 
-  it("a member that does not answer is found dead although its links are up", () => {
+  it("a member that does not respond is found dead although its links are up", () => {
     const swarm = joined(3)
     for (const other of [a, c]) swarm.network.stall(b, other)
     assert.isDefined(swarm.until(() => swarm.agree(b, "dead", [a, c]), 20_000))
@@ -105,7 +105,7 @@ describe("Membership", () => {
     const swarm = joined(2)
     const sleeper = swarm.members.get(a)
     assert.isDefined(sleeper)
-    // It has sent a probe, and is paused before the answer arrives.
+    // It has sent a probe, and is paused before the response arrives.
     swarm.network.stall(a, b)
     swarm.advance(1_000)
     sleeper.membership.tick(swarm.network.now + 60_000)
@@ -211,7 +211,7 @@ describe("MemberTable", () => {
     }
   })
 
-  it("a member that answers between two suspicions gets the whole time again", () => {
+  it("a member that responds between two suspicions gets the whole time again", () => {
     const table = new MemberTable(10, 1e9)
     table.apply(entry(1, 0, "suspect"), 1_000)
     table.apply(entry(1, 0, "suspect"), 4_000)

@@ -90,7 +90,7 @@ describe("SendQueue", () => {
     assert.isTrue(queue.push(FrameKind.Messages, Buffer.alloc(200_000)), "one frame always fits")
   })
 
-  it("still accepts requests and answers about sessions when it is full for others", () => {
+  it("still accepts requests and responses about sessions when it is full for others", () => {
     const queue = new SendQueue(100_000, 1_000_000)
     queue.push(FrameKind.Messages, Buffer.alloc(99_990))
     for (const kind of [FrameKind.Messages, FrameKind.SessionPart, FrameKind.RetainedDelta, FrameKind.Announce]) {

@@ -1,4 +1,4 @@
-// One node answers the HTTP API for all, in a cluster of three brokers in this process.
+// One node serves the HTTP API for all, in a cluster of three brokers in this process.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { ApiClient, withHttp } from "./ApiClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
@@ -94,7 +94,7 @@ describe("the HTTP API of a cluster", { timeout: 120_000 }, () => {
     assert.deepStrictEqual(nodes.map(({ broker }) => broker.clusteredNode?.state), ["left", "member", "member"])
   })
 
-  it("names a node that is dead, and what the others know is still an answer", async () => {
+  it("names a node that is dead, and what the others know is still a response", async () => {
     await cluster.kill("c")
     await cluster.sees("a", "c", false)
     await until("c is dead", () => nodes[0]!.broker.clusteredNode?.membership.status("c") === "dead")

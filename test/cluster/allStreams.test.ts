@@ -53,7 +53,7 @@ describe("a trace over HTTP", { timeout: 120_000 }, () => {
     await events.close()
   })
 
-  it("of one node comes through another one, and an error is an answer", async () => {
+  it("of one node comes through another one, and an error is a response", async () => {
     const events = new Events(await open("/api/v1/trace?topic=t&node=b"))
     await events.until(/following/)
     const client = await nodes[1]!.connect(5, { clientId: "on-b" })

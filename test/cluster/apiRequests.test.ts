@@ -1,7 +1,7 @@
-// Requests between nodes in memory: answers of any length, nodes that are silent, and links that break.
+// Requests between nodes in memory: responses of any length, nodes that are silent, and links that break.
 import { assert, beforeEach, describe, it } from "@effect/vitest"
 import { ApiRequests, mostForPeer } from "../../src/cluster/requests/ApiRequests.ts"
-import type { ApiAnswer, ApiRequest } from "../../src/cluster/requests/requestFrames.ts"
+import type { ApiRequest, ApiResponse } from "../../src/cluster/requests/requestFrames.ts"
 import { PeerRequests } from "../../src/cluster/requests/PeerRequests.ts"
 import { requestKind } from "../../src/cluster/requests/RequestKind.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
@@ -35,54 +35,54 @@ const start = (version = 2) => {
 }
 beforeEach(() => start())
 
-/** Lets time pass until the answer is there. */
-const settled = async <A>(answer: Promise<A>): Promise<A> => {
+/** Lets time pass until the response is there. */
+const settled = async <A>(response: Promise<A>): Promise<A> => {
   let isOver = false
-  void answer.finally(() => isOver = true)
+  void response.finally(() => isOver = true)
   while (!isOver) {
     network.advance(10)
     await new Promise((resolve) => setImmediate(resolve))
   }
-  return answer
+  return response
 }
 
-const ok = (body: Uint8Array): ApiAnswer => ({ status: 200, headers: [["content-type", "text/plain"]], body })
+const ok = (body: Uint8Array): ApiResponse => ({ status: 200, headers: [["content-type", "text/plain"]], body })
 
 describe("requests between nodes", () => {
-  it("arrive as they were sent, and so does an answer of many frames", async () => {
+  it("arrive as they were sent, and so does a response of many frames", async () => {
     const long = Buffer.alloc(3_000_000, "0123456789abc")
     const got: Array<unknown> = []
-    requests.b.answer = (asked, limitMillis) => {
+    requests.b.respond = (asked, limitMillis) => {
       got.push({ ...asked, body: String(asked.body) }, limitMillis)
       return Promise.resolve(ok(long))
     }
-    const answer = await settled(requests.a.ask("b", request, 60_000))
+    const response = await settled(requests.a.ask("b", request, 60_000))
     assert.deepStrictEqual(got, [{ ...request, body: "{}" }, 60_000])
-    assert.deepInclude(answer, { status: 200, headers: [["content-type", "text/plain"]] })
-    assert.isTrue(long.equals((answer as ApiAnswer).body))
+    assert.deepInclude(response, { status: 200, headers: [["content-type", "text/plain"]] })
+    assert.isTrue(long.equals((response as ApiResponse).body))
   })
 
-  it("end in time if the other node is silent, and a late answer changes nothing", async () => {
-    let answerLate: (answer: ApiAnswer) => void = () => {}
-    requests.b.answer = () => new Promise((resolve) => answerLate = resolve)
+  it("end in time if the other node is silent, and a late response changes nothing", async () => {
+    let respondLate: (response: ApiResponse) => void = () => {}
+    requests.b.respond = () => new Promise((resolve) => respondLate = resolve)
     const before = network.now
-    assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "it did not answer in time" })
+    assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "it did not respond in time" })
     assert.isAtMost(network.now - before, 2_200)
-    answerLate(ok(Buffer.from("late")))
-    requests.b.answer = () => Promise.resolve(ok(Buffer.from("second")))
-    const next = await settled(requests.a.ask("b", request, 2_000)) as ApiAnswer
+    respondLate(ok(Buffer.from("late")))
+    requests.b.respond = () => Promise.resolve(ok(Buffer.from("second")))
+    const next = await settled(requests.a.ask("b", request, 2_000)) as ApiResponse
     assert.strictEqual(String(next.body), "second")
   })
 
   it("are not carried out by a node that stood still until nobody waited", async () => {
     const done: Array<string> = []
-    requests.b.answer = ({ path }) => {
+    requests.b.respond = ({ path }) => {
       done.push(path)
       return Promise.resolve(ok(Buffer.from("x")))
     }
     network.stall("a", "b")
     const late = requests.a.ask("b", { ...request, path: "/late" }, 2_000)
-    assert.deepStrictEqual(await settled(late), { reason: "it did not answer in time" })
+    assert.deepStrictEqual(await settled(late), { reason: "it did not respond in time" })
     const next = requests.a.ask("b", { ...request, path: "/next" }, 60_000)
     await new Promise((resolve) => setImmediate(resolve))
     network.resume("a", "b")
@@ -92,7 +92,7 @@ describe("requests between nodes", () => {
 
   it("end at once if there is no link, or if it breaks", async () => {
     assert.deepStrictEqual(await settled(requests.a.ask("c", request, 2_000)), { reason: "there is no link to it" })
-    requests.b.answer = () => {
+    requests.b.respond = () => {
       network.disconnect("a", "b")
       return Promise.resolve(ok(Buffer.from("nobody waits")))
     }
@@ -101,18 +101,18 @@ describe("requests between nodes", () => {
 
   it("are not sent to a node whose link proves nothing, and not accepted from it", async () => {
     start(1)
-    assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "its version cannot answer" })
+    assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "its version cannot respond" })
   })
 
-  it("get 503 above the number that a node answers at the same time, and 500 after a defect", async () => {
-    const waiting: Array<(answer: ApiAnswer) => void> = []
-    requests.b.answer = () => new Promise((resolve) => waiting.push(resolve))
+  it("get 503 above the number that a node serves at the same time, and 500 after a defect", async () => {
+    const waiting: Array<(response: ApiResponse) => void> = []
+    requests.b.respond = () => new Promise((resolve) => waiting.push(resolve))
     const all = Array.from({ length: mostForPeer + 1 }, () => requests.a.ask("b", request, 60_000))
     assert.deepInclude(await settled(all[mostForPeer] ?? all[0]!), { status: 503 })
     assert.strictEqual(waiting.length, mostForPeer)
-    for (const answer of waiting) answer(ok(Buffer.from("x")))
-    for (const answer of await settled(Promise.all(all.slice(0, -1)))) assert.deepInclude(answer, { status: 200 })
-    requests.b.answer = () => Promise.reject(new Error("broken"))
+    for (const respond of waiting) respond(ok(Buffer.from("x")))
+    for (const response of await settled(Promise.all(all.slice(0, -1)))) assert.deepInclude(response, { status: 200 })
+    requests.b.respond = () => Promise.reject(new Error("broken"))
     assert.deepInclude(await settled(requests.a.ask("b", request, 60_000)), { status: 500 })
   })
 

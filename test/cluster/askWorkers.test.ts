@@ -9,7 +9,7 @@ let cluster: BrokerCluster
 afterEach(() => cluster.stop())
 
 describe("askWorkers", { timeout: 120_000 }, () => {
-  it("returns the answers of the other workers, and names those that do not run", async () => {
+  it("returns the responses of the other workers, and names those that do not run", async () => {
     cluster = new BrokerCluster((settings) => {
       const worker = workers[settings.node.name] ?? 0
       const name = worker === 0 ? "other@test" : `n-${worker}@test`
@@ -20,12 +20,12 @@ describe("askWorkers", { timeout: 120_000 }, () => {
     await until("links", () => a.broker.clusteredNode?.links.peers.size === 2)
     await b.connect(5)
     const found = await askWorkers<Counts>(nodes, "/api/v1/counters")
-    assert.deepStrictEqual(found.answers.map(({ answer, node }) => [node, answer["packets_received_total"]]), [
+    assert.deepStrictEqual(found.responses.map(({ response, node }) => [node, response["packets_received_total"]]), [
       ["n-2@test", b.broker.counters.snapshot()["packets_received_total"]]
     ])
     assert.deepStrictEqual(found.missing, [{ node: "n-3@test", reason: "there is no link to it" }])
     assert.deepStrictEqual(await askWorkers(nodes, "/api/v1/nothing"), {
-      answers: [],
+      responses: [],
       missing: [
         { node: "n-2@test", reason: "there is nothing at /api/v1/nothing. /docs lists all requests." },
         ...found.missing
@@ -38,7 +38,7 @@ describe("askWorkers", { timeout: 120_000 }, () => {
     const [a] = await cluster.start("a", "b")
     assert.deepStrictEqual(a?.broker.clusteredNode?.otherNodes.members(), ["b"])
     assert.deepStrictEqual(await askWorkers(a?.broker.clusteredNode?.otherNodes, "/api/v1/counters"), {
-      answers: [],
+      responses: [],
       missing: []
     })
   })

@@ -60,8 +60,7 @@ describe("delayed messages", () => {
     assert(links !== undefined)
     const send = links.send.bind(links)
     const responses: Array<Uint8Array> = []
-    links.send = (peer, kind, body) =>
-      kind === FrameKind.DelayedAnswer ? responses.push(body) > 0 : send(peer, kind, body)
+    links.send = (peer, kind, body) => kind === FrameKind.DelayedAck ? responses.push(body) > 0 : send(peer, kind, body)
     const leaving = Effect.runFork(leave(a))
     await until("the successor has the message", () => responses.length > 0)
     leaving.interruptUnsafe()
@@ -82,7 +81,7 @@ describe("delayed messages", () => {
     const links = b.broker.clusteredNode?.links
     assert(links !== undefined)
     const send = links.send.bind(links)
-    links.send = (peer, kind, body) => kind === FrameKind.DelayedAnswer || send(peer, kind, body)
+    links.send = (peer, kind, body) => kind === FrameKind.DelayedAck || send(peer, kind, body)
     const leaving = Effect.runFork(leave(a))
     await until("the successor has the message", () => waiting(b) === 1)
     leaving.interruptUnsafe()
@@ -102,7 +101,7 @@ describe("delayed messages", () => {
     const links = b.broker.clusteredNode?.links
     assert(links !== undefined)
     const send = links.send.bind(links)
-    links.send = (peer, kind, body) => kind === FrameKind.DelayedAnswer || send(peer, kind, body)
+    links.send = (peer, kind, body) => kind === FrameKind.DelayedAck || send(peer, kind, body)
     const leaving = Effect.runFork(leave(a))
     await until("the successor has the message", () => waiting(b) === 1)
     leaving.interruptUnsafe()
@@ -114,7 +113,7 @@ describe("delayed messages", () => {
     await cluster.kill("b")
     const [first, second] = await cluster.start("a", "b")
     assert(first !== undefined && second !== undefined)
-    await until("the sender has its answer", () => waiting(first) === 0)
+    await until("the sender has its response", () => waiting(first) === 0)
     assert.deepInclude(first.broker.counters, { delayed_handed_over_total: 1, delayed_published_total: 0 })
     assert.strictEqual(waiting(second), 0)
   })

@@ -109,7 +109,7 @@ describe("Departures", () => {
     assert.deepStrictEqual([take(), departures.size], [["finish", "3 ended in 7 for b"], 0])
   })
 
-  it("an answer about one connection does not close a later one", () => {
+  it("a response about one connection does not close a later one", () => {
     const { client, departures, options, orders } = departing()
     const other = { ...order, clientId: "d" }
     const asked = []
@@ -120,9 +120,9 @@ describe("Departures", () => {
     }
     departures.order(other)
     client.move.token = 6
-    orders.answered({ peer: "b", clientId: "d", token: 9 }, true)
+    orders.onResponse({ peer: "b", clientId: "d", token: 9 }, true)
     assert.deepStrictEqual([asked, departures.has("d")], [[5, 6], false])
-    orders.answered({ peer: "b", clientId: "d", token: 9 }, true)
+    orders.onResponse({ peer: "b", clientId: "d", token: 9 }, true)
     assert.isTrue(departures.has("d"))
   })
 

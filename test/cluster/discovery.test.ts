@@ -10,7 +10,7 @@ import { EventLog } from "../../src/metrics/EventLog.ts"
 describe("discovery", () => {
   it.effect("reports new and removed addresses, and a failed query changes nothing", () =>
     Effect.gen(function* () {
-      const answers: Array<ReadonlyArray<string> | string> = [["a", "b"], "SERVFAIL", "SERVFAIL", ["b", "c"], [
+      const responses: Array<ReadonlyArray<string> | string> = [["a", "b"], "SERVFAIL", "SERVFAIL", ["b", "c"], [
         "b",
         "c"
       ], []]
@@ -18,10 +18,10 @@ describe("discovery", () => {
       const logged: Array<string> = []
       const log = new EventLog((_, message, fields) => void logged.push(`${message} ${fields["reason"]}`), () => 0, 1)
       const ask = () => {
-        const answer = answers.shift() ?? []
-        return typeof answer === "string"
-          ? Effect.fail(answer)
-          : Effect.succeed(answer.map((host) => ({ host, port: 4370 })))
+        const response = responses.shift() ?? []
+        return typeof response === "string"
+          ? Effect.fail(response)
+          : Effect.succeed(response.map((host) => ({ host, port: 4370 })))
       }
       const names = (list: ReadonlyArray<{ readonly host: string }>) => list.map(({ host }) => host).join()
       yield* Effect.forkChild(
@@ -35,7 +35,7 @@ describe("discovery", () => {
   it("queries the addresses of a name, or the targets and ports of a service, and reports errors", async () => {
     assert.deepStrictEqual(await Effect.runPromise(discover("localhost:4371")), [{ host: "127.0.0.1", port: 4371 }])
     const before = getServers()
-    const server = createSocket("udp4", (query, from) => server.send(answerTo(query), from.port, from.address))
+    const server = createSocket("udp4", (query, from) => server.send(responseTo(query), from.port, from.address))
     await new Promise<void>((resolve) => server.bind(0, "127.0.0.1", resolve))
     setServers([`127.0.0.1:${server.address().port}`])
     assert.deepStrictEqual(await Effect.runPromise(discover("_emqttd._tcp.example.org")), [
@@ -49,7 +49,7 @@ describe("discovery", () => {
 })
 
 /** Two SRV records for one name, NXDOMAIN for every other. */
-const answerTo = (query: Buffer): Buffer => {
+const responseTo = (query: Buffer): Buffer => {
   const question = query.subarray(12, query.indexOf(0, 12) + 5)
   const isKnown = question.includes("_emqttd")
   const records = isKnown ? [srv("n1", 4370), srv("n2", 4371)] : []

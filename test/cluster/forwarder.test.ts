@@ -232,7 +232,7 @@ describe("Forwarder", () => {
     assert.strictEqual(a.forwarder.stream("b").byteSize, 0)
   })
 
-  it("messages that came in one behind the other go as one, wait for one answer and are taken as one", () => {
+  it("messages that came in one behind the other go as one, wait for one response and are taken as one", () => {
     const { a, b, network } = pair()
     const forwards = a.publishTogether("b", [[1, "1"], [1, "2"], [2, "3"], [0, "4"], [0, "5"], [1, "6"]])
     assert.deepStrictEqual(forwards.slice(0, 3).map((one) => one === forwards[0]), [true, true, true])

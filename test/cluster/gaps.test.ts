@@ -239,7 +239,7 @@ describe("a session that moves out of a node's sight", () => {
     three.run(200)
     network.split(["p"], ["a", "b"])
     for (const number of numbers(1, 4)) three.p.publish(Number(number) % 2 === 0 ? 2 : 1, number, `t/${number}`)
-    // Written to the outbox: their publishers are answered.
+    // Written to the outbox: their publishers are acknowledged.
     three.run(6_000)
     three.move("s", a, b)
     for (const number of numbers(5, 8)) three.p.publish(Number(number) % 2 === 0 ? 2 : 1, number, `t/${number}`)

@@ -76,34 +76,34 @@ describe("the handshake", () => {
   })
 
   it("a proof is valid only for its secret, its role and both identities", () => {
-    const [hello, answer] = [identityBody(identity("a@h")), identityBody(identity("b@h"))]
-    const proof = proofOf("s3cret", "acceptor", hello, answer)
+    const [hello, response] = [identityBody(identity("a@h")), identityBody(identity("b@h"))]
+    const proof = proofOf("s3cret", "acceptor", hello, response)
     assert.strictEqual(proof.length, 32)
-    assert.isTrue(isProof(proof, proofOf("s3cret", "acceptor", hello, answer)))
+    assert.isTrue(isProof(proof, proofOf("s3cret", "acceptor", hello, response)))
     for (
       const other of [
-        proofOf("s3creT", "acceptor", hello, answer),
-        proofOf("s3cret", "initiator", hello, answer),
-        proofOf("s3cret", "acceptor", answer, hello),
+        proofOf("s3creT", "acceptor", hello, response),
+        proofOf("s3cret", "initiator", hello, response),
+        proofOf("s3cret", "acceptor", response, hello),
         proofOf("s3cret", "acceptor", hello, identityBody(identity("b@h"))),
-        proofOf("s3cret", "acceptor", Buffer.concat([hello, answer.subarray(0, 1)]), answer.subarray(1)),
+        proofOf("s3cret", "acceptor", Buffer.concat([hello, response.subarray(0, 1)]), response.subarray(1)),
         proof.subarray(0, 31)
       ]
     ) assert.isFalse(isProof(other, proof))
   })
 
   it("the keys of a link differ by direction, secret and nonce, and differ from the proofs", () => {
-    const [hello, answer] = [identityBody(identity("a@h")), identityBody(identity("b@h"))]
-    const key = sealingKeyOf("s3cret", "acceptor", hello, answer)
+    const [hello, response] = [identityBody(identity("a@h")), identityBody(identity("b@h"))]
+    const key = sealingKeyOf("s3cret", "acceptor", hello, response)
     assert.strictEqual(key.length, 32)
-    assert.deepStrictEqual(key, sealingKeyOf("s3cret", "acceptor", hello, answer))
+    assert.deepStrictEqual(key, sealingKeyOf("s3cret", "acceptor", hello, response))
     for (
       const other of [
-        sealingKeyOf("s3cret", "initiator", hello, answer),
-        sealingKeyOf("s3creT", "acceptor", hello, answer),
-        sealingKeyOf("s3cret", "acceptor", identityBody(identity("a@h")), answer),
+        sealingKeyOf("s3cret", "initiator", hello, response),
+        sealingKeyOf("s3creT", "acceptor", hello, response),
+        sealingKeyOf("s3cret", "acceptor", identityBody(identity("a@h")), response),
         sealingKeyOf("s3cret", "acceptor", hello, identityBody(identity("b@h"))),
-        proofOf("s3cret", "acceptor", hello, answer)
+        proofOf("s3cret", "acceptor", hello, response)
       ]
     ) assert.notDeepEqual(other, key)
   })

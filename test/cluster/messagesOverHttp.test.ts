@@ -40,8 +40,8 @@ describe("messages over HTTP in a cluster", { timeout: 120_000 }, () => {
     await subscriber.subscribe("q", 1)
     await cluster.settled()
     const body = { topic: "q", payload: "x", qos: 1 }
-    const { body: answer, status } = await http.call("POST", "/api/v1/publish", { body })
-    assert.deepStrictEqual([status, answer.receivers], [200, 1])
+    const { body: response, status } = await http.call("POST", "/api/v1/publish", { body })
+    assert.deepStrictEqual([status, response.receivers], [200, 1])
     assert.strictEqual(b.broker.sessions.get("s")?.owed, 1)
     await subscriber.acknowledge(await subscriber.receive("publish", { payload: "x" }))
   })

@@ -11,11 +11,11 @@ it("a late offer does not disconnect a client that has reached a third node", as
   const [a, b, c] = await cluster.start("a", "b", "c")
   const client = await b.durable("s")
   await client.subscribe("t", 1)
-  const answered = new Promise((resolve) => {
+  const responded = new Promise((resolve) => {
     c.broker.clusteredNode.later.takeover.onTransition = (_, __, event) => resolve(event)
   })
   a.broker.clusteredNode.links.send("c", FrameKind.Offer, writeNames(["s"]))
-  expect(await answered).toBe("no session")
+  expect(await responded).toBe("no session")
   await cluster.settled()
   await (await c.durable("p")).publish("t", "still here", { qos: 1 })
   await client.receive("publish", { payload: "still here" })

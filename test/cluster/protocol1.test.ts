@@ -89,9 +89,9 @@ class OldNode {
     else if (kind === FrameKind.Welcome) this.frames.push("welcome")
   }
 
-  private proof(role: string, hello: Buffer, answer: Buffer): Buffer {
+  private proof(role: string, hello: Buffer, response: Buffer): Buffer {
     return createHmac("sha256", this.secret).update(`emqttd cluster ${role}\0`).update(lengthOf(hello))
-      .update(lengthOf(answer)).update(hello).update(answer).digest()
+      .update(lengthOf(response)).update(hello).update(response).digest()
   }
 }
 

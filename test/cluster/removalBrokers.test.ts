@@ -8,7 +8,7 @@ import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 import { killAndWait, subscribe } from "./deadMembers.ts"
 import { numbered, publishAll, takeUntil } from "./streamsOfMessages.ts"
 
-// The brokers would load this at their first request, and answer it late.
+// The brokers would load this at their first request, and respond to it late.
 await import("../../src/manage/server/webHandler.ts")
 
 let cluster: BrokerCluster

@@ -35,7 +35,7 @@ const sleep = async (node: ClusterNode, clientId: string): Promise<void> => {
 }
 
 /** Returns the reason code of a refusal, and otherwise whether the session is present. */
-const answerTo = async (node: ClusterNode, clientId: string): Promise<number | boolean> => {
+const responseTo = async (node: ClusterNode, clientId: string): Promise<number | boolean> => {
   const client = await TestClient.open(node.port, 5)
   client.sendConnect({ clientId, clean: false, properties: { sessionExpiryInterval: 1000 } })
   const { reasonCode, sessionPresent } = await client.receive("connack")
@@ -50,7 +50,7 @@ describe("a planned restart", { timeout: 300_000 }, () => {
     await sleep(a, "meter")
     await b.knowsRoutesOf(a)
     await stop(a, b)
-    expect([await answerTo(b, "meter"), await answerTo(b, "newcomer")]).toEqual([serverUnavailable, false])
+    expect([await responseTo(b, "meter"), await responseTo(b, "newcomer")]).toEqual([serverUnavailable, false])
     await b.logged("connection refused", "client_id=meter .*a@test \\(cluster.restart_timeout\\)")
     await (await connect(b, "office")).publish("orders", "read", { qos: 1 })
 
@@ -60,9 +60,9 @@ describe("a planned restart", { timeout: 300_000 }, () => {
     await meter.receive("publish", { payload: "read" })
     await meter.disconnect()
     await stop(b, a)
-    expect(await answerTo(a, "meter")).toBe(serverUnavailable)
+    expect(await responseTo(a, "meter")).toBe(serverUnavailable)
     b = await start("b@test", a)
-    expect(await answerTo(a, "meter")).toBe(true)
+    expect(await responseTo(a, "meter")).toBe(true)
   })
 
   it("of all nodes keeps a client waiting until its member is removed", async () => {
@@ -73,9 +73,9 @@ describe("a planned restart", { timeout: 300_000 }, () => {
     await stop(a, b)
     await stop(b)
     b = await start("b@test")
-    expect(await answerTo(b, "meter")).toBe(serverUnavailable)
+    expect(await responseTo(b, "meter")).toBe(serverUnavailable)
     expect((await b.ctlInProcess("cluster", "remove", "a@test")).code).toBe(0)
-    expect([await answerTo(b, "valve"), await answerTo(b, "meter")]).toEqual([true, false])
+    expect([await responseTo(b, "valve"), await responseTo(b, "meter")]).toEqual([true, false])
   })
 
   it("that takes too long gives the client a new session, which is counted and logged", async () => {
@@ -84,7 +84,7 @@ describe("a planned restart", { timeout: 300_000 }, () => {
     const b = await start("b@test", a)
     await sleep(a, "meter")
     await stop(a, b)
-    await eventually("the client has a new session", async () => await answerTo(b, "meter") === false)
+    await eventually("the client has a new session", async () => await responseTo(b, "meter") === false)
     await b.logged("cluster: client gets a new session, because a node is not back in time", "meter node=a@test")
     expect((await b.ctlInProcess("counters")).stdout).toMatch(/sessions_overdue_total +1\n/)
   })

@@ -84,14 +84,14 @@ describe("a node that returns", () => {
     await first.disconnect()
     await (await a.durable("p")).publish("t", "kept", { qos: 1 })
     await kill("a")
-    // The registry gets the answer to the first claim and the second CONNECT in one turn.
+    // The registry gets the response to the first claim and the second CONNECT in one turn.
     const { sessions } = b.broker
     const cast = sessions.cast.bind(sessions)
     const held = []
     sessions.cast = (message) =>
       message._tag === "Step" ? held.push(message) > 0 : [...held.splice(0), message].every(cast)
     b.durable("s").catch(() => {})
-    await until("the claim is answered", () => held.length > 0)
+    await until("the claim gets a response", () => held.length > 0)
     const second = await b.durable("s")
     sessions.cast = cast
     await cluster.start("a")

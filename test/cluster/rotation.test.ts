@@ -24,7 +24,7 @@ afterEach(async () => {
 const before = "the secret of the first year"
 const after = "the secret of the second year"
 
-/** A LinkedNode answers no probes, and must not count as dead meanwhile. */
+/** A LinkedNode responds to no probes, and must not count as dead meanwhile. */
 const patient = ["--set", "cluster.suspicion_timeout=10m"]
 
 const secretFile = (name: string): string => join(farm.directory, `${name}.secret`)

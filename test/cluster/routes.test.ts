@@ -74,8 +74,8 @@ const expected = (nodes: ReadonlyArray<Node>, self: Node, topic: string): string
   }).sort().join()
 
 const given = ({ routes }: Node, topic: string): string => {
-  const answer = routes.table.match(topic)
-  return answer.nodes.map((node, at) => `${routes.nameOf(node)}=${answer.levels[at]}`).sort().join()
+  const result = routes.table.match(topic)
+  return result.nodes.map((node, at) => `${routes.nameOf(node)}=${result.levels[at]}`).sort().join()
 }
 
 const expectEqual = (nodes: ReadonlyArray<Node>, label: string): void => {
@@ -355,13 +355,13 @@ describe("RemoteTable", () => {
     assert.isFalse(table.wantsSystem)
   })
 
-  it("remembers answers until a change that matters to them", () => {
+  it("remembers results until a change that matters to them", () => {
     const table = new RemoteTable({ topicCache: 2 })
     table.set(0, "a/b", 1)
-    const answer = table.match("a/b")
-    assert.deepStrictEqual([answer.nodes, answer.levels], [[0], [1]])
+    const result = table.match("a/b")
+    assert.deepStrictEqual([result.nodes, result.levels], [[0], [1]])
     table.set(1, "c", 1)
-    assert.strictEqual(table.match("a/b"), answer)
+    assert.strictEqual(table.match("a/b"), result)
     table.set(1, "a/+", 3)
     assert.deepStrictEqual(table.match("a/b").nodes, [0, 1])
     table.match("x")

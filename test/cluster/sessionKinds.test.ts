@@ -8,7 +8,7 @@ import type { Settings } from "../../src/config/Settings.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
 
-/** The bridge and the rule keep the messages of "plant/#", because their targets do not answer. */
+/** The bridge and the rule keep the messages of "plant/#", because their targets do not respond. */
 const withQueues = (settings: Settings): Settings => ({
   ...settings,
   bridges: [bridgeSettings("cloud", "mqtt://127.0.0.1:1", [{ filter: "plant/#", qos: 1 }])],

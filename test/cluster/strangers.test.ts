@@ -15,7 +15,7 @@ afterEach(async (context) => {
   run?.close()
 })
 
-/** Returns the text of the Refused frame that answers a Hello with other versions of the protocol. */
+/** Returns the text of the Refused frame that responds to a Hello with other versions of the protocol. */
 const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buffer> =>
   new Promise((resolve, reject) => {
     const [host = "", port] = node.address.split(":")
@@ -35,11 +35,11 @@ const hello = (node: ClusterNode, lowest: number, highest: number): Promise<Buff
     })
     const header = Buffer.alloc(5)
     header.writeUInt32BE(body.length + 1, 0)
-    const answer: Array<Buffer> = []
+    const response: Array<Buffer> = []
     const socket = connect({ host, port: Number(port) }, () => socket.write(Buffer.concat([header, body])))
-    socket.on("data", (chunk) => answer.push(Buffer.from(chunk)))
+    socket.on("data", (chunk) => response.push(Buffer.from(chunk)))
     socket.on("error", reject)
-    socket.on("close", () => resolve(Buffer.concat(answer)))
+    socket.on("close", () => resolve(Buffer.concat(response)))
   })
 
 describe(`strangers under load, seed ${seed}`, { timeout: 240_000 + rounds * 30_000 }, () => {

@@ -63,7 +63,7 @@ describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
       })
     }
     await other.kill()
-    assert.match((await node.ctlInProcess("delayed", "cancel", "--topic", "#")).stderr, /other@test has not answered/)
+    assert.match((await node.ctlInProcess("delayed", "cancel", "--topic", "#")).stderr, /other@test has not responded/)
   })
 
   it("leaves whole: every session goes to another machine; joins whole; when it is dead it is removed whole", async () => {

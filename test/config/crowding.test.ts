@@ -42,7 +42,7 @@ describe("workers that share their cores", () => {
 
   it.each([[1, 500], [8, 4_000]])("with a slowdown of %i, a claim goes to all after %i ms", (slowdown, millis) => {
     const searches = []
-    const directory = { askMember: () => {}, askAll: (request) => searches.push(request), answerHere: assert.fail }
+    const directory = { askMember: () => {}, askAll: (request) => searches.push(request), respondHere: assert.fail }
     const claims = new Claims({
       now: () => 0,
       claimMillis: 40_000,

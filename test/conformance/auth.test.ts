@@ -85,7 +85,7 @@ const refused = async (client: TestClient, reasonCode: number) => {
 }
 
 describe("enhanced authentication at CONNECT", () => {
-  it("[MQTT5-4.12.0-2] [MQTT5-4.12.0-3] [MQTT5-4.12.0-5] the server asks with AUTH 0x18, the client answers so, and CONNACK has the method and the server's proof", async () => {
+  it("[MQTT5-4.12.0-2] [MQTT5-4.12.0-3] [MQTT5-4.12.0-5] the server asks with AUTH 0x18, the client responds in kind, and CONNACK has the method and the server's proof", async () => {
     for (const mechanism of [method, "SCRAM-SHA-512"] as const) {
       const client = await comesIn("bob", "pencil", mechanism)
       expect(client.connack.properties?.authenticationMethod).toBe(mechanism)

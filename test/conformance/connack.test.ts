@@ -236,7 +236,7 @@ describe.skipIf(isExternal)("a broker that lets nobody in without a name", () =>
   )
 
   it.each(both)(
-    "[MQTT-3.1.4-5] [MQTT5-3.1.4-6] what follows the refused CONNECT is not processed, and gets no answer · v%i",
+    "[MQTT-3.1.4-5] [MQTT5-3.1.4-6] what follows the refused CONNECT is not processed, and gets no response · v%i",
     async (version) => {
       const client = await closed.open(version)
       client.send(connectBytes(version, { clientId: closed.id() }), subscribeBytes(version, "a"), "c0 00")

@@ -93,8 +93,8 @@ describe("protocol name and level", () => {
   it("[MQTT5-3.1.2-2] a version above 5 is refused and closed", async () => {
     const client = await broker.open(4)
     client.send(connectBytes(5, { level: 6, clientId: broker.id() }))
-    const answer = await client.nextOrClosed()
-    if (answer !== undefined) expect([0x01, 0x84]).toContain(answer[3])
+    const response = await client.nextOrClosed()
+    if (response !== undefined) expect([0x01, 0x84]).toContain(response[3])
     await client.expectClosed()
   })
 })
@@ -342,7 +342,7 @@ describe.each(both)("client identifiers, MQTT level %i", (version) => {
 })
 
 describe("client identifiers of zero bytes", () => {
-  it("[MQTT-3.1.3-7] [MQTT-3.1.3-8] [MQTT-3.1.3-9] [MQTT-3.2.2-4] [MQTT-3.2.2-5] without CleanSession the answer of 3.1.1 is 0x02, then closed", async () => {
+  it("[MQTT-3.1.3-7] [MQTT-3.1.3-8] [MQTT-3.1.3-9] [MQTT-3.2.2-4] [MQTT-3.2.2-5] without CleanSession the response of 3.1.1 is 0x02, then closed", async () => {
     const client = await broker.open(4)
     client.send(connectBytes(4, { flags: 0x00 }))
     await client.receiveBytes("20 02 00 02")

@@ -57,9 +57,9 @@ describe("DISCONNECT of MQTT 5", () => {
     for (const reasonCode of [0x01, 0x10, 0x8e, 0x55]) {
       const client = await broker.connect(5)
       client.send(Buffer.of(0xe0, 1, reasonCode))
-      const answer = await client.nextOrClosed()
+      const response = await client.nextOrClosed()
       // 0x8E and the like are the server's to send; a broker may take or refuse them, but it closes.
-      if (answer !== undefined) expect([0x81, 0x82]).toContain(answer[2])
+      if (response !== undefined) expect([0x81, 0x82]).toContain(response[2])
       await client.expectClosed()
     }
   })
@@ -92,8 +92,8 @@ describe("DISCONNECT of MQTT 5", () => {
     for (const packet of [bytes("c0 00"), bytes("00 00"), connectBytes(5, { flags: 0x03, clientId: "x" })]) {
       const client = await broker.open(5)
       client.send(packet)
-      const answer = await client.nextOrClosed()
-      if (answer !== undefined) expect(answer[0]).toBe(0x20)
+      const response = await client.nextOrClosed()
+      if (response !== undefined) expect(response[0]).toBe(0x20)
       await client.expectClosed()
     }
   })
@@ -103,9 +103,9 @@ describe("DISCONNECT of MQTT 5", () => {
     client.send(connectBytes(5, { clientId: broker.id(), properties: ["27 00000040"] }))
     await client.receive("connack", { reasonCode: 0 })
     client.send(publishBytes(5, 0x36, "a", { messageId: 1 }))
-    const answer = await client.nextFrame()
-    expect(answer[0]).toBe(0xe0)
-    expect(answer.length).toBeLessThanOrEqual(64)
+    const response = await client.nextFrame()
+    expect(response[0]).toBe(0xe0)
+    expect(response.length).toBeLessThanOrEqual(64)
     await client.expectClosed()
   })
 
@@ -118,8 +118,8 @@ describe("DISCONNECT of MQTT 5", () => {
   it("a server reference from a client closes the connection with 0x82", async () => {
     const client = await broker.connect(5)
     client.send(frame(0xe0, "00", props(5, "1c", text("elsewhere"))))
-    const answer = await client.nextOrClosed()
-    if (answer !== undefined) expect([0x81, 0x82]).toContain(answer[2])
+    const response = await client.nextOrClosed()
+    if (response !== undefined) expect([0x81, 0x82]).toContain(response[2])
     await client.expectClosed()
   })
 })
@@ -244,8 +244,8 @@ describe.skipIf(isExternal)("timeouts and limits of connections", { concurrent: 
   it.each(both)("a CONNECT above the maximum is refused · v%i", async (version) => {
     const client = await strict.open(version)
     client.send(connectBytes(version, { clientId: "x".repeat(300) }))
-    const answer = await client.nextOrClosed()
-    if (answer !== undefined) expect(answer[0]).toBe(0x20)
+    const response = await client.nextOrClosed()
+    if (response !== undefined) expect(response[0]).toBe(0x20)
     await client.expectClosed()
   })
 

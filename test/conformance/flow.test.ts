@@ -287,10 +287,10 @@ describe("the client's Maximum Packet Size", () => {
     const client = await broker.connect(5, { properties: { maximumPacketSize: 64 } })
     const filters = Array.from({ length: 80 }, (_, i) => `${i}`)
     client.send({ cmd: "subscribe", messageId: 1, subscriptions: filters.map((topic) => ({ topic, qos: 0 as const })) })
-    const answer = await client.nextOrClosed()
-    if (answer !== undefined) {
-      expect(answer[0]).toBe(0xe0)
-      expect(answer.length).toBeLessThanOrEqual(64)
+    const response = await client.nextOrClosed()
+    if (response !== undefined) {
+      expect(response[0]).toBe(0xe0)
+      expect(response.length).toBeLessThanOrEqual(64)
     }
     await client.expectClosed()
   })
@@ -298,10 +298,10 @@ describe("the client's Maximum Packet Size", () => {
   it("[MQTT5-3.1.2-24] an UNSUBACK too large is not sent", async () => {
     const client = await broker.connect(5, { properties: { maximumPacketSize: 64 } })
     client.send({ cmd: "unsubscribe", messageId: 1, unsubscriptions: Array.from({ length: 80 }, (_, i) => `${i}`) })
-    const answer = await client.nextOrClosed()
-    if (answer !== undefined) {
-      expect(answer[0]).toBe(0xe0)
-      expect(answer.length).toBeLessThanOrEqual(64)
+    const response = await client.nextOrClosed()
+    if (response !== undefined) {
+      expect(response[0]).toBe(0xe0)
+      expect(response.length).toBeLessThanOrEqual(64)
     }
     await client.expectClosed()
   })

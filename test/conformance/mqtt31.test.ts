@@ -20,10 +20,10 @@ describe("MQTT 3.1", () => {
     async (name, level) => {
       const client = await broker.open(3)
       client.send(connectBytes(3, { name, level, clientId: broker.id() }))
-      const answer = await client.nextOrClosed()
-      if (answer !== undefined) {
-        expect(answer[0]).toBe(0x20)
-        expect(answer[3]).not.toBe(0)
+      const response = await client.nextOrClosed()
+      if (response !== undefined) {
+        expect(response[0]).toBe(0x20)
+        expect(response[3]).not.toBe(0)
       }
       await client.expectClosed()
     }

@@ -29,8 +29,8 @@ const refuses = async (version: Version, filter: string): Promise<void> => {
   client.send(subscribeBytes(version, filter))
   if (version === 5 || /.[+#]|#./.test(filter.replace("$share/", ""))) return client.expectRefused(0x82)
   // An ordinary filter in MQTT 3.1.1, which the broker does not take.
-  const answer = await client.nextOrClosed()
-  expect(answer?.at(-1)).toBe(0x80)
+  const response = await client.nextOrClosed()
+  expect(response?.at(-1)).toBe(0x80)
 }
 
 describe.each(both)("shared subscriptions, MQTT level %i", (version) => {
@@ -187,7 +187,7 @@ describe("shared subscriptions and QoS 2", () => {
   })
 
   it.each([1, 2] as const)(
-    "[MQTT5-4.8.2-6] a message that a member answers with 0x80 or more goes to no other member: QoS %i",
+    "[MQTT5-4.8.2-6] a message that a member acknowledges with 0x80 or more goes to no other member: QoS %i",
     async (qos) => {
       const topic = broker.topic()
       const filter = `$share/g/${topic}`

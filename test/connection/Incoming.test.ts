@@ -1,5 +1,5 @@
 // What a connection makes of the PUBLISH and PUBREL packets of its client, with small fakes around it. Each packet goes
-// in as bytes, and each answer comes out as bytes.
+// in as bytes, and each ack comes out as bytes.
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings, type LimitsSettings, type Settings } from "../../src/config/Settings.ts"
 import { Incoming } from "../../src/connection/publish/Incoming.ts"
@@ -32,7 +32,7 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
   const parts = fakePublish({ remote })
   const { counters, journal, publish, steps } = parts
   const rules = new SlowRules()
-  for (const topic of ["a", "b"]) rules.answer(topic)
+  for (const topic of ["a", "b"]) rules.respond(topic)
   const log: Array<string> = []
   const written: Array<string> = []
   const output = new Output(1_024)
@@ -52,7 +52,7 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
     wake: () => void link.wakes++,
     waits: 0,
     next: () => {},
-    awaitAnswers: (next: () => void) => {
+    awaitResults: (next: () => void) => {
       link.waits++
       link.next = next
     }
@@ -91,7 +91,7 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
 }
 
 describe("Incoming", () => {
-  it("[MQTT-3.3.4-1] answers QoS 0 with nothing, QoS 1 with PUBACK, QoS 2 with PUBREC and its PUBREL with PUBCOMP", () => {
+  it("[MQTT-3.3.4-1] responds to QoS 0 with nothing, QoS 1 with PUBACK, QoS 2 with PUBREC and its PUBREL with PUBCOMP", () => {
     const { counters, incoming, send, steps, taken } = setUp()
     send("a")
     assert.deepStrictEqual(taken(), [])
@@ -107,7 +107,7 @@ describe("Incoming", () => {
     )
   })
 
-  it("[MQTT-4.3.3-2] publishes a QoS 2 message once until its PUBREL, and answers each time", () => {
+  it("[MQTT-4.3.3-2] publishes a QoS 2 message once until its PUBREL, and acknowledges it each time", () => {
     const { counters, incoming, send, steps, taken } = setUp()
     send("a", 1, 2)
     send("a", 1, 2)
@@ -120,7 +120,7 @@ describe("Incoming", () => {
     assert.deepStrictEqual(taken(), ["PUBREC 1", "PUBREC 1", "PUBCOMP 1", "PUBCOMP 1", "PUBREC 1"])
   })
 
-  it("an answer waits for the store where something was recorded, and those behind it wait with it", () => {
+  it("an ack waits for the store where something was recorded, and those behind it wait with it", () => {
     const { incoming, journal, link, on, send, taken } = setUp()
     on.deliver = ({ topic }) => {
       if (topic === "a") journal.record()
@@ -153,7 +153,7 @@ describe("Incoming", () => {
     assert.deepStrictEqual(taken(), ["PUBCOMP 1"])
   })
 
-  it("an answer waits for the other nodes that get the message", () => {
+  it("an ack waits for the other nodes that get the message", () => {
     const forward = new Forward()
     forward.open = 1
     const { incoming, link, send, taken } = setUp({ remote: { publish: () => ({ receivers: 1, forward }) } })
@@ -165,14 +165,14 @@ describe("Incoming", () => {
     assert.deepStrictEqual(taken(), ["PUBACK 1"])
   })
 
-  it("a PUBLISH that waits for its access rules is handled again when they have answered, and counts once", () => {
+  it("a PUBLISH that waits for its access rules is handled again when they have responded, and counts once", () => {
     const { counters, link, rules, send, steps, taken } = setUp({
       limits: { messageRate: 1, messageBurst: 1, whenExceeded: "refuse" }
     })
     send("slow", 1, 2)
     assert.strictEqual(link.waits, 1)
     assert.deepStrictEqual([steps, taken()], [[], []])
-    rules.answer("slow")
+    rules.respond("slow")
     link.next()
     assert.deepStrictEqual(steps, ["router slow"])
     assert.deepStrictEqual(taken(), ["PUBREC 1"])
@@ -184,9 +184,9 @@ describe("Incoming", () => {
     assert.strictEqual(link.waits, 1)
   })
 
-  it("a denied PUBLISH is answered with 0x87, leaves its packet identifier free, and is in the log as the client wrote it", () => {
+  it("a denied PUBLISH gets 0x87, leaves its packet identifier free, and is in the log as the client wrote it", () => {
     const { awaitingPubrel, counters, log, rules, send, steps, taken } = setUp({ mountpoint: "m/" })
-    rules.answer("no", false)
+    rules.respond("no", false)
     send("no")
     send("no", 1)
     send("no", 2, 2)
@@ -202,7 +202,7 @@ describe("Incoming", () => {
   it("a denied PUBLISH ends the connection where authorization.deny_action says so", () => {
     const authorization = { ...defaultSettings.authorization, denyAction: "disconnect" } as const
     const { rules, send } = setUp({ settings: { authorization } })
-    rules.answer("no", false)
+    rules.respond("no", false)
     assert.throws(() => send("no"), "not authorized to publish this")
   })
 
@@ -228,7 +228,7 @@ describe("Incoming", () => {
     for (const version of [4, 5] as const) {
       const { awaitingPubrel, incoming, journal, send, taken } = setUp({ version })
       send("a", 1, 2, true)
-      // The duplicate gets the same answer as the first PUBLISH.
+      // The duplicate gets the same ack as the first PUBLISH.
       send("a", 1, 2, true)
       journal.failing = {}
       journal.wakeAll()
@@ -242,7 +242,7 @@ describe("Incoming", () => {
     }
   })
 
-  it("is not read while the store has no room, also where no answer waits", () => {
+  it("is not read while the store has no room, also where no ack waits", () => {
     const { counters, incoming, journal, send } = setUp()
     journal.isFull = true
     send("a")

@@ -1,8 +1,8 @@
-// What an answer of the authentication chain comes to on the wire, and what happens while it is awaited.
+// What a result of the authentication chain comes to on the wire, and what happens while it is awaited.
 import { Deferred, Effect } from "effect"
 import { afterAll, assert, beforeAll, beforeEach, describe, it } from "vitest"
 import { Authentication } from "../../src/access/authentication/Authentication.ts"
-import { type Answer, type Authenticator, type Credentials } from "../../src/access/authentication/Authenticator.ts"
+import { type Authenticator, type AuthResult, type Credentials } from "../../src/access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
 import { passwordFileAuthenticator } from "../../src/access/authentication/authenticators/passwordFileAuthenticator.ts"
 import { PasswordChecks } from "../../src/access/authentication/passwords/PasswordChecks.ts"
@@ -27,8 +27,8 @@ beforeEach(() => {
   asked = []
 })
 
-/** From here on every client is answered so. */
-const answer = (
+/** From here on every client gets this result. */
+const respond = (
   check: Authenticator["check"],
   stillAllows: Authenticator["stillAllows"] = () => true
 ): Authentication => {
@@ -55,18 +55,18 @@ const answer = (
     }
   })
 }
-const allowed = (change: object = {}): Answer => ({ _tag: "Allow", superuser: false, ...change })
+const allowed = (change: object = {}): AuthResult => ({ _tag: "Allow", superuser: false, ...change })
 
-describe("an answer that takes time", () => {
+describe("a result that takes time", () => {
   it("of a chain that a reload has replaced meanwhile counts for who would be let in now alone", async () => {
     for (const stays of [false, true]) {
       asked = []
-      const gate = Deferred.makeUnsafe<Answer>()
-      answer(() => Deferred.await(gate))
+      const gate = Deferred.makeUnsafe<AuthResult>()
+      respond(() => Deferred.await(gate))
       const client = await inner.open(5)
       client.sendConnect({ clientId: id(), username: "ann" })
       while (asked.length === 0) await new Promise((resolve) => setImmediate(resolve))
-      answer(() => allowed(), ({ userName }) => stays && userName === "ann")
+      respond(() => allowed(), ({ userName }) => stays && userName === "ann")
       Deferred.doneUnsafe(gate, Effect.succeed(allowed({ userName: "ann" })))
       if (stays) assert.strictEqual((await client.receive("connack")).reasonCode, 0)
       else await client.expectConnectRefused(0x87)
@@ -74,8 +74,8 @@ describe("an answer that takes time", () => {
   })
 
   it("nothing is handled before it; then frames go on in their order", async () => {
-    const gate = Deferred.makeUnsafe<Answer>()
-    answer(() => Deferred.await(gate))
+    const gate = Deferred.makeUnsafe<AuthResult>()
+    respond(() => Deferred.await(gate))
     const clientId = id()
     const client = await inner.open(5)
     client.sendConnect({ clientId })
@@ -91,7 +91,7 @@ describe("an answer that takes time", () => {
   })
 
   it("a client that goes meanwhile is forgotten: no session, nobody waits", async () => {
-    const chain = answer(() => Effect.never)
+    const chain = respond(() => Effect.never)
     const clientId = id()
     const client = await inner.open(5)
     client.sendConnect({ clientId })
@@ -104,7 +104,7 @@ describe("an answer that takes time", () => {
   it("what a denial comes to: 0x86, 0x87, 0x88 and 0x89; to 3.x 4, 5 and 3", async () => {
     for (const [reasonCode, returnCode] of [[0x86, 4], [0x87, 5], [0x88, 3], [0x89, 3]] as const) {
       for (const version of [3, 4, 5] as const) {
-        answer(() => Effect.succeed({ _tag: "Deny", reasonCode, reason: "so" }))
+        respond(() => Effect.succeed({ _tag: "Deny", reasonCode, reason: "so" }))
         const client = await inner.open(version)
         client.sendConnect({ clientId: id() })
         const connack = await client.receive("connack")
@@ -125,7 +125,7 @@ describe("what a refused client learns", () => {
       "ann:$6$yLN5QWLwOmn7F8Qs$6TXEDD12vKI7Z3dY2erCbsS2GFNRofrHEKQuwXEeU701sYKtVtyaGUDTeGw9j2l6SdqgNEgvI+GwZATUKTxZnA==\n"
     )
     const passwords = new PasswordChecks(defaultSettings.authentication, counters)
-    answer(passwordFileAuthenticator("password_file", users, passwords).check)
+    respond(passwordFileAuthenticator("password_file", users, passwords).check)
     const frames: Array<string> = []
     for (const username of ["ann", "eve"]) {
       const client = await inner.open(5)
@@ -140,7 +140,7 @@ describe("what a refused client learns", () => {
 
 describe("what a link says of a client holds", () => {
   it("its credentials are what the client and the door say", async () => {
-    answer(() => allowed())
+    respond(() => allowed())
     const clientId = id()
     const client = await inner.connect(5, { clientId, username: "ann", password: Buffer.from("secret") })
     const [who] = asked
@@ -155,7 +155,7 @@ describe("what a link says of a client holds", () => {
 
   it("another client id and user name, and superuser", async () => {
     const clientId = id()
-    answer(() => allowed({ clientId, userName: "real", superuser: true }))
+    respond(() => allowed({ clientId, userName: "real", superuser: true }))
     const client = await inner.connect(5, { clientId: id(), username: "said" })
     assert.deepInclude(inner.connection(clientId).subject, { clientId, userName: "real", superuser: true })
     await client.disconnect()
@@ -164,7 +164,7 @@ describe("what a link says of a client holds", () => {
   it("rules of its own go before all others", async () => {
     const clientId = id()
     const { rules } = parseRules("acl_config", "claims", `{deny, all, publish, ["${clientId}/no"]}.`)
-    answer(() => allowed({ rules }))
+    respond(() => allowed({ rules }))
     const client = await inner.connect(5, { clientId })
     client.send({
       cmd: "publish",
@@ -190,14 +190,14 @@ describe("what a link says of a client holds", () => {
   })
 
   it("until when: then 0xA0 and closed", async () => {
-    answer(() => allowed({ expiresAt: inner.broker.services.scheduler.refresh() + 200 }))
+    respond(() => allowed({ expiresAt: inner.broker.services.scheduler.refresh() + 200 }))
     const client = await inner.connect(5, { keepalive: 0 })
     assert.strictEqual((await client.receive("disconnect")).reasonCode, 0xa0)
     await client.expectClosed()
   })
 
   it("a client id that no session could have is refused", async () => {
-    answer(() => allowed({ clientId: "" }))
+    respond(() => allowed({ clientId: "" }))
     const client = await inner.open(5)
     client.sendConnect({ clientId: id() })
     assert.strictEqual((await client.receive("connack")).reasonCode, 0x85)

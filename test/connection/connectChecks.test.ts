@@ -3,7 +3,7 @@
 import { Deferred, Effect } from "effect"
 import { assert, describe, it } from "vitest"
 import { Authentication } from "../../src/access/authentication/Authentication.ts"
-import type { Answer, Authenticator } from "../../src/access/authentication/Authenticator.ts"
+import type { Authenticator, AuthResult } from "../../src/access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
 import { Bans } from "../../src/access/bans/Bans.ts"
 import { Scram } from "../../src/access/scram/Scram.ts"
@@ -62,11 +62,11 @@ interface Scene {
   readonly listener: ListenerSettings
   readonly limits: Partial<Settings["connection"]>
   readonly banned: ReadonlyArray<readonly ["client_id" | "user_name" | "address", string]>
-  readonly answer: ReturnType<Authenticator["check"]>
+  readonly result: ReturnType<Authenticator["check"]>
   readonly hook: Connecting["services"]["clientHooks"]["connecting"]
 }
 
-const allowed: Answer = { _tag: "Allow", superuser: false, userName: "ann" }
+const allowed: AuthResult = { _tag: "Allow", superuser: false, userName: "ann" }
 
 const good: Scene = {
   connect,
@@ -76,7 +76,7 @@ const good: Scene = {
   listener: defaultListener,
   limits: {},
   banned: [],
-  answer: allowed,
+  result: allowed,
   hook: null
 }
 
@@ -85,7 +85,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const counters = new Counters()
   const log = new EventLog(() => {}, () => 0, 1)
   const scheduler = new Scheduler({ onDefect: (defect) => assert.fail(String(defect)) })
-  const authenticator: Authenticator = { name: "test", cacheable: false, check: () => scene.answer }
+  const authenticator: Authenticator = { name: "test", cacheable: false, check: () => scene.result }
   const chain = new Authentication([authenticator], {
     ...settings.authentication,
     unknownClientReason: () => "nobody",
@@ -150,7 +150,7 @@ const withLimits = (limits: Scene["limits"], change: Partial<Will> = {}) => (sce
   limits: { ...scene.limits, ...limits },
   will: { ...scene.will, ...change }
 })
-const answering = (answer: Scene["answer"]) => (scene: Scene): Scene => ({ ...scene, answer })
+const returning = (result: Scene["result"]) => (scene: Scene): Scene => ({ ...scene, result })
 const banning = (...ban: Scene["banned"][number]) => (scene: Scene): Scene => ({
   ...scene,
   banned: [...scene.banned, ban]
@@ -223,13 +223,13 @@ const violations: ReadonlyArray<Violation> = [
   { check: "checkBans", put: banning("client_id", "c"), reasonCode: 0x8a, reason: /^banned: client_id c$/ },
   {
     check: "authenticate",
-    put: answering({ _tag: "Deny", reasonCode: 0x86, reason: "wrong password" }),
+    put: returning({ _tag: "Deny", reasonCode: 0x86, reason: "wrong password" }),
     reasonCode: 0x86,
     reason: /^wrong password$/
   },
   {
     check: "checkGivenClientId",
-    put: answering({ ...allowed, clientId: "" }),
+    put: returning({ ...allowed, clientId: "" }),
     reasonCode: 0x85,
     reason: /^test gives it a client id that is empty/
   },
@@ -241,7 +241,7 @@ const violations: ReadonlyArray<Violation> = [
   },
   {
     check: "checkBans",
-    put: both(banning("user_name", "a/b"), answering({ ...allowed, userName: "a/b" })),
+    put: both(banning("user_name", "a/b"), returning({ ...allowed, userName: "a/b" })),
     reasonCode: 0x8a,
     reason: /^banned: user_name a\/b$/
   },
@@ -253,7 +253,7 @@ const violations: ReadonlyArray<Violation> = [
   },
   {
     check: "chooseMountpoint",
-    put: both(onListener({ mountpoint: "%u/" }), answering({ ...allowed, userName: "a/b" })),
+    put: both(onListener({ mountpoint: "%u/" }), returning({ ...allowed, userName: "a/b" })),
     reasonCode: 0x86,
     reason: /^no name for listeners\.\w+\.mountpoint: empty, with/
   },
@@ -310,7 +310,7 @@ describe("the checks of CONNECT", () => {
   })
 
   it("tell the client less than the log where authentication refuses", () => {
-    const scene = answering({ _tag: "Deny", reasonCode: 0x86, reason: "no user ann in the file etc/passwd" })(good)
+    const scene = returning({ _tag: "Deny", reasonCode: 0x86, reason: "no user ann in the file etc/passwd" })(good)
     assert.strictEqual(refusalIn(scene).reasonForClient, "Bad User Name Or Password")
   })
 
@@ -319,16 +319,16 @@ describe("the checks of CONNECT", () => {
     assert.deepInclude(refusalIn(scene), { check: "authenticate", reasonCode: 0x8c })
   })
 
-  it("stop at authentication until it has answered, and go on from there", async () => {
-    const answer = Deferred.makeUnsafe<Answer>()
-    const answered = Promise.withResolvers<void>()
-    const attempt = attemptIn(answering(Deferred.await(answer))(good), answered.resolve)
+  it("stop at authentication until it has responded, and go on from there", async () => {
+    const result = Deferred.makeUnsafe<AuthResult>()
+    const responded = Promise.withResolvers<void>()
+    const attempt = attemptIn(returning(Deferred.await(result))(good), responded.resolve)
     assert.deepInclude(checkConnect(attempt), { _tag: "Awaited" })
     assert.isTrue(attempt.isAwaited)
     assert.strictEqual(connectChecks[attempt.passed]?.name, "authenticate")
-    Deferred.doneUnsafe(answer, Effect.succeed(allowed))
-    await answered.promise
-    assert.isTrue(attempt.isAnswered)
+    Deferred.doneUnsafe(result, Effect.succeed(allowed))
+    await responded.promise
+    assert.isTrue(attempt.hasResult)
     assert.isUndefined(checkConnect(attempt))
     assert.strictEqual(attempt.passed, connectChecks.length)
   })
@@ -351,7 +351,7 @@ describe("a CONNECT that passes all checks", () => {
     const scene = both(
       certificate("device"),
       onListener({ certificateAs: "user_name_cn", mountpoint: "%u/" }),
-      answering({ _tag: "Allow", superuser: true, clientId: "d" })
+      returning({ _tag: "Allow", superuser: true, clientId: "d" })
     )(good)
     const { connect: { username, will }, mountpoint, subject } = passed(scene)
     assert.deepInclude(subject, { clientId: "d", userName: "device", superuser: true, by: "test" })
@@ -359,7 +359,7 @@ describe("a CONNECT that passes all checks", () => {
   })
 
   it("has no user name that nothing has checked", () => {
-    assert.isUndefined(passed(answering({ _tag: "Allow", superuser: false })(good)).subject.userName)
+    assert.isUndefined(passed(returning({ _tag: "Allow", superuser: false })(good)).subject.userName)
   })
 
   it("gets a session expiry and a keep alive within the limits", () => {

@@ -75,7 +75,7 @@ describe("users and rules in Redis", () => {
     assert.deepStrictEqual(await subscribed(client, "later"), [1])
   })
 
-  it("after a reload subscriptions go that are denied now; where nobody answers they stay", async () => {
+  it("after a reload subscriptions go that are denied now; where nobody responds they stay", async () => {
     const broker = await start()
     const client = await broker.connect(5, as("bob"))
     assert.deepStrictEqual(await subscribed(client, "in", "own/bob/#"), [1, 1])
@@ -127,9 +127,9 @@ describe("users and rules in Redis", () => {
     await server().kill()
     await Effect.runPromise(broker.broker.reloadRules())
     const fresh = await broker.connect(5, { username: "bob" })
-    const answers = await Promise.all([subscribed(old, "in", "x"), subscribed(fresh, "in")])
+    const responses = await Promise.all([subscribed(old, "in", "x"), subscribed(fresh, "in")])
       .finally(() => server().resume())
-    assert.deepStrictEqual(answers, [[1, 0x87], [0x87]])
+    assert.deepStrictEqual(responses, [[1, 0x87], [0x87]])
     filled()
     const later = await broker.connect(5, { username: "bob" })
     assert.deepStrictEqual(await subscribed(later, "in"), [1])

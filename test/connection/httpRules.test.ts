@@ -1,4 +1,5 @@
-// The rule source "http" under real clients: what waits for an answer, in which order things go on, and what is done without one.
+// The rule source "http" under real clients: what waits for a response, in which order things go on, and what is done
+// without one.
 import { Effect, Exit, Scope } from "effect"
 import { afterEach, assert, describe, it } from "vitest"
 import { type AuthHttpSettings, defaultSettings, type Settings } from "../../src/config/Settings.ts"
@@ -25,7 +26,7 @@ const start = async (
       ...defaultSettings.auth_http,
       aclReq: `${server.url}/acl`,
       breakerFailures: 0,
-      // Some tests hold answers back until several clients have connected.
+      // Some tests hold responses back until several clients have connected.
       timeoutMillis: 60_000,
       ...http
     },
@@ -64,7 +65,7 @@ const publishOf = (topic: string, qos: 0 | 1 | 2, messageId?: number) =>
   }) as const
 
 describe("access rules of an HTTP service", () => {
-  it("a PUBLISH waits for its answer, and what comes after it waits behind it, in order", async () => {
+  it("a PUBLISH waits for its response, and what comes after it waits behind it, in order", async () => {
     const { broker, server } = await start()
     const watcher = await broker.connect(5, { username: "w" })
     await watcher.subscribe("#", 1)
@@ -88,7 +89,7 @@ describe("access rules of an HTTP service", () => {
     await client.receive("puback", { messageId: 4 })
     await client.receive("pingresp")
     for (const topic of ["slow", "b", "slow"]) await watcher.receive("publish", { topic })
-    // The answer for "slow" is kept.
+    // The response for "slow" is kept.
     assert.deepStrictEqual(questions(server.asked), ["1 w #", "2 u slow", "2 u b", "1 u c"])
     assert.strictEqual(broker.broker.counters.messages_received_qos1_total, 3)
     assert.strictEqual(broker.broker.counters.rule_answers_awaited_total, 4)
@@ -140,7 +141,7 @@ describe("access rules of an HTTP service", () => {
     assert.deepStrictEqual(questions(server.asked), ["2 u t"])
   })
 
-  it("no answer: denied by default and not remembered; ignore leaves it to the next source", async () => {
+  it("no response: denied by default and not remembered; ignore leaves it to the next source", async () => {
     for (const [aclOnFailure, code] of [["deny", "40 03 00 01 87"], ["ignore", "40 03 00 01 10"]] as const) {
       const { broker, server } = await start({ aclOnFailure }, { noMatch: "allow" })
       const client = await broker.connect(5, { username: "u" })
@@ -161,7 +162,7 @@ describe("access rules of an HTTP service", () => {
     }
   })
 
-  it("a client that sends and goes: what it sent counts once the answer is there; one that is cut off is asked about no more", async () => {
+  it("a client that sends and goes: what it sent counts once the response is there; one that is cut off is asked about no more", async () => {
     const { broker, server } = await start()
     const watcher = await broker.connect(5, { username: "w" })
     await watcher.subscribe("#")
@@ -198,7 +199,7 @@ describe("access rules of an HTTP service", () => {
     await client.receiveBytes("40 03 00 01 87")
   })
 
-  it("a reload asks about the subscriptions of who is there: denied ones go, what is not answered stays", async () => {
+  it("a reload asks about the subscriptions of who is there: denied ones go, what gets no response stays", async () => {
     const { broker, server } = await start()
     const client = await broker.connect(5, { username: "u", clientId: "s" })
     for (const topic of ["a", "b"]) await client.subscribe(topic)
@@ -207,7 +208,7 @@ describe("access rules of an HTTP service", () => {
     const asked = server.asked.length
     await Effect.runPromise(broker.broker.reloadRules())
     await Effect.runPromise(server.askedTimes(asked + 2))
-    while (!broker.lines.some((line) => line.includes("no answer"))) {
+    while (!broker.lines.some((line) => line.includes("no response"))) {
       await new Promise((resolve) => setImmediate(resolve))
     }
     await client.ping()

@@ -31,7 +31,7 @@ const comesIn = (port: number, password: string): Promise<string> =>
         properties: { authenticationMethod: method, authenticationData }
       })
     }
-    const leave = (answer: string) => client.end(true, () => resolve(answer))
+    const leave = (response: string) => client.end(true, () => resolve(response))
     client.on("connect", ({ properties }: IConnackPacket) => leave(properties?.authenticationData?.toString() ?? ""))
     client.on("error", (error) => leave(error.message))
   })

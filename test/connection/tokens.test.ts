@@ -119,7 +119,7 @@ describe("a client with a token", () => {
 })
 
 describe("a client that an HTTP service is asked about", () => {
-  it("waits for the answer, comes in as superuser or stays out; away is 0x88", async () => {
+  it("waits for the response, comes in as superuser or stays out; away is 0x88", async () => {
     const server = await startServer()
     const broker = await startWith(chain({
       auth_http: { ...defaultSettings.auth_http, authReq: server.url, authReqMethod: "json", breakerFailures: 1 },

@@ -38,7 +38,7 @@ export class CrashRun {
   readonly offline = [new Subscriber("offline-1"), new Subscriber("offline-2")]
   readonly churn = new Subscriber("churn")
   readonly updater: RetainedUpdater
-  /** Says for each changing filter whether it is subscribed. Undefined: its last request was not answered. */
+  /** Says for each changing filter whether it is subscribed. Undefined: its last request got no response. */
   readonly filters = new Map<string, boolean | undefined>()
   kills = 0
   private readonly random: (below: number) => number
@@ -216,14 +216,14 @@ export class CrashRun {
 
   private async checkRetained(): Promise<ReadonlyArray<string>> {
     const found = new Map<string, string>()
-    let answered = () => {}
-    const subscribed = new Promise<void>((resolve) => (answered = resolve))
+    let responded = () => {}
+    const subscribed = new Promise<void>((resolve) => (responded = resolve))
     const client = await MiniClient.connect(this.port, {
       clientId: "reader",
       expiry: 0,
       onPacket: (packet) => {
         if (packet.cmd === "publish") found.set(packet.topic, packet.payload.toString())
-        if (packet.cmd === "pingresp") answered()
+        if (packet.cmd === "pingresp") responded()
       }
     })
     client.send({ cmd: "subscribe", messageId: 1, subscriptions: [{ topic: "retained/#", qos: 0 }] })
@@ -266,14 +266,14 @@ export class CrashRun {
       await this.ended
     }
     const deadline = Date.now() + 100_000
-    while (!(await answers(this.port))) {
+    while (!(await isListening(this.port))) {
       if (over || Date.now() > deadline) throw new Error(`the broker does not listen\n${this.printed}`)
       await new Promise((resolve) => setTimeout(resolve, 20)) // A pause between two attempts to connect.
     }
   }
 }
 
-const answers = (port: number): Promise<boolean> =>
+const isListening = (port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = net.connect(port, "127.0.0.1")
     socket.once("connect", () => {

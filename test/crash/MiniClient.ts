@@ -25,11 +25,11 @@ export class MiniClient {
   closed = false
   /** When the broker last sent something, on the monotonic clock. */
   heardAt = performance.now()
-  /** If true, the answers to one chunk go in one write. That saves much time under load. */
+  /** If true, the acks to one chunk go in one write. That saves much time under load. */
   gathers = false
   readonly ended: Promise<void>
   private readonly socket: Socket
-  private answers: Array<Buffer> | null = null
+  private acks: Array<Buffer> | null = null
 
   private constructor(socket: Socket, onPacket: (packet: Packet) => void) {
     this.socket = socket
@@ -37,11 +37,11 @@ export class MiniClient {
     incoming.on("packet", onPacket)
     socket.on("data", (chunk) => {
       this.heardAt = performance.now()
-      const answers: Array<Buffer> = []
-      if (this.gathers) this.answers = answers
+      const acks: Array<Buffer> = []
+      if (this.gathers) this.acks = acks
       incoming.parse(Buffer.from(chunk))
-      this.answers = null
-      if (answers.length > 0) socket.write(Buffer.concat(answers))
+      this.acks = null
+      if (acks.length > 0) socket.write(Buffer.concat(acks))
     })
     this.ended = new Promise((resolve) =>
       socket.once("close", () => {
@@ -91,8 +91,8 @@ export class MiniClient {
   send(packet: Packet): void {
     if (this.closed) return
     const bytes = generate(packet, { protocolVersion: 5 })
-    if (this.answers === null) this.socket.write(bytes)
-    else this.answers.push(bytes)
+    if (this.acks === null) this.socket.write(bytes)
+    else this.acks.push(bytes)
   }
 
   drop(): void {

@@ -8,7 +8,7 @@ import { RestartedBroker } from "../bridge/support/RestartedBroker.ts"
 import { check, nothing } from "../cluster/History.ts"
 import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { Publisher, Subscriber } from "./clients.ts"
-import { endLoad, gatherAnswers, isLongRun, startLoad, storeAll, stored, useOptimizingCompiler } from "./longOutage.ts"
+import { endLoad, gatherAcks, isLongRun, startLoad, storeAll, stored, useOptimizingCompiler } from "./longOutage.ts"
 import { memoryProbe, MemoryWatch } from "./MemoryWatch.ts"
 
 useOptimizingCompiler()
@@ -26,7 +26,7 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
       await subscriber.connect(far.port)
       await subscriber.subscribe("load/#", 2)
       for (const publisher of publishers) await publisher.connect(near.port)
-      gatherAnswers(subscriber)
+      gatherAcks(subscriber)
       const memory = await MemoryWatch.start("bridge", near.port)
       await storeAll(publishers)
       await memory.expectQueueOnDisk()
@@ -76,7 +76,7 @@ describe("a bridge", { timeout: 300_000 + stored * 3 }, () => {
           cluster.merged = 1
         }
         await cluster.restartRemote()
-        gatherAnswers(cluster.subscriber)
+        gatherAcks(cluster.subscriber)
         await cluster.runner([other])
         await cluster.publish(5)
         if (event !== "leaves") await cluster.restart(runner)

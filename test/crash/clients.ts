@@ -121,7 +121,7 @@ export class Subscriber {
   private readonly filters = new Map<string, 1 | 2>()
   /** The payloads of QoS 2 messages that wait for PUBREL, by packet identifier. */
   private readonly pending = new Map<number, string>()
-  private answers = new Map<number, (packet: Packet) => void>()
+  private responses = new Map<number, (packet: Packet) => void>()
   private identifier = 0
   private wanted: { readonly payloads: Set<string>; readonly resolve: () => void } | undefined
 
@@ -131,7 +131,7 @@ export class Subscriber {
 
   async connect(door: Door, signal?: AbortSignal): Promise<void> {
     const expected = this.client !== undefined
-    this.answers.clear()
+    this.responses.clear()
     const onPacket = (packet: Packet, from: MiniClient) => this.onPacket(packet, from)
     const onSession = (present: boolean) => {
       if (expected && !present) this.forget()
@@ -180,12 +180,12 @@ export class Subscriber {
     })
   }
 
-  /** Sends a request. It gets no answer if the broker dies in the meantime. */
+  /** Sends a request. It gets no response if the broker dies in the meantime. */
   private ask(make: (messageId: number) => Packet): Promise<Packet> {
     this.identifier = this.identifier % 65_535 + 1
     const { identifier } = this
     return new Promise((resolve) => {
-      this.answers.set(identifier, resolve)
+      this.responses.set(identifier, resolve)
       this.client?.send(make(identifier))
     })
   }
@@ -194,7 +194,7 @@ export class Subscriber {
     switch (packet.cmd) {
       case "suback":
       case "unsuback":
-        return this.answers.get(packet.messageId ?? 0)?.(packet)
+        return this.responses.get(packet.messageId ?? 0)?.(packet)
       case "pubrel":
         this.pending.delete(packet.messageId ?? 0)
         return client.send({ cmd: "pubcomp", messageId: packet.messageId ?? 0 })

@@ -32,12 +32,12 @@ export const endLoad = async (publishers: ReadonlyArray<Publisher>): Promise<voi
   await Promise.all(publishers.map((publisher) => publisher.idle()))
 }
 
-export const gatherAnswers = (...clients: ReadonlyArray<Publisher | Subscriber>): void => {
+export const gatherAcks = (...clients: ReadonlyArray<Publisher | Subscriber>): void => {
   for (const { client } of clients) if (client !== undefined) client.gathers = true
 }
 
 export const storeAll = async (publishers: ReadonlyArray<Publisher>, count = stored): Promise<void> => {
-  gatherAnswers(...publishers)
+  gatherAcks(...publishers)
   startLoad(publishers)
   while (acknowledgedOf(publishers) < count) await delay(20)
   await endLoad(publishers)

@@ -63,7 +63,7 @@ export class FreshNode {
     child.stderr.on("data", (chunk) => log += chunk)
     await eventually("the broker is ready", () => {
       assert.isNull(child.exitCode, log)
-      return fetch(`${this.url}/readyz`).then((answer) => answer.text().then(() => answer.ok), () => false)
+      return fetch(`${this.url}/readyz`).then((response) => response.text().then(() => response.ok), () => false)
     })
   }
 

@@ -15,7 +15,7 @@ const atATime = 64
 const mebibyte = 1024 * 1024
 const mostGrowth = 32 * mebibyte
 
-/** Answers with the bytes that the broker uses after a garbage collection. Its resident size would include garbage. */
+/** Returns the bytes that the broker uses after a garbage collection. Its resident size would include garbage. */
 const memoryPlugin = `export default { api: 1, name: "memory", topics: ["w/memory"], hooks: { onMessage() {
   globalThis.Bun === undefined ? gc() : Bun.gc(true)
   const { external, heapUsed } = process.memoryUsage()

@@ -90,13 +90,13 @@ describe("mosquitto_pub and mosquitto_sub with MQTT 5", () => {
     const subscriber = await mosquittoSub(port(), v5, ["-t", topic, "-q", "1", "-C", "1"], "%C|%R|%D|%P|%F|%p")
     const properties = [
       ["content-type", "text/plain"],
-      ["response-topic", "answers/here"],
+      ["response-topic", "responses/here"],
       ["correlation-data", "c0ffee"],
       ["payload-format-indicator", "1"],
       ["user-property", "a", "b"]
     ].flatMap((property) => ["-D", "publish", ...property])
     await mosquittoPub(port(), v5, ["-t", topic, "-q", "1", "-m", "hello", ...properties])
-    assert.strictEqual(await subscriber.lines.next(), "text/plain|answers/here|c0ffee|a:b|1|hello")
+    assert.strictEqual(await subscriber.lines.next(), "text/plain|responses/here|c0ffee|a:b|1|hello")
   })
 
   it("a shared subscription", async () => {

@@ -189,7 +189,7 @@ describe("MQTT.js with MQTT 5", () => {
         payloadFormatIndicator: true,
         messageExpiryInterval: 3600,
         contentType: "application/json",
-        responseTopic: "answers/here",
+        responseTopic: "responses/here",
         correlationData: Buffer.from([0, 1, 255]),
         userProperties: { one: ["1", "uno"], two: "2" }
       }
@@ -197,7 +197,7 @@ describe("MQTT.js with MQTT 5", () => {
     const properties = (await client.arrived.next()).packet.properties
     assert.isTrue(properties?.payloadFormatIndicator)
     assert.strictEqual(properties?.contentType, "application/json")
-    assert.strictEqual(properties?.responseTopic, "answers/here")
+    assert.strictEqual(properties?.responseTopic, "responses/here")
     assert.deepStrictEqual([...(properties?.correlationData ?? [])], [0, 1, 255])
     assert.deepStrictEqual({ ...properties?.userProperties }, { one: ["1", "uno"], two: "2" })
     assert.strictEqual(properties?.subscriptionIdentifier, 268_435_455)

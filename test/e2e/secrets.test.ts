@@ -1,5 +1,5 @@
 // Plants a different secret in every setting that can hold one, lets everything that uses them fail, and searches all
-// answers, the output of the commands and the log.
+// responses, the output of the commands and the log.
 import { assert, describe, it } from "@effect/vitest"
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -13,7 +13,7 @@ import { TestClient } from "../support/TestClient.ts"
 
 const secretsIn = (text: string) => [...new Set(text.match(/.{0,80}SESAME\w*/g))]
 
-/** `web` answers every request with an error that repeats the request. Nobody listens at `away`. */
+/** `web` responds to every request with an error that repeats the request. Nobody listens at `away`. */
 const planted = (web: string, away: string) => {
   const request = (name: string) => ({
     [`${name}_req`]: `${web}/${name}?token=SESAME${name}Url`,
@@ -75,7 +75,7 @@ describe("secrets in the settings", () => {
     assert.deepStrictEqual(missing, [])
   })
 
-  it("are in no answer, no output of a command and no line of the log", () =>
+  it("are in no response, no output of a command and no line of the log", () =>
     withService(
       (request, response) => response.writeHead(500).end(JSON.stringify({ ...request, body: "" })),
       async (web) => {
@@ -119,9 +119,9 @@ describe("secrets in the settings", () => {
         const broker = new EmqttdProcess(["--config", "all.toml"], { cwd: folder, environment })
         const ask = async (user: string, path: string) => {
           const headers = { authorization: `Basic ${btoa(`${user}:0123456789abcdef`)}` }
-          const answer = await fetch(`http://127.0.0.1:${httpPort}${path}`, { headers })
-          if (answer.headers.get("content-type")?.includes("event-stream") !== true) return answer.text()
-          await answer.body?.cancel()
+          const response = await fetch(`http://127.0.0.1:${httpPort}${path}`, { headers })
+          if (response.headers.get("content-type")?.includes("event-stream") !== true) return response.text()
+          await response.body?.cancel()
           return ""
         }
         try {

@@ -69,8 +69,8 @@ describe.skipIf((opensslMissing ?? missingPostgres ?? missingRedis) !== undefine
       const headers = { authorization: `Basic ${btoa("admin:0123456789abcdef")}` }
       for (const name of Object.keys(sinks)) {
         await eventually(`the sink ${name} has written`, async () => {
-          const answer = await fetch(`http://127.0.0.1:${httpPort}/api/v1/message-rules/${name}`, { headers })
-          const { reason, written } = await answer.json()
+          const response = await fetch(`http://127.0.0.1:${httpPort}/api/v1/message-rules/${name}`, { headers })
+          const { reason, written } = await response.json()
           assert.notMatch(reason ?? "", /certificate/i)
           return written === 1
         })

@@ -15,7 +15,7 @@ export const overDashboard: Connect = async ({ at }, clientId) => {
 }
 
 /** Waits for the next packets, or for the end of the connection. */
-export const answered = async (client: TestClient, packets: number): Promise<void> => {
+export const awaitResponses = async (client: TestClient, packets: number): Promise<void> => {
   for (let left = packets; left > 0 && await client.nextOrClosed() !== undefined; left--);
 }
 

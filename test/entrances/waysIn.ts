@@ -7,7 +7,7 @@ import { adminCall } from "../support/adminCall.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import type { HttpBroker } from "../support/httpBroker.ts"
-import { answered, type Connect, overDashboard, overListener } from "./clients.ts"
+import { awaitResponses, type Connect, overDashboard, overListener } from "./clients.ts"
 import { type Attempt, type Entrance, prefixed, repeat, type Way } from "./Entrance.ts"
 import { ann, inject, type Site } from "./Site.ts"
 
@@ -22,7 +22,7 @@ const publishing = (connect: Connect): Way =>
     await ready("device")
     const packet = { cmd: "publish", topic, payload, qos: 1, dup: false, retain: false } as const
     client.send(...Array.from({ length: times }, (_, index) => ({ ...packet, messageId: index + 1 })))
-    await answered(client, times)
+    await awaitResponses(client, times)
     client.drop()
   })
 
@@ -117,7 +117,7 @@ const ofRule: Way = observed(async (site, attempt) => {
   await eventually("the rule has decided", () => decided() === before + attempt.times)
 })
 
-/** The broker carries out what a hook has published before it takes the hook's answer. */
+/** The broker carries out what a hook has published before it takes the hook's response. */
 const ofPlugin = (to: "plugin" | "change"): Way =>
   observed(async (site, attempt) => {
     await attempt.ready("plugin:maker")

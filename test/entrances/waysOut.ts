@@ -5,7 +5,7 @@ import { adminCall } from "../support/adminCall.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import type { TestClient } from "../support/TestClient.ts"
-import { answered, type Connect, overDashboard, overListener, readToTheEnd } from "./clients.ts"
+import { awaitResponses, type Connect, overDashboard, overListener, readToTheEnd } from "./clients.ts"
 import { type Attempt, type Entrance, repeat, type Way } from "./Entrance.ts"
 import { mountpoint } from "./guards.ts"
 import { ann, connectObserver, inject, readUntil, type Site } from "./Site.ts"
@@ -37,7 +37,7 @@ const subscribing = (connect: Connect, prefix = ""): Way => async (site, attempt
   const isSuback = (await client.nextOrClosed())?.[0] === 0x90
   await offer(site, attempt)
   await finish(site)
-  if (!isSuback) await answered(client, Infinity)
+  if (!isSuback) await awaitResponses(client, Infinity)
   const seen = isSuback ? await readUntil(client, "the last one") : []
   client.drop()
   return found(seen.map(({ payload }) => payload).join(" "), attempt)
@@ -72,9 +72,9 @@ const replaying = (prefixOf: (range: string) => string): Way => async (site, att
   await attempt.ready("reader")
   const filters = [prefixOf(`earliest..${Date.now() + 1}`) + attempt.topic, ballast(attempt)]
   client.send({ cmd: "subscribe", messageId: 1, subscriptions: filters.map((topic) => ({ topic, qos: 0 })) })
-  const answer = await client.nextOrClosed()
+  const response = await client.nextOrClosed()
   // The reason code of the first filter is the last byte but one.
-  const payloads = answer?.[0] === 0x90 && answer.at(-2) === 0 ? await readToTheEnd(client) : []
+  const payloads = response?.[0] === 0x90 && response.at(-2) === 0 ? await readToTheEnd(client) : []
   client.drop()
   return found(payloads.join(" "), attempt)
 }
@@ -111,7 +111,7 @@ const resuming: Way = async (site, attempt) => {
   return found(seen.map(({ payload }) => payload).join(" "), attempt)
 }
 
-/** Reads an endless answer up to a text. */
+/** Reads an endless response up to a text. */
 const readStream = async (response: Response, last: string): Promise<string> => {
   let text = ""
   for await (const chunk of response.body?.pipeThrough(new TextDecoderStream()) ?? []) {
@@ -129,9 +129,9 @@ const streaming = (role: "user" | "administrator"): Way => async (site, attempt)
   return found(await readStream(response, "the last one"), attempt)
 }
 
-/** `payloadsOf` turns an answer into a text with the payloads. */
+/** `payloadsOf` turns a response into a text with the payloads. */
 const lookingAt =
-  (pathOf: (topic: string) => string, payloadsOf: (answer: string) => string): Way => async (site, attempt) => {
+  (pathOf: (topic: string) => string, payloadsOf: (response: string) => string): Way => async (site, attempt) => {
     const { as: { administrator: headers }, url } = site.at
     // The topic tree keeps values only while somebody looks at it.
     await adminCall(site.at, "GET", "/api/v1/topics/tree")
@@ -143,24 +143,24 @@ const lookingAt =
       const response = await fetch(`${url}/api/v1/${pathOf(encodeURIComponent(attempt.topic))}`, {
         headers: { ...headers, ballast: attempt.text }
       })
-      const answer = await response.text()
-      if (response.ok) read.push(payloadsOf(answer))
+      const text = await response.text()
+      if (response.ok) read.push(payloadsOf(text))
     })
     for (const prefix of ["", mountpoint]) await inject(site.at, prefix + attempt.topic, "", true)
     return found(read.join(" "), attempt)
   }
 
-const retained = lookingAt((topic) => `retained/${topic}`, (answer) => JSON.parse(answer).payload)
+const retained = lookingAt((topic) => `retained/${topic}`, (response) => JSON.parse(response).payload)
 const topicTree = lookingAt(
   (topic) => `topics/values?topic=${topic}`,
-  (answer) => atob(JSON.parse(answer).values[0].payload)
+  (response) => atob(JSON.parse(response).values[0].payload)
 )
 
-/** `answer` is "messages" or "export". */
-const range = (answer: string): Way => async (site, attempt) => {
+/** `endpoint` is "messages" or "export". */
+const range = (endpoint: string): Way => async (site, attempt) => {
   await attempt.ready("http:administrator-key")
   await offer(site, attempt)
-  const response = await fetch(`${site.at.url}/api/v1/streams/all/${answer}?since=1h&filter=${attempt.topic}`, {
+  const response = await fetch(`${site.at.url}/api/v1/streams/all/${endpoint}?since=1h&filter=${attempt.topic}`, {
     headers: { ...site.at.as.administrator, ballast: attempt.text }
   })
   return found(await response.text(), attempt)

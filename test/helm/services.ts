@@ -12,7 +12,7 @@ const typeA = 1
 const [found, noSuchName] = [0x8580, 0x8583]
 
 /** RFC 1035, section 4.1. */
-const answerTo = (query: Buffer): Buffer => {
+const responseTo = (query: Buffer): Buffer => {
   const labels: Array<string> = []
   let at = headerBytes
   for (let length; (length = query.readUInt8(at++)) > 0; at += length) {
@@ -35,6 +35,6 @@ if (postgresSocket !== undefined) {
     .listen(5432, address)
 }
 const dns = createSocket("udp4")
-dns.on("message", (query, from) => dns.send(answerTo(query), from.port, from.address))
+dns.on("message", (query, from) => dns.send(responseTo(query), from.port, from.address))
 dns.bind(53, address, () => console.log("ready"))
 process.stdin.on("end", () => process.exit(0)).resume()

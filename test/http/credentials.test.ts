@@ -41,10 +41,10 @@ describe("a request without a right password", () => {
     withBroker(async (broker) => {
       const key = await addKey(broker, "shop")
       for (const credentials of [undefined, "shop:wrong", "nobody:wrong"]) {
-        const answer = await broker.ask(status, credentials)
-        assert.strictEqual(answer.status, 401)
-        assert.include(answer.text, "emqttd ctl keys add NAME")
-        assert.match(answer.headers.get("www-authenticate") ?? "", /^Basic /)
+        const response = await broker.ask(status, credentials)
+        assert.strictEqual(response.status, 401)
+        assert.include(response.text, "emqttd ctl keys add NAME")
+        assert.match(response.headers.get("www-authenticate") ?? "", /^Basic /)
       }
       const wrong = await broker.ask(status, "shop:wrong")
       assert.strictEqual(wrong.text, (await broker.ask(status, "nobody:wrong")).text)
@@ -59,9 +59,9 @@ describe("a request without a right password", () => {
       for (let guess = 0; guess < 3; guess++) {
         assert.strictEqual((await broker.ask(status, `shop:${guess}`)).status, 401)
       }
-      const answer = await broker.ask(status, "shop:more")
-      assert.strictEqual(answer.status, 429)
-      assert.strictEqual(answer.headers.get("retry-after"), "60")
+      const response = await broker.ask(status, "shop:more")
+      assert.strictEqual(response.status, 429)
+      assert.strictEqual(response.headers.get("retry-after"), "60")
       assert.strictEqual((await broker.ask(status, key)).status, 200)
       assert.isTrue(broker.lines.some((line) => line.includes("authentication.failures_per_address")))
     }, (settings) => ({ ...settings, authentication: { ...settings.authentication, failuresPerAddress: 3 } })))
@@ -83,9 +83,9 @@ describe("a key", () => {
     withBroker(async (broker) => {
       const viewer = await addKey(broker, "grafana", { role: "viewer" })
       assert.strictEqual((await broker.ask(status, viewer)).status, 200)
-      const answer = await broker.ask("/api/v1/keys/grafana", viewer, { method: "DELETE" })
-      assert.strictEqual(answer.status, 403)
-      assert.include(answer.text, "emqttd ctl keys add NAME --role administrator")
+      const response = await broker.ask("/api/v1/keys/grafana", viewer, { method: "DELETE" })
+      assert.strictEqual(response.status, 403)
+      assert.include(response.text, "emqttd ctl keys add NAME --role administrator")
     }))
 
   it("survives a restart", () =>
@@ -157,8 +157,8 @@ describe("http.keys_file", () => {
       return withBroker(async (broker) => {
         const reload = () => Effect.runPromise(broker.broker.reload(broker.broker.services.settings))
         const statuses = async () => {
-          const answers = await Promise.all(["old:s3cret", "new:s3cret"].map((key) => broker.ask(status, key)))
-          return answers.map((answer) => answer.status)
+          const responses = await Promise.all(["old:s3cret", "new:s3cret"].map((key) => broker.ask(status, key)))
+          return responses.map((response) => response.status)
         }
         assert.deepStrictEqual(await statuses(), [200, 401])
         writeFileSync(file, "new:s3cret\n")
@@ -198,9 +198,9 @@ describe("an MQTT user", () => {
   it("is known by its password, and may not manage the broker", () =>
     withBroker(async (broker) => {
       await adminCall(broker, "POST", "/api/v1/users/", { name: "ann", password: "pencil" })
-      const answer = await broker.ask(status, "ann:pencil")
-      assert.strictEqual(answer.status, 403)
-      assert.include(answer.text, "user ann has the role user")
+      const response = await broker.ask(status, "ann:pencil")
+      assert.strictEqual(response.status, 403)
+      assert.include(response.text, "user ann has the role user")
       assert.strictEqual((await broker.ask(status, "ann:wrong")).status, 401)
       // Without a password, clients on this machine may connect. That gives them no rights here.
       assert.strictEqual((await broker.ask(status, "somebody:")).status, 401)
@@ -229,8 +229,8 @@ describe("an MQTT user", () => {
   it("is unknown if http.users_of is empty", () =>
     withBroker(async (broker) => {
       await adminCall(broker, "POST", "/api/v1/users/", { name: "ann", password: "pencil" })
-      const answer = await broker.ask(status, "ann:pencil")
-      assert.strictEqual(answer.status, 401)
-      assert.notInclude(answer.text, "MQTT user")
+      const response = await broker.ask(status, "ann:pencil")
+      assert.strictEqual(response.status, 401)
+      assert.notInclude(response.text, "MQTT user")
     }, (settings) => ({ ...withUsers(settings), http: { ...settings.http, usersOf: "" } })))
 })

@@ -78,11 +78,11 @@ fiberHistory("an HTTP server keeps its limits, and reads one request of a client
       const bodies = sum(handlers, ({ port, size }) => sockets.has(port) ? size : 0)
       rule(bodies <= server.heldBytes && server.heldBytes <= limits.maxBodyMemoryBytes, "http.max_body_memory holds")
       same(tooLarge, 0, "the number of requests above http.max_header or http.max_body")
-      same(tooEarly, 0, "the number of requests that were read before the last answer was written")
+      same(tooEarly, 0, "the number of requests that were read before the last response was written")
       for (const { connection, isBlocked } of sockets.values()) {
         rule(connection.input.length <= limits.maxHeaderBytes + 200, "unread input is limited")
         const hasTimer = [...timers].some(({ timed }) => timed === connection)
-        rule(hasTimer || (connection.isAnswering && !isBlocked), "each wait for a client has a time limit")
+        rule(hasTimer || (connection.isResponding && !isBlocked), "each wait for a client has a time limit")
       }
     },
     *end() {

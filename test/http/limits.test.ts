@@ -23,13 +23,13 @@ describe("time limits", () => {
         const begun = () => [...server.timers].find(({ millis, timed }) => millis === 600_000 && timed.hasBegun)
         await until(() => begun() !== undefined)
         begun().timed.onTimer()
-        const answer = await client.closed
-        assert.strictEqual(statusOf(answer), 408)
-        assert.include(answer, "http.request_timeout")
+        const response = await client.closed
+        assert.strictEqual(statusOf(response), 408)
+        assert.include(response, "http.request_timeout")
       }
     }, { requestMillis: 600_000 }))
 
-  it("an idle connection is closed without an answer", () =>
+  it("an idle connection is closed without a response", () =>
     withServer(ok, async (server) => {
       const client = await server.client()
       client.write(get())
@@ -37,7 +37,7 @@ describe("time limits", () => {
       assert.strictEqual(await client.closed, "")
     }, { idleMillis: 50 }))
 
-  it("a client that does not read a long answer loses its connection, and the answer is not kept in memory", () => {
+  it("a client that does not read a long response loses its connection, and the response is not kept in memory", () => {
     let sent = 0
     let isCancelled = false
     const handler = () =>
@@ -60,7 +60,7 @@ describe("time limits", () => {
   })
 })
 
-describe("a streamed answer", () => {
+describe("a streamed response", () => {
   it("arrives while it goes on, and ends when the client goes", () => {
     let controller: ReadableStreamDefaultController<Uint8Array> | undefined
     let isCancelled = false
@@ -91,8 +91,8 @@ describe("a streamed answer", () => {
         pull: () => Promise.reject(new Error("the source has gone"))
       }))
     return withServer(handler, async (server) => {
-      const answer = await server.ask(get())
-      assert.notInclude(answer, "\r\n0\r\n")
+      const response = await server.ask(get())
+      assert.notInclude(response, "\r\n0\r\n")
     })
   })
 
@@ -150,9 +150,9 @@ describe("a handler that fails", () => {
       async (server) => {
         const client = await server.client()
         client.write(get("/bad") + get())
-        const answer = await client.until(/ok$/)
-        assert.strictEqual(statusOf(answer), 500)
-        assert.notInclude(answer, "secret")
+        const response = await client.until(/ok$/)
+        assert.strictEqual(statusOf(response), 500)
+        assert.notInclude(response, "secret")
         assert.strictEqual(server.defects.length, 1)
       }
     ))
@@ -167,9 +167,9 @@ describe("too much at the same time", () => {
       first.write(get())
       const second = await server.client()
       second.write(get())
-      const answer = await second.until(/\}/)
-      assert.strictEqual(statusOf(answer), 503)
-      assert.match(answer, /retry-after: 1[^]*http\.max_requests/)
+      const response = await second.until(/\}/)
+      assert.strictEqual(statusOf(response), 503)
+      assert.match(response, /retry-after: 1[^]*http\.max_requests/)
       release()
       await first.until(/late$/)
     }, { maxRequests: 1 })
@@ -179,9 +179,9 @@ describe("too much at the same time", () => {
     withServer(ok, async (server) => {
       const client = await server.client()
       client.write(`POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2000\r\n\r\n${"x".repeat(1500)}`)
-      const answer = await client.closed
-      assert.strictEqual(statusOf(answer), 503)
-      assert.match(answer, /retry-after: 1[^]*http\.max_body_memory/)
+      const response = await client.closed
+      assert.strictEqual(statusOf(response), 503)
+      assert.match(response, /retry-after: 1[^]*http\.max_body_memory/)
       await until(() => server.server.heldBytes === 0)
     }, { maxBodyMemoryBytes: 1000 }))
 
@@ -207,9 +207,9 @@ describe("too much at the same time", () => {
       const first = await server.client()
       first.write(get())
       await until(() => server.server.isBusy)
-      const answer = await (await server.client()).closed
-      assert.strictEqual(statusOf(answer), 503)
-      assert.match(answer, /retry-after: 1[^]*http\.max_connections/)
+      const response = await (await server.client()).closed
+      assert.strictEqual(statusOf(response), 503)
+      assert.match(response, /retry-after: 1[^]*http\.max_connections/)
       release()
       await first.until(/late$/)
     }, { maxConnections: 1 })
@@ -217,7 +217,7 @@ describe("too much at the same time", () => {
 })
 
 describe("a replaced server", () => {
-  it("ends idle connections now, and others after their answer", () => {
+  it("ends idle connections now, and others after their response", () => {
     let release = () => {}
     const handler = () => new Promise<Response>((resolve) => (release = () => resolve(new Response("late"))))
     return withServer(handler, async (server) => {

@@ -94,8 +94,8 @@ describe("a listener of the API", () => {
     withBroker(http({ proxyProtocol: true }), async (broker) => {
       const port = httpPort(broker)
       assert.strictEqual(await sent(port, "GET /livez HTTP/1.1\r\n\r\n"), "")
-      const answer = await sent(port, "PROXY TCP4 192.0.2.7 127.0.0.1 5 6\r\nGET /livez HTTP/1.1\r\n\r\n")
-      assert.include(answer, "one Host header")
+      const response = await sent(port, "PROXY TCP4 192.0.2.7 127.0.0.1 5 6\r\nGET /livez HTTP/1.1\r\n\r\n")
+      assert.include(response, "one Host header")
       assert.isTrue(broker.lines.some((line) => line.includes("HTTP request refused") && line.includes("192.0.2.7")))
     }))
 

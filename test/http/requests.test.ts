@@ -34,16 +34,16 @@ describe("a request", () => {
       assert.include(await client.until(/\}$/), `"/next"`)
     }))
 
-  it("is answered in its turn if several were sent at once", () =>
+  it("gets a response in its turn if several were sent at once", () =>
     withServer(async (request) => {
-      // The first answer takes longest.
+      // The first response takes longest.
       if (request.url.endsWith("/1")) await new Promise((resolve) => setTimeout(resolve, 20))
       return echo(request)
     }, async (server) => {
-      const answer = await server.ask(
+      const response = await server.ask(
         `${head("GET /1")}${head("POST /2", "Content-Length: 1")}x${head("GET /3", "Connection: close")}`
       )
-      assert.deepStrictEqual([...answer.matchAll(/"path":"(.*?)"/g)].map(([, path]) => path), ["/1", "/2", "/3"])
+      assert.deepStrictEqual([...response.matchAll(/"path":"(.*?)"/g)].map(([, path]) => path), ["/1", "/2", "/3"])
     }))
 
   it("of HTTP/1.0 ends its connection, unless the client wants to keep it", () =>
@@ -67,9 +67,9 @@ describe("a request", () => {
         )
         : Promise.resolve(new Response("12345"))
     return withServer(handler, async (server) => {
-      const answer = await server.ask(`${head("HEAD /stream")}${head("HEAD /", "Connection: close")}`)
+      const response = await server.ask(`${head("HEAD /stream")}${head("HEAD /", "Connection: close")}`)
       assert.match(
-        answer,
+        response,
         /^HTTP\/1\.1 200 OK\r\n[^]*?\r\n\r\nHTTP\/1\.1 200 OK\r\n[^]*content-length: 5\r\n[^]*\r\n\r\n$/
       )
       assert.isTrue(isCancelled)
@@ -87,13 +87,13 @@ describe("a request", () => {
       assert.strictEqual(statusOf(await client.until(/\r\n\r\n/)), 413)
     }))
 
-  it("of curl is answered: GET, an upload of unknown length, two on one connection", () =>
+  it("of curl gets a response: GET, an upload of unknown length, two on one connection", () =>
     withServer(echo, async ({ port }) => {
       const url = `http://127.0.0.1:${port}`
       assert.include(await curl(`${url}/a`), `"path":"/a"`)
       assert.include(await curl("-H", "Transfer-Encoding: chunked", "-d", "text", url), `"body":"text"`)
-      const answers = await curl("--write-out", " connects: %{num_connects} ", `${url}/1`, `${url}/2`)
-      assert.match(answers, /"\/1".* connects: 1 .*"\/2".* connects: 0 /)
+      const responses = await curl("--write-out", " connects: %{num_connects} ", `${url}/1`, `${url}/2`)
+      assert.match(responses, /"\/1".* connects: 1 .*"\/2".* connects: 0 /)
     }))
 })
 
@@ -126,14 +126,14 @@ describe("a wrong request", () => {
   ]
 
   it.each(wrong)(
-    "gets a clear answer and the end of its connection: %s",
+    "gets a clear response and the end of its connection: %s",
     (_, bytes, status, reason) =>
       withServer(echo, async (server) => {
         const client = await server.client()
         client.write(bytes)
-        const answer = await client.closed
-        assert.strictEqual(statusOf(answer), status, answer)
-        assert.include(answer, reason)
+        const response = await client.closed
+        assert.strictEqual(statusOf(response), status, response)
+        assert.include(response, reason)
         assert.strictEqual(server.refused.length, 1)
         assert.strictEqual(server.refused[0]?.limit, /http\.\w+/.exec(reason)?.[0])
       })
@@ -141,8 +141,8 @@ describe("a wrong request", () => {
 
   it("with an unsupported method gets 501 and the connection goes on", () =>
     withServer(echo, async (server) => {
-      const answer = await server.ask(`${head("CONNECT a:1")}${head("GET /", "Connection: close")}`)
-      assert.match(answer, /^HTTP\/1\.1 501[^]*HTTP\/1\.1 200/)
+      const response = await server.ask(`${head("CONNECT a:1")}${head("GET /", "Connection: close")}`)
+      assert.match(response, /^HTTP\/1\.1 501[^]*HTTP\/1\.1 200/)
     }))
 
   it("with a megabyte of empty lines costs nothing", () =>

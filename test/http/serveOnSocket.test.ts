@@ -20,10 +20,10 @@ const serving = Effect.fnUntraced(function* (handler: (request: Request) => Prom
 it.live("takes a body of 1 MiB, and names no setting when it refuses a larger one", () =>
   Effect.gen(function* () {
     const send = yield* serving(async (request) => Response.json((await request.arrayBuffer()).byteLength))
-    const answer = (bytes: number) =>
+    const responseTo = (bytes: number) =>
       Effect.flatMap(send(new Uint8Array(bytes)), (one) => Effect.promise(() => one.json()))
-    assert.strictEqual(yield* answer(2 ** 20), 2 ** 20)
-    assert.strictEqual((yield* answer(2 ** 20 + 1)).message, "the body has more than 1048576 bytes")
+    assert.strictEqual(yield* responseTo(2 ** 20), 2 ** 20)
+    assert.strictEqual((yield* responseTo(2 ** 20 + 1)).message, "the body has more than 1048576 bytes")
   }))
 
 it.live("works on 64 requests at the same time", () =>
@@ -35,23 +35,23 @@ it.live("works on 64 requests at the same time", () =>
       await allThere.promise
       return new Response("done")
     })
-    const answers = yield* Effect.all(Array.from({ length: 64 }, () => send()), { concurrency: "unbounded" })
-    assert.deepStrictEqual(answers.map(({ status }) => status), Array.from({ length: 64 }, () => 200))
+    const responses = yield* Effect.all(Array.from({ length: 64 }, () => send()), { concurrency: "unbounded" })
+    assert.deepStrictEqual(responses.map(({ status }) => status), Array.from({ length: 64 }, () => 200))
   }))
 
 it.live("does not abort a command whose client has gone", () =>
   Effect.gen(function* () {
-    const [begun, answer, cancelled] = [0, 1, 2].map(() => Promise.withResolvers())
+    const [begun, response, cancelled] = [0, 1, 2].map(() => Promise.withResolvers())
     const send = yield* serving((request) => {
       begun.resolve(request)
-      return answer.promise
+      return response.promise
     })
     const client = yield* Effect.forkChild(send())
     const request = yield* Effect.promise(() => begun.promise)
     yield* Fiber.interrupt(client)
-    // The server cancels the body of the answer when it knows that the client has gone.
+    // The server cancels the body of the response when it knows that the client has gone.
     const body = new ReadableStream({ cancel: cancelled.resolve })
-    answer.resolve(new Response(body, { headers: { "transfer-encoding": "chunked" } }))
+    response.resolve(new Response(body, { headers: { "transfer-encoding": "chunked" } }))
     yield* Effect.promise(() => cancelled.promise)
     assert.isFalse(request.signal.aborted)
   }))

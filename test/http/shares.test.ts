@@ -20,7 +20,7 @@ const sent = async (server: TestServer, text: string): Promise<Client> => {
   return client
 }
 
-/** Requests to /slow are never answered. */
+/** Requests to /slow never get a response. */
 const slowOrOk = () => {
   const state = { slow: 0 }
   const handler = (request: Request) =>
@@ -124,7 +124,7 @@ describe("the connections", () => {
       for (const client of [idle, uploading]) assert.strictEqual(statusOf(await client.until(/ok$/)), 200)
     }, { maxConnections: 8 }))
 
-  it("of a stranger that does not read its answer make room", () =>
+  it("of a stranger that does not read its response make room", () =>
     withServer(
       (request) => Promise.resolve(new Response(request.url.endsWith("/large") ? new Uint8Array(30_000_000) : "ok")),
       async (server) => {

@@ -107,7 +107,7 @@ describe("quotas in a cluster", { timeout: 60_000 }, () => {
   it("the list of owners adds the nodes up, but counts retained messages once", () => {
     const of = (...owners: ReadonlyArray<object>) => ({
       node: "",
-      answer: { sort: "sessions", limit: 1, truncated: false, owners }
+      response: { sort: "sessions", limit: 1, truncated: false, owners }
     })
     const ann = { owner: "user ann", sessions: 2, retained_messages: 5 }
     expect(combiningAt("GET", "/api/v1/owners").merge([of({ owner: "user bob", sessions: 3 }), of(ann), of(ann)]))

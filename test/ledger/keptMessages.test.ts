@@ -6,9 +6,9 @@ import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import type { Resource } from "../../src/ledger/Ledger.ts"
 import { Message } from "../../src/mqtt/Message.ts"
-import { Answer, brokerSource } from "../../src/publish/Source.ts"
+import { AckMode, brokerSource } from "../../src/publish/Source.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
-import { answerTo, logged, passTime, usingBroker } from "../publish/rewriteBroker.ts"
+import { ackCodeOf, logged, passTime, usingBroker } from "../publish/rewriteBroker.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"
 
@@ -32,7 +32,7 @@ const accepts = ({ broker: { services } }: At, userName: string, topic: string, 
   const publisher = { clientId: userName, userName, address: "10.0.0.1", by: "users" }
   const { now } = services.scheduler
   const message = Message.make({ topic, payload, qos: 1, retain: true, publisher, properties: null, now })
-  return services.publish(message, { ...brokerSource, answer: Answer.ReasonCode }).reasonCode < 0x80
+  return services.publish(message, { ...brokerSource, ackMode: AckMode.ReasonCode }).reasonCode < 0x80
 }
 
 const takeAll = (at: At, user: string, prefix = user): number => {
@@ -104,7 +104,7 @@ describe("delayed messages", () => {
       while (counts.length < 7) {
         const client = await at.connect(5)
         let count = 0
-        while (await answerTo(client, "$delayed/600/a") === 0) count++
+        while (await ackCodeOf(client, "$delayed/600/a") === 0) count++
         counts.push(count)
       }
       assert.deepStrictEqual(counts, [10, 10, 10, 10, 1, 1, 0])
@@ -113,7 +113,7 @@ describe("delayed messages", () => {
 
   it("have a quota that new client ids do not renew", () =>
     usingBroker({ change: limited({ quotas: { delayed_messages: 1 } }) }, async (at) => {
-      for (const code of [0, 0x97]) assert.strictEqual(await answerTo(await at.connect(5), "$delayed/600/a"), code)
+      for (const code of [0, 0x97]) assert.strictEqual(await ackCodeOf(await at.connect(5), "$delayed/600/a"), code)
       assert.include(logged(at, "delayed message refused"), `"quotas.delayed_messages","owner":"${local}"`)
     }))
 })

@@ -1,4 +1,4 @@
-// The functions of the host program: authenticate, authorize and onMessage. Each may answer at once or later.
+// The functions of the host program: authenticate, authorize and onMessage. Each may return at once or later.
 import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import { join } from "node:path"
@@ -6,20 +6,20 @@ import { setImmediate } from "node:timers/promises"
 import type { AccessRequest, Admission, Credentials, Message } from "../../src/library/index.ts"
 import { connect, refusalOf, Seen, start, temporaryFolder } from "./withBroker.ts"
 
-type Timing = <A, B>(answer: (input: A) => B) => (input: A) => B | Promise<B>
+type Timing = <A, B>(respond: (input: A) => B) => (input: A) => B | Promise<B>
 
 const timings: ReadonlyArray<readonly [string, Timing]> = [
-  ["at once", (answer) => answer],
-  ["later", (answer) => (input) => setImmediate().then(() => answer(input))]
+  ["at once", (respond) => respond],
+  ["later", (respond) => (input) => setImmediate().then(() => respond(input))]
 ]
 
 const fail = (): never => {
   throw new Error("no database")
 }
 
-describe.each(timings)("a function that answers %s", (_, timed) => {
+describe.each(timings)("a function that returns %s", (_, timed) => {
   it("authenticates: only a clear yes lets a client in", async () => {
-    const answers = new Map<string | undefined, () => unknown>([
+    const results = new Map<string | undefined, () => unknown>([
       ["yes", () => true],
       ["token", () => ({ userName: "ann" })],
       ["no", () => false],
@@ -32,7 +32,7 @@ describe.each(timings)("a function that answers %s", (_, timed) => {
       authentication: { on_failure: "ignore" },
       authenticate: timed((credentials) => {
         asked.push(credentials)
-        return answers.get(credentials.userName)?.() as Admission
+        return results.get(credentials.userName)?.() as Admission
       })
     })
     const names = new Seen<string | undefined>()
@@ -115,7 +115,7 @@ describe.each(timings)("a function that answers %s", (_, timed) => {
   })
 
   it("changes, drops and refuses messages, and keeps their order", async () => {
-    const answers: Record<string, (message: Message) => unknown> = {
+    const results: Record<string, (message: Message) => unknown> = {
       change: (message) => ({ topic: "changed", payload: { was: message.json() } }),
       drop: () => "drop",
       refuse: () => ({ refuse: "no", reasonCode: 0x99 }),
@@ -125,7 +125,7 @@ describe.each(timings)("a function that answers %s", (_, timed) => {
     }
     const broker = await start({
       authorize: timed(() => true),
-      onMessage: timed((message) => answers[message.topic]?.(message) as undefined)
+      onMessage: timed((message) => results[message.topic]?.(message) as undefined)
     })
     const client = await connect(broker.url)
     await client.subscribeAsync("#")
@@ -145,7 +145,7 @@ describe.each(timings)("a function that answers %s", (_, timed) => {
   })
 })
 
-it("a function that never answers refuses, and is reported", async () => {
+it("a function that never returns refuses, and is reported", async () => {
   const never = () => new Promise<never>(() => {})
   const broker = await start({
     authentication: { timeout: "100ms" },
@@ -160,7 +160,7 @@ it("a function that never answers refuses, and is reported", async () => {
   assert.sameMembers(
     (await broker.errors.first(3)).map(({ message }) => message),
     ["authenticate", "authorize", "onMessage"].map((name) =>
-      `${name} has failed: no answer within authentication.timeout (100 ms)`
+      `${name} has failed: no response within authentication.timeout (100 ms)`
     )
   )
 })

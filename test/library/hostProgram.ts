@@ -10,11 +10,11 @@ if (process.argv[2] === "loud") {
   await broker.close()
 } else {
   const asked = Promise.withResolvers<void>()
-  const neverAnswers = () => {
+  const neverReturns = () => {
     asked.resolve()
     return new Promise<undefined>(() => {})
   }
-  await using plain = await createBroker({ onMessage: neverAnswers, authentication: { timeout: "5m" } })
+  await using plain = await createBroker({ onMessage: neverReturns, authentication: { timeout: "5m" } })
   await using withHttp = await createBroker({ http: {}, onLog: ({ message }) => console.log(message) })
   await createBroker({ listeners: { tcp: { port: withHttp.port } } }).catch(() => {})
   const client = await connect(plain.url)

@@ -51,7 +51,7 @@ const untilClosed = async (port: number, ...bytes: ReadonlyArray<string | Buffer
 }
 
 describe("allow and deny", () => {
-  it("closes a connection from another address without an answer, and logs the address", async () => {
+  it("closes a connection from another address without a response, and logs the address", async () => {
     const broker = await startWith([
       listener("elsewhere", { allow: ["10.0.0.0/8", "fd00::/8"] }),
       listener("not-here", { allow: ["127.0.0.0/8"], deny: ["127.0.0.1"] }),
@@ -89,17 +89,17 @@ describe("the PROXY header", () => {
 
   it("from a proxy on this machine without a client address does not make the client local", async () => {
     const broker = await startWith([listener("proxied", { proxyProtocol: true })])
-    const answers: Array<string> = []
+    const responses: Array<string> = []
     for (const header of ["PROXY UNKNOWN\r\n", "PROXY TCP4 127.0.0.1 127.0.0.1 1 1\r\n"]) {
       const raw = await RawClient.connect(portOf(broker, "proxied"))
       raw.socket.write(header)
       raw.socket.write(connectBytes(4, { clientId: "behind" }))
       await raw.until(() => raw.receivedBytes === 4)
-      answers.push(raw.bytes.toString("hex"))
+      responses.push(raw.bytes.toString("hex"))
       raw.socket.destroy()
     }
     // access.anonymous = "loopback"
-    assert.deepStrictEqual(answers, ["20020005", "20020000"])
+    assert.deepStrictEqual(responses, ["20020005", "20020000"])
   })
 
   it("is awaited by a limited number of connections, and a further one is closed", async () => {

@@ -1,4 +1,5 @@
-// "localhost" is ::1 on many machines: a listener on every IPv4 interface answers there too, and works where there is no IPv6.
+// "localhost" is ::1 on many machines: a listener on every IPv4 interface responds there too, and works where there is
+// no IPv6.
 import { afterEach, assert, describe, it } from "@effect/vitest"
 import { createServer } from "node:net"
 import { networkInterfaces } from "node:os"

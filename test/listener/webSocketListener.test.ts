@@ -28,7 +28,7 @@ class RawWebSocket {
     return client
   }
 
-  /** The head of the answer, its empty line left out. */
+  /** The head of the response, its empty line left out. */
   async head(): Promise<string> {
     await this.raw.until(() => this.raw.bytes.includes("\r\n\r\n") || this.raw.ended || this.raw.closed)
     const end = this.raw.bytes.indexOf("\r\n\r\n")
@@ -223,7 +223,7 @@ describe("a listener of type ws", () => {
     assert.match(await (await open(upgradeRequest("/"))).whole(), /^HTTP\/1.1 404 /)
   })
 
-  it("serves /mqtt and / by default, and lists them in the answer to another path", async () => {
+  it("serves /mqtt and / by default, and lists them in the response to another path", async () => {
     for (const path of ["/mqtt", "/", "/?x=1"]) {
       assert.match(await (await open(upgradeRequest(path))).head(), /^HTTP\/1.1 101 /, path)
     }
@@ -241,13 +241,13 @@ describe("a listener of type ws", () => {
     assert.deepStrictEqual(await client.frame(), [9, ""])
   })
 
-  it("answers a Ping with its payload, also between fragments", async () => {
+  it("responds to a Ping with its payload, also between fragments", async () => {
     const client = await connected()
     client.send(clientFrame(2, "\u0000", false), clientFrame(9, "there?"))
     assert.deepStrictEqual(await client.frame(), [10, Buffer.from("there?").toString("hex")])
   })
 
-  it("answers DISCONNECT with a Close frame of code 1000", async () => {
+  it("responds to DISCONNECT with a Close frame of code 1000", async () => {
     const client = await connected()
     client.send(clientFrame(2, Buffer.from("e000", "hex")))
     assert.deepStrictEqual(await client.frame(), [8, close(1000)])
@@ -257,7 +257,7 @@ describe("a listener of type ws", () => {
     assert.isUndefined(client.raw.error)
   })
 
-  it("answers a Close frame with its code, and publishes the client's will", async () => {
+  it("responds to a Close frame with its code, and publishes the client's will", async () => {
     const watcher = await connected()
     watcher.send(clientFrame(2, subscribeBytes(4, "gone", { qos: 0 })))
     await watcher.frame()
@@ -312,7 +312,7 @@ describe("a listener of type ws", () => {
       /^HTTP\/1.1 431 /,
       /431.*more than 8192 bytes/
     ]
-  ])("%s: an answer in words, the end, a line for the operator", async (_, request, text, line) => {
+  ])("%s: a response in words, the end, a line for the operator", async (_, request, text, line) => {
     const client = await open(request)
     assert.match(await client.whole(), text)
     assert.match(lineWith("websocket refused"), /^websocket refused .*"listener":"ws","peer":"127.0.0.1:\d+"/)

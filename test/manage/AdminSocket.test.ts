@@ -1,4 +1,5 @@
-// The management API over the socket file of a real broker: what it answers, who may open it, and how two brokers are kept apart.
+// The management API over the socket file of a real broker: what it returns, who may open it, and how two brokers are
+// kept apart.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect, Exit, Logger, Scope } from "effect"
 import * as fs from "node:fs"
@@ -195,7 +196,7 @@ describe("the socket file", () => {
       const socket = path.join(directory, "emqttd.sock")
       assert.strictEqual(
         message,
-        `another emqttd runs on the data directory ${directory} (it answers on ${socket}). ` +
+        `another emqttd runs on the data directory ${directory} (it responds on ${socket}). ` +
           "Choose another with --data or node.data_dir."
       )
       assert.strictEqual((await call(socket, "GET", "/api/v1/status")).status, 200)

@@ -31,7 +31,7 @@ describe("certificates", () => {
     assert.isNull((await show()).authority)
   })
 
-  it("share one CA, also if they are asked for at once, and no answer has a key", async () => {
+  it("share one CA, also if they are asked for at once, and no response has a key", async () => {
     const made = (await Promise.all([create("One.example"), create("192.0.2.2")])).map(({ body }) => body)
     const { authority } = await show()
     assert.deepStrictEqual(made.map(({ hosts }) => hosts), [["one.example"], ["192.0.2.2"]])

@@ -66,7 +66,7 @@ describe("a wrong request", () => {
       404,
       "there is nothing at /api/v1/nothing. /docs lists all requests."
     ],
-    ["a wrong method", ["GET", "/api/v1/reload"], 405, "/api/v1/reload does not answer GET, only POST"]
+    ["a wrong method", ["GET", "/api/v1/reload"], 405, "/api/v1/reload does not respond to GET, only POST"]
   ]
   for (const [name, request, status, message] of wrong) {
     it(`${name}: ${status}`, async () => {

@@ -61,7 +61,7 @@ describe("clients", () => {
     assert.deepStrictEqual(await namesOf(`limit=2&after=${next}`), [long])
   })
 
-  it("answers 400 with the parameter if a value is not valid", async () => {
+  it("responds with 400 with the parameter if a value is not valid", async () => {
     for (const [query, message] of [["after=x", /^after: /], ["address=here", /^address: .*"here"/]] as const) {
       const { body, status } = await adminCall(inner, "GET", `/api/v1/clients/?${query}`)
       assert.strictEqual(status, 400)

@@ -168,9 +168,9 @@ describe.skipIf(opensslMissing)("an upload", () => {
     const body = JSON.stringify({ name: "ca", content: pem("ca.crt") })
     for (const [role, credentials] of Object.entries(inner.as)) {
       const headers = { ...credentials, "content-type": "application/json" }
-      const answer = await fetch(`${inner.url}/api/v1/files`, { method: "POST", headers, body })
-      await answer.arrayBuffer()
-      assert.strictEqual(answer.status, role === "administrator" ? 200 : 403, role)
+      const response = await fetch(`${inner.url}/api/v1/files`, { method: "POST", headers, body })
+      await response.arrayBuffer()
+      assert.strictEqual(response.status, role === "administrator" ? 200 : 403, role)
     }
   })
 })

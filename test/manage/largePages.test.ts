@@ -11,12 +11,12 @@ it.for(["1", "2"])("a large page arrives whole with --workers %s", async (worker
   const client = await connect("many")
   for (let at = 0; at < filters.length; at += 50) await client.subscribeAsync(filters.slice(at, at + 50))
   const { secret } = await api("POST", "keys", { name: "reader" })
-  const answer = await fetch(`${url}/api/v1/subscriptions`, { headers: basic(`reader:${secret}`) })
-  assert.deepStrictEqual(["content-length", "content-type"].map((name) => answer.headers.get(name)), [
+  const response = await fetch(`${url}/api/v1/subscriptions`, { headers: basic(`reader:${secret}`) })
+  assert.deepStrictEqual(["content-length", "content-type"].map((name) => response.headers.get(name)), [
     null,
     "application/json"
   ])
-  const overHttp = await answer.json()
+  const overHttp = await response.json()
   const { stdout } = await run(["ctl", "subscriptions", "list", "--json", "--data", "data"], { cwd: folder })
   for (const { subscriptions } of [overHttp, JSON.parse(stdout)]) {
     assert.deepStrictEqual(subscriptions.map(({ topic_filter }) => topic_filter), filters)

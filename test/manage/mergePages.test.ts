@@ -17,7 +17,7 @@ interface Entry {
   readonly key: number
 }
 
-/** What a node answers. */
+/** What a node returns. */
 const linesOf = (entries: ReadonlyArray<Entry>, request: { limit: number; order: "asc" | "desc"; after?: string }) => {
   const { next, positions, rows, total } = run(makePage(request, {
     entries,
@@ -34,7 +34,7 @@ const linesOf = (entries: ReadonlyArray<Entry>, request: { limit: number; order:
 const pageOf = (nodes: ReadonlyArray<ReadonlyArray<Entry>>, request: Parameters<typeof linesOf>[1]) => {
   const [first, ...rest] = nodes.map((entries, index) => ({
     node: `n${index}`,
-    answer: { status: 200, headers: [], body: linesOf(entries, request) }
+    response: { status: 200, headers: [], body: linesOf(entries, request) }
   }))
   return JSON.parse(Buffer.from(run(mergePages([first!, ...rest], { ...request, more: {} }))).toString())
 }

@@ -1,4 +1,4 @@
-// Publishing without a socket in a running broker: what the answer waits for, and who has to wait.
+// Publishing without a socket in a running broker: what the response waits for, and who has to wait.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import type { AskedSource } from "../../src/access/rules/AskedRules.ts"
@@ -48,12 +48,12 @@ describe("publishMessages", () => {
   const publisher = () => {
     return async (principal: string, topic: string, qos = 1, count = 1) => {
       const given = Array.from({ length: count }, () => readMessage({ topic, payload: "x", qos }))
-      const answer = await publishMessages(broker.broker, given, principalOf(principal))
-      return "error" in answer ? answer.error.reasonCode : answer.results[0]?.reasonCode
+      const result = await publishMessages(broker.broker, given, principalOf(principal))
+      return "error" in result ? result.error.reasonCode : result.results[0]?.reasonCode
     }
   }
 
-  it("answers for QoS 1 and 2 when the store has the message, and for QoS 0 at once", async () => {
+  it("responds for QoS 1 and 2 when the store has the message, and for QoS 0 at once", async () => {
     await broker.start()
     const subscriber = await broker.durable(5, "s")
     await subscriber.subscribe("q", 2)
@@ -93,15 +93,15 @@ describe("publishMessages", () => {
       now: () => 0,
       cacheSize: 10,
       cacheMillis: 1,
-      fetch: (_, questions, answered, done) => {
-        const answer = () => {
-          for (const question of questions) answered(question, { decision: allow, keeps: true })
+      fetch: (_, questions, onResult, done) => {
+        const respond = () => {
+          for (const question of questions) onResult(question, { decision: allow, keeps: true })
           done()
         }
         if (questions.some(({ topic }) => topic === "slow")) {
-          waiting.push(answer)
+          waiting.push(respond)
           asked()
-        } else answer()
+        } else respond()
         return () => {}
       }
     }
@@ -111,7 +111,7 @@ describe("publishMessages", () => {
     await isAsked
     assert.strictEqual(await publish("a", "fast"), ReasonCode.NoMatchingSubscribers)
     assert.strictEqual(await publish("b", "fast"), ReasonCode.NoMatchingSubscribers)
-    for (const answer of waiting) answer()
+    for (const respond of waiting) respond()
     assert.strictEqual(await slow, ReasonCode.NoMatchingSubscribers)
   })
 

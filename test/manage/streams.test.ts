@@ -158,7 +158,7 @@ describe("a long export", () => {
     for (let n = 0; n < count; n++) await publish("large/1", "x".repeat(250_000))
   })
 
-  /** Reads only the start of the answer. `fetch` may read ahead. */
+  /** Reads only the start of the response. `fetch` may read ahead. */
   const stalledExport = async (): Promise<net.Socket> => {
     const { host, hostname, port } = new URL(broker.url)
     const socket = net.connect(Number(port), hostname)
@@ -189,7 +189,7 @@ describe("a long export", () => {
     let last = ""
     exporting.on("data", (chunk) => last = (last + chunk).slice(-10)).on("error", (error) => last = error.message)
     await new Promise((resolve) => exporting.resume().on("close", resolve))
-    assert.notInclude(last, "\r\n0\r\n", "the last chunk would say that the answer is complete")
+    assert.notInclude(last, "\r\n0\r\n", "the last chunk would say that the response is complete")
     assert.isTrue(broker.lines.some((line) => line.startsWith("stream: export broken off")))
     const { lost } = await get<MessagesPage>("/large/messages", { cursor: next ?? "" })
     assert.deepStrictEqual(lost.map(({ reason }) => reason), ["expired"])

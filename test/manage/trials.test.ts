@@ -36,9 +36,9 @@ it("only administrators may try anything", async () => {
   for (const kind of ["bridge", "sink", "rule", "table"]) {
     for (const [role, credentials] of Object.entries(broker.as)) {
       const headers = { ...credentials, "content-type": "application/json" }
-      const answer = await fetch(`${broker.url}/api/v1/trials/${kind}`, { method: "POST", headers, body: "{}" })
-      await answer.arrayBuffer()
-      assert.strictEqual(answer.status, role === "administrator" ? 400 : 403, `${role} ${kind}`)
+      const response = await fetch(`${broker.url}/api/v1/trials/${kind}`, { method: "POST", headers, body: "{}" })
+      await response.arrayBuffer()
+      assert.strictEqual(response.status, role === "administrator" ? 400 : 403, `${role} ${kind}`)
     }
   }
 })
@@ -122,7 +122,7 @@ describe("a sink", () => {
       const running = Array.from({ length: 16 }, () => dryRunSink({ type: "http", url }))
       await eventually("all have asked", () => waiting.length === 16)
       assert.strictEqual((await dryRunSink({ type: "http", url })).status, 409)
-      for (const answer of waiting) answer()
+      for (const respond of waiting) respond()
       assert.isTrue((await Promise.all(running)).every(({ body }) => body.ok))
       assert.strictEqual(broker.broker.counters.trials_refused_total, 1)
     })
@@ -161,7 +161,7 @@ describe("a message rule", () => {
     ])
   })
 
-  it("says what is wrong with a given message, and shortens a long answer", async () => {
+  it("says what is wrong with a given message, and shortens a long response", async () => {
     const given = [["x", "{oops"], ["y", "[]"], ["x", JSON.stringify(Array(5_000).fill(1))]]
     const messages = given.map(([topic, payload]) => ({ topic, payload }))
     const [broken, foreign, long] = (await dryRunRule({ sql: `FOREACH payload FROM "x"`, messages })).messages

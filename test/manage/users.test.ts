@@ -8,7 +8,7 @@ import type { Settings } from "../../src/config/Settings.ts"
 import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { frame, text } from "../support/bytes.ts"
-import { heldAnswer } from "../support/heldAnswer.ts"
+import { heldAck } from "../support/heldAck.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import { connectBytes, props } from "../support/packets.ts"
 import { clientFinal } from "../support/scramClient.ts"
@@ -230,12 +230,12 @@ describe("built-in users", () => {
         ...{ clean: false, properties: { sessionExpiryInterval: 60 } }
       }
       await (await inner.connect(5, bob)).disconnect()
-      const attached = heldAnswer(inner.session("c"))
+      const attached = heldAck(inner.session("c"))
       const client = await inner.open(5)
       client.sendConnect(bob)
-      const answer = await attached
+      const respond = await attached
       assert.strictEqual((await adminCall(inner, "DELETE", "/api/v1/users/bob?kick=true")).status, 204)
-      answer()
+      respond()
       await client.receive("connack", { reasonCode: 0x88 })
       await client.expectClosed()
     }))

@@ -35,7 +35,7 @@ const start = (write: Writer["write"]) => {
 }
 
 describe("the writer of a rule", () => {
-  it("goes on with all clients after a target that did not answer has refused the waiting result", async () => {
+  it("goes on with all clients after a target that did not respond has refused the waiting result", async () => {
     let isAway = true
     const { seen, writer } = start((results) => {
       if (isAway) return Effect.fail(new SinkFailed({ kind: "passing", message: "away" }))

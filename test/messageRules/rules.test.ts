@@ -304,7 +304,7 @@ describe("a message rule", () => {
     }
   })
 
-  it("waits for a web service that is silent, hangs up, or answers 429 and 500, and keeps the id of the result", () => {
+  it("waits for a web service that is silent, hangs up, or responds with 429 and 500, and keeps the id of the result", () => {
     const faults = ["silent", "hangs up", 429, 500]
     return withService((_, response) => {
       const fault = faults.shift() ?? 200

@@ -8,7 +8,7 @@ interface Request {
 }
 
 export const withService = async (
-  answer: (request: Request, response: ServerResponse) => void,
+  respond: (request: Request, response: ServerResponse) => void,
   run: (url: string, seen: ReadonlyArray<Request>) => Promise<void>
 ) => {
   const seen: Array<Request> = []
@@ -18,7 +18,7 @@ export const withService = async (
     incoming.on("end", () => {
       const request = { url: incoming.url, headers: incoming.headers, body: Buffer.concat(chunks).toString() }
       seen.push(request)
-      answer(request, response)
+      respond(request, response)
     })
   })
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))

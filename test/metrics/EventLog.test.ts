@@ -20,10 +20,10 @@ describe("EventLog", () => {
     assert.deepStrictEqual(lines.at(-1), ["warning", "refused", { line: 15, suppressed_before: 5 }])
   })
 
-  it("writes every answer to the operator, unless its level is off", () => {
+  it("writes every response to the operator, unless its level is off", () => {
     const { lines, log } = written("warning")
-    for (let key = 0; key < 30; key++) log.answer("warning", "setting changed: needs a restart", { key })
-    log.answer("info", "settings read again", {})
+    for (let key = 0; key < 30; key++) log.always("warning", "setting changed: needs a restart", { key })
+    log.always("info", "settings read again", {})
     assert.strictEqual(lines.length, 30)
   })
 

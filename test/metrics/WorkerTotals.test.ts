@@ -1,4 +1,4 @@
-// The sums of a node's workers while workers restart and do not answer.
+// The sums of a node's workers while workers restart and do not respond.
 import { assert, describe, it } from "@effect/vitest"
 import { combineFamilies } from "../../src/metrics/combineFamilies.ts"
 import { type Family, gauge } from "../../src/metrics/Family.ts"
@@ -44,7 +44,7 @@ describe("combineFamilies", () => {
 describe("WorkerTotals", () => {
   const start = 1_000_000
 
-  it("keeps the counts of a worker that restarts, or does not answer", () => {
+  it("keeps the counts of a worker that restarts, or does not respond", () => {
     const totals = new WorkerTotals(start)
     const take = (startedAt: number, value: number) => shown(totals.take(2, startedAt, [counted(value)]))
     assert.deepStrictEqual(totals.missing(2), [])

@@ -7,7 +7,7 @@ import { ProtocolError } from "../../src/mqtt/ProtocolError.ts"
 import { bytes } from "../support/bytes.ts"
 import { decodeAny, publishDecoder } from "./codec.ts"
 
-type Answer = "accepted" | "refused"
+type Outcome = "accepted" | "refused"
 
 const ours = (data: Buffer): string => {
   const reader = new FrameReader(1_048_576)
@@ -23,19 +23,19 @@ const ours = (data: Buffer): string => {
 }
 
 const theirs = (data: Buffer): string => {
-  let answer = "incomplete"
+  let result = "incomplete"
   const one = parser({ protocolVersion: 5 })
-  one.on("packet", () => answer = "accepted").on("error", () => answer = "refused")
+  one.on("packet", () => result = "accepted").on("error", () => result = "refused")
   try {
     one.parse(data)
   } catch {
-    answer = "throws"
+    result = "throws"
   }
-  return answer
+  return result
 }
 
 const cases: ReadonlyArray<
-  [name: string, hex: string, expected: string, mqttPacket: Answer | "incomplete" | "throws"]
+  [name: string, hex: string, expected: string, mqttPacket: Outcome | "incomplete" | "throws"]
 > = [
   ["PUBLISH ok v5", "30 05 00 01 61 00 78", "accepted", "accepted"],
   ["[MQTT-3.3.1-4] PUBLISH with QoS 3", "36 07 00 01 61 00 01 00 78", "0x81 MQTT-3.3.1-4", "refused"],

@@ -298,8 +298,8 @@ describe("MailboxActor", () => {
       const { actor, scheduler } = adder()
       const fiber = actor.live(Effect.runFork)
       for (const message of [add(1), crash, add(10), crash, add(100)]) actor.cast(message)
-      let answer = 0
-      actor.cast({ _tag: "Sum", reply: (sum) => (answer = sum) })
+      let response = 0
+      actor.cast({ _tag: "Sum", reply: (sum) => (response = sum) })
       yield* settled(scheduler)
       assert.strictEqual(defectOf(yield* Fiber.await(fiber)), "Error: bad question")
       assert.strictEqual(actor.sum, 1)
@@ -315,7 +315,7 @@ describe("MailboxActor", () => {
 
       actor.live(Effect.runFork)
       yield* settled(scheduler)
-      assert.strictEqual(answer, 111)
+      assert.strictEqual(response, 111)
       assert.strictEqual(actor.sum, 1111)
       assert.deepStrictEqual(actor.handled, ["Add", "Crash", "Add", "Crash", "Add", "Sum", "Add"])
     }))

@@ -211,9 +211,9 @@ for (const { connect: open, name, options, tcp: implementation } of subjects) {
         assert.instanceOf(first, Buffer)
         // Who keeps the chunk does not keep a slab of 64 KB with it.
         assert.isAtMost(first?.buffer.byteLength ?? Infinity, 2 * 4)
-        const answer = Buffer.from("[pong]")
-        assert.isTrue(accepted.socket.write(answer, 1, 5))
-        answer.fill(0)
+        const response = Buffer.from("[pong]")
+        assert.isTrue(accepted.socket.write(response, 1, 5))
+        response.fill(0)
         await client.until(() => client.receivedBytes === 4)
         assert.strictEqual(client.bytes.toString(), "pong")
         client.socket.write("another")

@@ -18,9 +18,9 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     const names: Array<string> = []
     const { accepted, address } = await servers.listen("mqtts", {
       ALPNProtocols: ["other", "x-amzn-mqtt-ca"],
-      SNICallback: (name, answer) => {
+      SNICallback: (name, respond) => {
         names.push(name)
-        answer(null)
+        respond(null)
       }
     })
     const found = await new Promise<readonly [SeenCertificate, string, string | undefined]>((resolve, reject) =>
@@ -108,7 +108,7 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     assert.deepStrictEqual([step, reason], ["tls", "the remote broker accepts none of the ALPN protocols"])
   })
 
-  it("says that the remote broker does not speak TLS, or does not answer", async () => {
+  it("says that the remote broker does not speak TLS, or does not respond", async () => {
     const { accepted, port } = await servers.listen("mqtt")
     void accepted.then((remote) => remote.write("HTTP/1.1 400 Bad Request\r\n\r\n"))
     const spoken = await new Dialed(`mqtts://127.0.0.1:${port}`, trusting()).failed()
@@ -118,7 +118,7 @@ describe.skipIf(opensslMissing !== undefined)("dial over TLS", () => {
     assert.deepStrictEqual([late.step, late.code, late.reason], [
       "tls",
       "ETIMEDOUT",
-      "the remote broker does not answer"
+      "the remote broker does not respond"
     ])
   })
 

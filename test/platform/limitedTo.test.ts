@@ -62,10 +62,10 @@ it("deny takes precedence over allow, and allow does not lift the other limits",
 })
 
 describe("a name", () => {
-  /** Each call takes the next answer of the name server, and returns what the socket would get. */
-  const lookups = (...answers: Array<ReadonlyArray<string>>) => {
+  /** Each call takes the next response of the name server, and returns what the socket would get. */
+  const lookups = (...responses: Array<ReadonlyArray<string>>) => {
     const resolve: Resolver = (_, done) =>
-      done(null, (answers.shift() ?? []).map((address) => ({ address, family: isIP(address) })))
+      done(null, (responses.shift() ?? []).map((address) => ({ address, family: isIP(address) })))
     const limited = limitedTo(usual, { host: "db.example", port: 80 }, resolve)
     return (all: boolean): unknown => {
       let given: unknown

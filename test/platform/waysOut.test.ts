@@ -169,7 +169,7 @@ describe("HTTP with limits", () => {
       }))
   })
 
-  it("gives up if the service does not answer", () =>
+  it("gives up if the service does not respond", () =>
     withService(() => {}, async (url) => {
       const failure = await writeOnce({ type: "http", url, timeoutMillis: 50, dialLimits: onlyLoopback }, "", {})
       assert.strictEqual(verdictOf(failure), "passing")
@@ -182,8 +182,8 @@ describe("HTTP with limits", () => {
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
     const ask = async (ca: string | undefined) => {
       const client = limitedFetch(onlyLoopback, ca, { cert: text("client.crt"), key: text("client.key") })
-      const answer = client.fetch(`https://localhost:${portOf(server)}/`)
-      return answer.then(async (whole) => (await whole.text()).length, () => "refused").finally(client.close)
+      const response = client.fetch(`https://localhost:${portOf(server)}/`)
+      return response.then(async (whole) => (await whole.text()).length, () => "refused").finally(client.close)
     }
     try {
       assert.deepStrictEqual([await ask(text("ca.crt")), await ask(undefined)], [200_000, "refused"])

@@ -14,7 +14,7 @@ const connect = (clientId: string): Question => ({
 })
 
 class Model {
-  readonly answers: Array<string> = []
+  readonly results: Array<string> = []
   threads = 1
   private readonly calls = new OpenCalls()
   private readonly hanging = new Map<Question, "at once" | "later">()
@@ -26,22 +26,22 @@ class Model {
       question,
       { clientId, userName: clientId, address: "10.0.0.1", by: "users" },
       ({ _tag }: Outcome) => {
-        this.answers.push(`${name} ${_tag}`)
+        this.results.push(`${name} ${_tag}`)
       }
     )
   }
 
-  /** A batch with a call that hangs gives no answer at all. `afterLoss` may add calls. */
+  /** A batch with a call that hangs gives no result at all. `afterLoss` may add calls. */
   run(afterLoss: () => void = () => {}): void {
     while (this.calls.size > 0) {
       const batch = this.calls.nextBatch()
       assert.isNotEmpty(batch)
       const hanging = batch.find(({ question }) => this.hanging.has(question))
-      if (hanging === undefined) { for (const { id } of batch) this.calls.answer(id, pass) }
+      if (hanging === undefined) { for (const { id } of batch) this.calls.complete(id, pass) }
       else {
         this.lose(hanging)
         afterLoss()
-        for (const { id } of this.calls.threadReady()) this.calls.answer(id, { _tag: "Drop" })
+        for (const { id } of this.calls.threadReady()) this.calls.complete(id, { _tag: "Drop" })
       }
     }
   }
@@ -49,7 +49,7 @@ class Model {
   private lose({ id, question }: OpenCall): void {
     assert.isBelow(++this.threads, 1_000)
     const guilty = this.calls.threadLost(this.hanging.get(question) === "at once" ? id : 0)
-    if (guilty !== undefined) this.calls.answer(guilty.id, late)
+    if (guilty !== undefined) this.calls.complete(guilty.id, late)
   }
 }
 
@@ -61,7 +61,7 @@ describe("the calls to a thread that is lost", () => {
     model.add("other", message("other", "t"))
     model.add("client", connect("new"))
     model.run()
-    assert.deepStrictEqual(model.answers, ["a Late", "client Pass", "other Pass", "b Late", "c Pass"])
+    assert.deepStrictEqual(model.results, ["a Late", "client Pass", "other Pass", "b Late", "c Pass"])
   })
 
   it.each([0, 1, 500, 999])(
@@ -74,7 +74,7 @@ describe("the calls to a thread that is lost", () => {
       // New clients must not keep the search from its end.
       model.run(() => model.add("client", connect(`c${model.threads}`)))
       const expected = Array.from({ length: 1_000 }, (_, index) => `${index} ${index === position ? "Late" : "Pass"}`)
-      assert.deepStrictEqual(model.answers.filter((answer) => answer !== "client Pass"), expected)
+      assert.deepStrictEqual(model.results.filter((result) => result !== "client Pass"), expected)
       assert.isAtMost(model.threads, 14)
     }
   )
@@ -84,7 +84,7 @@ describe("the calls to a thread that is lost", () => {
     const payload = new Uint8Array(16 * 1024 * 1024)
     for (let index = 0; index < 50; index++) model.add("attacker", message("attacker", "t", payload), "at once")
     model.run(() => model.add("other", message("other", "t", payload)))
-    const count = (answer: string) => model.answers.filter((one) => one === answer).length
+    const count = (result: string) => model.results.filter((one) => one === result).length
     assert.deepStrictEqual([count("attacker Late"), count("attacker Drop"), count("other Pass")], [9, 41, 9])
   })
 })

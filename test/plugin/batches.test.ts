@@ -166,7 +166,7 @@ describe("messages that a client has sent together", () => {
       })
   )
 
-  it("keep their answers if a later one fails", () => {
+  it("keep their results if a later one fails", () => {
     const plugin = `export default { api: 1, topics: ["t/#"], hooks: { onMessage(message) {
       if (message.text() === "a") return "drop"
       throw new Error("broken")

@@ -52,7 +52,7 @@ const send = (client: TestClient, payloads: ReadonlyArray<string>): void =>
     )
   )
 
-const answerTo = async (client: TestClient, payload: string): Promise<number | undefined> => {
+const ackCodeOf = async (client: TestClient, payload: string): Promise<number | undefined> => {
   send(client, [payload])
   return (await client.receive("puback")).reasonCode
 }
@@ -61,7 +61,7 @@ const expectChecks = async (at: PluginBroker, other: TestClient): Promise<void> 
   const blocked = await at.open(5)
   blocked.sendConnect({ clientId: "blocked" })
   await blocked.receive("connack", { reasonCode: 0x87 })
-  assert.strictEqual(await answerTo(other, "forbidden"), 0x83)
+  assert.strictEqual(await ackCodeOf(other, "forbidden"), 0x83)
   assert.strictEqual(await other.subscribe("forbidden"), 0x87)
 }
 
@@ -96,7 +96,7 @@ describe("the checks of others hold", () => {
       const other = await at.connect(5)
       for (const username of ["ann", "bob", "cy"]) {
         const client = await at.connect(5, { username })
-        await answerTo(client, "throw")
+        await ackCodeOf(client, "throw")
         await client.subscribe("throw")
       }
       await expectChecks(at, other)
@@ -134,7 +134,7 @@ describe("the checks of others hold", () => {
       own: [{ name: "loop", inProcess: false, values: { turns } }],
       plugins: { timeLimitMillis: 100 }
     }, async (at) => {
-      await answerTo(await at.connect(5), "")
+      await ackCodeOf(await at.connect(5), "")
       assert.isAbove(Atomics.load(turns, 0), 0)
       await eventually("the loop has ended", async () => {
         const before = Atomics.load(turns, 0)
@@ -146,9 +146,9 @@ describe("the checks of others hold", () => {
   it("and the status names a hook that fails for one client", () =>
     withPlugins({ files, plugins: { maxFailures: 2 } }, async (at) => {
       const client = await at.connect(5)
-      for (const payload of ["throw", "throw"]) await answerTo(client, payload)
+      for (const payload of ["throw", "throw"]) await ackCodeOf(client, payload)
       assert.match(at.status("guard").reason, /^onMessage: 2 failures in a row, the last one: Error: broken/)
-      assert.strictEqual(await answerTo(client, "forbidden"), 0x83)
+      assert.strictEqual(await ackCodeOf(client, "forbidden"), 0x83)
       assert.deepInclude(at.status("guard"), { state: "running", reason: "" })
     }))
 })
@@ -171,11 +171,11 @@ describe.concurrent("a plugin comes on again by itself", () => {
           users.push(await at.connect(5, { username, password: Buffer.from("secret") }))
         }
         const other = await at.connect(5)
-        // Each pause is longer than the one before, so a slow machine also gets its answers within one.
-        await eventually("the answers of a pause", async () => {
+        // Each pause is longer than the one before, so a slow machine also gets its results within one.
+        await eventually("the results of a pause", async () => {
           const pauses = logged(at, "plugin switched on again").length
-          for (const user of users) await answerTo(user, "throw")
-          const seen = [await answerTo(other, "throw"), await other.subscribe("forbidden"), await other.subscribe("x")]
+          for (const user of users) await ackCodeOf(user, "throw")
+          const seen = [await ackCodeOf(other, "throw"), await other.subscribe("forbidden"), await other.subscribe("x")]
           if (logged(at, "plugin switched on again").length > pauses) return false
           assert.deepStrictEqual(seen, [whileOff, 0x87, 0])
           assert.deepInclude(at.status("guard"), { state: "off" })
@@ -192,9 +192,9 @@ describe.concurrent("a plugin comes on again by itself", () => {
     withPlugins({ files }, async (at) => {
       const client = await at.connect(5)
       rmSync(join(at.directory, "guard.js"))
-      await answerTo(client, "exit")
+      await ackCodeOf(client, "exit")
       await eventually("it is off", () => at.status("guard").state === "off")
-      assert.strictEqual(await answerTo(client, "forbidden"), 0x10)
+      assert.strictEqual(await ackCodeOf(client, "forbidden"), 0x10)
       at.write("guard.js", guard)
       await eventually("it is on again", () => at.status("guard").state === "running")
       await expectChecks(at, client)

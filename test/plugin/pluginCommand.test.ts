@@ -46,7 +46,7 @@ describe("emqttd plugin", () => {
     assert.deepStrictEqual([other.code, /its topics are sensors\/#/.test(other.stderr)], [1, true])
     fs.rmSync(path.join(directory, "emqttd.toml"))
     write("loop.js", `export default { api: 1, topics: ["#"], hooks: { onMessage() { for (;;) {} } } }`)
-    assert.match((await tried("a", "x", "loop.js")).stderr, /not answered within plugins\.time_limit \(100 ms\)/)
+    assert.match((await tried("a", "x", "loop.js")).stderr, /not responded within plugins\.time_limit \(100 ms\)/)
     write("error.js", `export default {\n  api: 1,\n  hooks: { onMessage( }\n}`)
     const failed = await tried("a", "x", "error.js")
     assert.strictEqual(failed.code, 78)
@@ -70,7 +70,7 @@ describe("emqttd check", () => {
 })
 
 describe("emqttd ctl plugins", () => {
-  it("list, unload and load answer as the original did", async () => {
+  it("list, unload and load respond as the original did", async () => {
     write("emqttd.toml", `[plugins]\ndirectory = "plugins"\ntime_limit = "30s"\n`)
     const broker = new EmqttdProcess(["--host", "127.0.0.1", "--port", "0"], { cwd: directory })
     try {

@@ -160,7 +160,7 @@ const dangerous = `export default { api: 1, topics: ["t/#"], hooks: { onMessage(
 
 describe("a plugin that fails", () => {
   for (const topic of ["t/loop", "t/exit", "t/never", "t/stuck"]) {
-    it(`concerns only its own answer: ${topic}`, () =>
+    it(`concerns only its own result: ${topic}`, () =>
       withPlugins({
         files: { "bad.js": dangerous },
         plugins: { timeLimitMillis: 1_000, onTimeout: "refuse", onFailure: "refuse", maxFailures: 1_000 }

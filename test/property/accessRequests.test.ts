@@ -41,16 +41,16 @@ fiberHistory("ConnectionPool keeps its limits, and never uses a connection that 
         if (!connection.isUsable || connection.isClosed || !open.has(connection)) wrongUses++
         connection.isUsable = false
         mostAttempts = Math.max(mostAttempts, ++attempts)
-        const answer = (kind) => {
-          working.delete(answer)
+        const respond = (kind) => {
+          working.delete(respond)
           connection.isUsable = kind !== "away"
           resume(kind === "rows" ? Effect.void : Effect.fail(backendFailure(kind, kind)))
         }
-        working.add(answer)
-        return Effect.sync(() => working.delete(answer))
+        working.add(respond)
+        return Effect.sync(() => working.delete(respond))
       })
     )
-  const unanswered = () => callers.filter((fiber) => fiber.pollUnsafe() === undefined).length
+  const pending = () => callers.filter((fiber) => fiber.pollUnsafe() === undefined).length
   return {
     *step() {
       isReachable = !random.chance(8)
@@ -64,17 +64,17 @@ fiberHistory("ConnectionPool keeps its limits, and never uses a connection that 
       }
       yield* othersRun
       rule(open.size <= poolSize, "pool_size holds")
-      rule(unanswered() <= poolSize + maxWaiting, "max_waiting holds")
+      rule(pending() <= poolSize + maxWaiting, "max_waiting holds")
       same(wrongUses, 0, "the number of requests on a failed or busy connection")
       rule(mostAttempts <= 2, "a request is repeated only once")
       rule(lines.every((line, at) => line === (at % 2 === 0 ? "away" : "back")), "each change has one log line")
     },
     *end() {
       yield* pool.close
-      for (const answer of [...working]) answer("rows")
+      for (const respond of [...working]) respond("rows")
       yield* TestClock.adjust(100)
       yield* othersRun
-      same(unanswered(), 0, "the number of callers after the time limit")
+      same(pending(), 0, "the number of callers after the time limit")
       same(open.size, 0, "the number of connections at the end")
     }
   }
@@ -132,7 +132,7 @@ fiberHistory("FetchedRules decides only with rules, and keeps them if a fetch fa
   // The line of a decision shows which fetch has brought the rule.
   const clients = ["a", "b", "c", "d"].map(nobodyKnown)
     .map((subject) => ({ subject, rules: source.for(subject), line: undefined, until: 0, waiters: 0 }))
-  const answer = ({ resume, subject }, line) => {
+  const respond = ({ resume, subject }, line) => {
     const client = clients.find((one) => one.subject === subject)
     if (random.chance(2)) resume(random.one([Effect.fail({ message: "away" }), Effect.die("a defect")]))
     else {
@@ -145,7 +145,7 @@ fiberHistory("FetchedRules decides only with rules, and keeps them if a fetch fa
   return {
     *step(number) {
       now += random.below(400)
-      if (random.chance(2) && requests.length > 0) answer(takeOne(random, requests), number + 1)
+      if (random.chance(2) && requests.length > 0) respond(takeOne(random, requests), number + 1)
       yield* othersRun
       const client = random.one(clients)
       const decision = random.chance(2) ? client.rules.publish("t", 0, false) : client.rules.subscribe("t", 0, false)
@@ -154,7 +154,7 @@ fiberHistory("FetchedRules decides only with rules, and keeps them if a fetch fa
         client.waiters++
         client.rules.fetch(() => client.waiters--)
       } else {
-        same(client.waiters, 0, "the number of waiters after an answer")
+        same(client.waiters, 0, "the number of waiters after a response")
         if (client.line !== undefined) same(decision?.line, client.line, "the rule that decides")
         else same(decision?.allowed, onFailure === "deny" ? false : undefined, "the decision without rules")
       }
@@ -185,7 +185,7 @@ fiberHistory("RemoteKeySet sends one request at a time, keeps its pause, and use
     onFetched: () => {},
     onFailure: () => {}
   })
-  const answer = (request) => {
+  const respond = (request) => {
     if (random.chance(2)) return random.one([Deferred.fail(request, "away"), Deferred.succeed(request, "<html>")])
     const published = kids.filter(() => !random.chance(3))
     for (const kid of published) publishedAt.set(kid, now)
@@ -204,13 +204,13 @@ fiberHistory("RemoteKeySet sends one request at a time, keeps its pause, and use
       for (let count = random.below(3); count > 0; count--) {
         lookups.push(yield* Effect.forkChild(lookUp(random.one(kids), now), { startImmediately: true }))
       }
-      if (random.chance(2) && requests.length > 0) yield* answer(requests.pop())
+      if (random.chance(2) && requests.length > 0) yield* respond(requests.pop())
       yield* othersRun
       rule(requests.length <= 1, "there is one request at a time")
       rule(begun.length < 2 || begun.at(-1) - begun.at(-2) >= cooldownMillis, "requests keep their pause")
     },
     *end() {
-      for (const request of requests) yield* answer(request)
+      for (const request of requests) yield* respond(request)
       yield* Fiber.joinAll(lookups)
     }
   }

@@ -111,27 +111,27 @@ describe("access control", () => {
       if (rests) return
       failures = random.chance(3) ? [] : [...failures, now]
       if (failures.length === 0) breaker.succeeded()
-      else breaker.failedWith("no answer", now)
+      else breaker.failedWith("no response", now)
       same(open, Number(failures.length >= 2), "the number of reported outages without an end")
     }
   })
 
-  history("AskedRules uses no expired answer, and keeps awaited ones even above its limit", (random) => {
+  history("AskedRules uses no expired result, and keeps awaited ones even above its limit", (random) => {
     let time = 0
     const cacheSize = random.below(4)
-    const fetch = (_subject, questions, answered) => {
-      for (const one of questions) answered(one, { decision: { topic: one.topic, at: time }, keeps: true })
+    const fetch = (_subject, questions, onResult) => {
+      for (const one of questions) onResult(one, { decision: { topic: one.topic, at: time }, keeps: true })
     }
     const rules = new AskedRules({ cacheSize, cacheMillis: 3, now: () => time, fetch }, {})
     return (now) => {
       time = now
       const topics = Array.from({ length: 1 + random.below(4) }, () => `t/${random.below(5)}`)
-      const answers = topics.map((topic) => rules.subscribe(topic, 0))
+      const results = topics.map((topic) => rules.subscribe(topic, 0))
       rules.fetch(() => {})
       topics.forEach((topic, index) => {
-        const answer = answers[index] === awaited ? rules.subscribe(topic, 0) : answers[index]
-        same(answer.topic, topic, "the topic of an answer")
-        rule(now < answer.at + 3, "an expired answer is never used")
+        const result = results[index] === awaited ? rules.subscribe(topic, 0) : results[index]
+        same(result.topic, topic, "the topic of a result")
+        rule(now < result.at + 3, "an expired result is never used")
       })
       rules.settle()
       rule(rules["kept"].size <= cacheSize, "authorization.cache_size holds")

@@ -31,9 +31,9 @@ const smallLimits = (seed) => (settings) => ({
 })
 
 /** Returns the acknowledgement of a packet from the broker, or undefined if it needs none. */
-const answerTo = ({ cmd, messageId, qos, reasonCode }) => {
-  const answer = { publish: [undefined, "puback", "pubrec"][qos], pubrec: "pubrel", pubrel: "pubcomp" }[cmd]
-  return answer === undefined || reasonCode >= 0x80 ? undefined : { cmd: answer, messageId }
+const ackFor = ({ cmd, messageId, qos, reasonCode }) => {
+  const ack = { publish: [undefined, "puback", "pubrec"][qos], pubrec: "pubrel", pubrel: "pubcomp" }[cmd]
+  return ack === undefined || reasonCode >= 0x80 ? undefined : { cmd: ack, messageId }
 }
 
 class History {
@@ -52,17 +52,17 @@ class History {
     if (!online.has(clientId)) return action < 8 ? this.connect(clientId) : undefined
     if (action === 0) return this.connect(clientId)
     if (action === 1) return this.leave(clientId)
-    const { answers, client } = online.get(clientId)
+    const { acks, client } = online.get(clientId)
     const messageId = client.nextPacketIdentifier()
     const qos = random.below(3)
     if (action < 6) client.send({ cmd: "subscribe", messageId, subscriptions: [{ topic: random.one(filters), qos }] })
     else if (action < 7) client.send({ cmd: "unsubscribe", messageId, unsubscriptions: [random.one(filters)] })
     else if (action < 16) client.send({ cmd: "publish", messageId, ...this.message() })
-    else if (answers.length > 0) client.send(...answers.splice(0, 1 + random.below(6)))
+    else if (acks.length > 0) client.send(...acks.splice(0, 1 + random.below(6)))
     client.send({ cmd: "pingreq" })
     for (let packet = await client.next(); packet.cmd !== "pingresp"; packet = await client.next()) {
-      const answer = answerTo(packet)
-      if (answer !== undefined) answers.push(answer)
+      const ack = ackFor(packet)
+      if (ack !== undefined) acks.push(ack)
     }
   }
 
@@ -93,7 +93,7 @@ class History {
     const { reasonCode, returnCode } = await client.receive("connack")
     if ((reasonCode ?? returnCode) !== 0) return client.drop()
     online.get(clientId)?.client.drop()
-    online.set(clientId, { client, answers: [] })
+    online.set(clientId, { client, acks: [] })
   }
 
   leave(clientId) {

@@ -121,11 +121,11 @@ describe("encodeControl", () => {
           version === 5 ? codes : codes.map((code) => Math.min(code, 0x80)),
           `seed ${seed}`
         )
-        const answers = codes.map((code) => code < 3 ? 0 : 0x11)
-        const unsuback = parsed(encodeUnsuback(identifier, answers, version, properties), version)
+        const responses = codes.map((code) => code < 3 ? 0 : 0x11)
+        const unsuback = parsed(encodeUnsuback(identifier, responses, version, properties), version)
         assert.strictEqual(unsuback.messageId, identifier)
         if (version === 5) {
-          assert.deepStrictEqual(unsuback.cmd === "unsuback" && unsuback.granted, answers, `seed ${seed}`)
+          assert.deepStrictEqual(unsuback.cmd === "unsuback" && unsuback.granted, responses, `seed ${seed}`)
         }
       }
     }

@@ -141,7 +141,7 @@ describe("the PROXY header", () => {
     assert.strictEqual(readProxyHeader(bytes), error)
   })
 
-  it("any bytes at all: an answer, and more is asked for only below its maximum", () => {
+  it("any bytes at all: a result, and more is asked for only below its maximum", () => {
     forSeeds(2_000, (seed) => {
       const random = randomOf(seed)
       const beginning = [Buffer.alloc(0), signature, Buffer.from("PROXY ")][random(3)] ?? signature

@@ -90,7 +90,7 @@ history("MessageStream keeps its bound, reports each gap where it is, and follow
   }
 }, { seeds: 5, steps: 4_000 })
 
-history("PublishQueue keeps its bound and the order, and answers each message once", (random) => {
+history("PublishQueue keeps its bound and the order, and responds to each message once", (random) => {
   const [parts, rules, capacity] = [fakePublish(), new SlowRules(), 1 + random.below(6)]
   const [tasks, model, undecided] = [[], [], []]
   const scheduler = { enqueue: (task) => tasks.push(task) }
@@ -98,12 +98,12 @@ history("PublishQueue keeps its bound and the order, and answers each message on
   let refused = 0
   const push = (topic) => {
     const [isFull, isAllowed] = [model.length === capacity, !random.chance(4)]
-    if (isFull || random.chance(2)) rules.answer(topic, isAllowed)
+    if (isFull || random.chance(2)) rules.respond(topic, isAllowed)
     else undecided.push([topic, isAllowed])
     if (!isFull) model.push(topic)
     queue.push(messageOn(topic), ({ reasonCode }) => {
       if (isFull) refused++
-      else same(topic, model.shift(), "the answered message")
+      else same(topic, model.shift(), "the completed message")
       const decided = isAllowed ? ReasonCode.Success : ReasonCode.NotAuthorized
       same(reasonCode, isFull ? ReasonCode.QuotaExceeded : decided, "the reason code")
       same(parts.steps.splice(0).join(), isAllowed && !isFull ? `router ${topic}` : "", "the routed message")
@@ -111,7 +111,7 @@ history("PublishQueue keeps its bound and the order, and answers each message on
   }
   return (now) => {
     if (random.chance(2)) push(`t/${now}`)
-    if (random.chance(3) && undecided.length > 0) rules.answer(...takeOne(random, undecided))
+    if (random.chance(3) && undecided.length > 0) rules.respond(...takeOne(random, undecided))
     if (random.chance(2)) tasks.shift()?.run()
     same(queue.size, model.length, "the number of waiting messages")
     same(tasks.length + rules.waiting.length, Math.min(1, model.length), "the number of wake-ups to come")
@@ -133,7 +133,7 @@ history("SpaceBudget logs each change once, and has space again at 5 % below the
   }
 })
 
-history("WorkerTotals counts each reported event once while workers restart or do not answer", (random) => {
+history("WorkerTotals counts each reported event once while workers restart or do not respond", (random) => {
   const start = 100_000
   const totals = new WorkerTotals(start)
   // A worker that started at 0 is older than the first worker. Its earlier events do not count.
@@ -142,8 +142,8 @@ history("WorkerTotals counts each reported event once while workers restart or d
     const worker = random.one(workers)
     if (random.chance(8)) Object.assign(worker, { startedAt: start + 1 + now, count: 0, reported: 0 })
     const value = worker.count += random.below(10)
-    const doesAnswer = !random.chance(4)
-    if (doesAnswer) {
+    const responds = !random.chance(4)
+    if (responds) {
       worker.total += value - (worker.reported ?? (worker.startedAt === 0 ? value : 0))
       worker.reported = value
     }
@@ -151,7 +151,7 @@ history("WorkerTotals counts each reported event once while workers restart or d
       { name: "events", type: "counter", across: "sum", samples: [{ labels: {}, value }] },
       { name: "times", type: "histogram", across: "sum", samples: [{ labels: {}, value, buckets: [value] }] }
     ]
-    const [events, times] = doesAnswer
+    const [events, times] = responds
       ? totals.take(worker.number, worker.startedAt, families)
       : totals.missing(worker.number)
     same(events?.samples[0].value ?? 0, worker.total, "the counter")

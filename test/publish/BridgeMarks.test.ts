@@ -124,7 +124,7 @@ describe("BridgeMarks", () => {
     const mark = textOf(b.get(a.publish()).message)
     for (const broker of [a, b]) {
       for (const payload of ["8", "", "7\0", "77"]) assert.isTrue(broker.takes({ mark, payload }), payload)
-      assert.isFalse(broker.takes({ mark, topic: "answer" }))
+      assert.isFalse(broker.takes({ mark, topic: "result" }))
     }
   })
 

@@ -24,10 +24,10 @@ const setUp = () => {
 }
 
 describe("PublishQueue", () => {
-  it("publishes at once where every step answers at once", () => {
+  it("publishes at once where every step responds at once", () => {
     const { queueOf, steps } = setUp()
     const rules = new SlowRules()
-    rules.answer("a")
+    rules.respond("a")
     const codes: Array<number> = []
     queueOf(rules).push(message("a"), ({ reasonCode }) => codes.push(reasonCode))
     assert.deepStrictEqual(steps, ["router a"])
@@ -37,21 +37,21 @@ describe("PublishQueue", () => {
   it("messages behind a slow one wait in order, and other publishers go on", () => {
     const { counters, queueOf, run, steps } = setUp()
     const rules = new SlowRules()
-    rules.answer("fast")
+    rules.respond("fast")
     const queue = queueOf(rules)
     for (const topic of ["slow", "fast", "slower", "fast"]) queue.push(message(topic))
     const other = new SlowRules()
-    other.answer("other")
+    other.respond("other")
     queueOf(other).push(message("other"))
     run()
     assert.deepStrictEqual(steps.splice(0), ["router other"])
     assert.strictEqual(queue.size, 4)
-    rules.answer("slow")
-    // The answer alone runs nothing: that is left to a turn of the scheduler.
+    rules.respond("slow")
+    // The result alone runs nothing: that is left to a turn of the scheduler.
     assert.deepStrictEqual(steps, [])
     run()
     assert.deepStrictEqual(steps.splice(0), ["router slow", "router fast"])
-    rules.answer("slower")
+    rules.respond("slower")
     run()
     assert.deepStrictEqual(steps, ["router slower", "router fast"])
     assert.strictEqual(queue.size, 0)
@@ -71,7 +71,7 @@ describe("PublishQueue", () => {
     assert.deepStrictEqual(refused, ["c"])
     assert.strictEqual(counters.messages_refused_publish_queue_full_total, 1)
     for (const topic of ["a", "b"]) {
-      rules.answer(topic)
+      rules.respond(topic)
       run()
     }
     assert.deepStrictEqual(steps, ["router a", "router b"])
@@ -80,12 +80,12 @@ describe("PublishQueue", () => {
   it("a message that is refused in the end does not hold up those behind it", () => {
     const { queueOf, run, steps } = setUp()
     const rules = new SlowRules()
-    rules.answer("b")
+    rules.respond("b")
     const queue = queueOf(rules)
     const denied: Array<string | undefined> = []
     queue.push(message("a"), (result) => denied.push(result.denied?.by))
     queue.push(message("b"))
-    rules.answer("a", false)
+    rules.respond("a", false)
     run()
     assert.deepStrictEqual(denied, ["the test"])
     assert.deepStrictEqual(steps, ["router b"])
@@ -100,8 +100,8 @@ describe("PublishQueue", () => {
     on.deliver = ({ topic }) => {
       if (topic === "a") throw new Error("a defect")
     }
-    rules.answer("b")
-    rules.answer("a")
+    rules.respond("b")
+    rules.respond("a")
     assert.throws(run, "a defect")
     run()
     assert.deepStrictEqual(steps, ["router a", "router b"])

@@ -2,7 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import type { Settings } from "../../src/config/Settings.ts"
 import { get } from "../settings/calls.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
-import { answerTo, topicsOf, usingBroker, withTopics } from "./rewriteBroker.ts"
+import { ackCodeOf, topicsOf, usingBroker, withTopics } from "./rewriteBroker.ts"
 
 const refusing = (settings: Settings): Settings => ({
   ...withTopics(`[[rewrite.rules]]\nfilter = "own"\npattern = ""\nto = "of/\${username}"`)(settings),
@@ -31,7 +31,7 @@ describe("control characters", () => {
       named.sendConnect({ clientId: "a\tb" })
       await named.expectConnectRefused(0x85)
       const user = await at.connect(5, { username: "a\tb" })
-      assert.strictEqual(await answerTo(user, "own"), 0x90)
+      assert.strictEqual(await ackCodeOf(user, "own"), 0x90)
       await user.publish("Küche/\u00a0°C/🌡", "\t\0")
       assert.deepStrictEqual(topicsOf(await subscriber.receivePublishes(1)), ["Küche/\u00a0°C/🌡"])
     }))

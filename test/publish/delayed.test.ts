@@ -17,7 +17,7 @@ import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
 import { eventually } from "../support/eventually.ts"
 import { publishJobs, range } from "../support/groupMembers.ts"
-import { answerTo, logged, passTime, topicsOf, usingBroker, withRules, withTopics } from "./rewriteBroker.ts"
+import { ackCodeOf, logged, passTime, topicsOf, usingBroker, withRules, withTopics } from "./rewriteBroker.ts"
 
 const withDelayed = (own: Partial<Settings["delayed"]>) => (settings: Settings): Settings => ({
   ...settings,
@@ -134,8 +134,8 @@ describe.concurrent("a delayed message", () => {
   it("gets a reason code and a line in the log if its topic is wrong, and a will gets them at CONNECT", () =>
     usingBroker({}, async (at) => {
       const client = await at.connect(5)
-      assert.strictEqual(await answerTo(client, "$delayed/soon/a"), 0x90)
-      assert.strictEqual(await answerTo(client, "$delayed/1/$SYS/a"), 0x87)
+      assert.strictEqual(await ackCodeOf(client, "$delayed/soon/a"), 0x90)
+      assert.strictEqual(await ackCodeOf(client, "$delayed/1/$SYS/a"), 0x87)
       assert.match(logged(at, "message refused for its topic"), /whole number of seconds/)
       const dying = await at.open(5)
       dying.sendConnect({ will: { topic: "$delayed/soon/a", payload: Buffer.from(""), qos: 0, retain: false } })
@@ -173,7 +173,7 @@ describe.concurrent("a delayed message", () => {
     await usingBroker({ change }, async (at) => {
       const [reader, source] = [await at.connect(5), await at.connect(5)]
       await reader.subscribe("#")
-      for (const topic of ["first", "old"]) assert.strictEqual(await answerTo(source, `$delayed/600/${topic}`), 0)
+      for (const topic of ["first", "old"]) assert.strictEqual(await ackCodeOf(source, `$delayed/600/${topic}`), 0)
       await (await at.connect(5)).publish("$delayed/600/other", "", { qos: 1 })
       server.reply = ({ url }) => url.includes("first") ? { status: 503 } : {}
       passTime(at.broker, 600)
@@ -229,12 +229,12 @@ describe.concurrent("a delayed message", () => {
       async (at) => {
         const [one, sameUser] = [await at.connect(5, { username: "ann" }), await at.connect(5, { username: "ann" })]
         const other = await at.connect(5)
-        assert.strictEqual(await answerTo(other, "$delayed/600/a", "x".repeat(1_024)), 0x97)
-        const answers: Array<number> = []
+        assert.strictEqual(await ackCodeOf(other, "$delayed/600/a", "x".repeat(1_024)), 0x97)
+        const results: Array<number> = []
         for (const client of [one, sameUser, sameUser, other, other]) {
-          answers.push(await answerTo(client, "$delayed/600/a"))
+          results.push(await ackCodeOf(client, "$delayed/600/a"))
         }
-        assert.deepStrictEqual(answers, [0, 0, 0x97, 0, 0x97])
+        assert.deepStrictEqual(results, [0, 0, 0x97, 0, 0x97])
         assert.match(logged(at, "delayed message refused"), /max_bytes_per_publisher[^]*max_messages_per_publisher/)
         const old = await at.connect(4)
         old.send({
@@ -248,7 +248,7 @@ describe.concurrent("a delayed message", () => {
         })
         await old.expectClosed()
         await adminCall(at, "DELETE", "/api/v1/delayed/?user_name=ann")
-        assert.strictEqual(await answerTo(one, "$delayed/600/a"), 0)
+        assert.strictEqual(await ackCodeOf(one, "$delayed/600/a"), 0)
       }
     ))
 
@@ -277,7 +277,7 @@ describe.concurrent("a delayed message", () => {
       const [reader, source] = [await at.connect(5), await at.connect(5)]
       await reader.subscribe("#")
       const payloads = ["first", "", "x".repeat(100_000), "lost", "last"]
-      for (const [n, payload] of payloads.entries()) await answerTo(source, `$delayed/${600 - 100 * n}/${n}`, payload)
+      for (const [n, payload] of payloads.entries()) await ackCodeOf(source, `$delayed/${600 - 100 * n}/${n}`, payload)
       const all = [...delayed.values()]
       await eventually("memory has no record", () => all.every(({ record }) => record === undefined))
       assert.deepInclude((await adminCall(at, "GET", `/api/v1/delayed/${all[0]?.id}`)).body, { payload: "first" })
@@ -299,7 +299,7 @@ describe.concurrent("a delayed message", () => {
       const source = await at.connect(5)
       await source.publish("$delayed/600/state", "on", { qos: 1, retain: true })
       let accepted = 1
-      while (await answerTo(source, "$delayed/600/bulk", "x".repeat(100_000)) === 0) accepted++
+      while (await ackCodeOf(source, "$delayed/600/bulk", "x".repeat(100_000)) === 0) accepted++
       assert.isTrue(at.broker.services.journal.isOverQuota)
       passTime(at.broker, 600)
       await eventually("all are queued", () => delayed.size === 0 && sessions.get("reader")?.owed === accepted)
@@ -352,9 +352,9 @@ describe.concurrent("a delayed message", () => {
       const [reader, source] = [await node.connect(5), await node.connect(5)]
       await reader.subscribe("#")
       isFull = true
-      for (const topic of ["first", "second"]) assert.strictEqual(await answerTo(source, `$delayed/0/${topic}`), 0x97)
+      for (const topic of ["first", "second"]) assert.strictEqual(await ackCodeOf(source, `$delayed/0/${topic}`), 0x97)
       isFull = false
-      await eventually("the store is back", async () => await answerTo(source, "$delayed/0/later") === 0)
+      await eventually("the store is back", async () => await ackCodeOf(source, "$delayed/0/later") === 0)
       await reader.receive("publish", { topic: "later" })
     } finally {
       await node.stop()

@@ -1,25 +1,25 @@
-// Small mocks for what `publish` and a connection work with: a journal without a store, access rules that answer
+// Small mocks for what `publish` and a connection work with: a journal without a store, access rules that respond
 // when the test says so, and parts that write down the order in which they are called.
 import { awaited } from "../../src/access/rules/AskedRules.ts"
 import type { Decision } from "../../src/access/rules/Rule.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import type { Message } from "../../src/mqtt/Message.ts"
 import { makePublish } from "../../src/publish/publish.ts"
-import { Answer, type Source } from "../../src/publish/Source.ts"
+import { AckMode, type Source } from "../../src/publish/Source.ts"
 import { noRemoteRoutes, type RemoteRoutes } from "../../src/router/RemoteRoutes.ts"
 import { noMarks } from "../../src/router/Router.ts"
 import type { Waiter } from "../../src/store/Journal.ts"
 
 export const decision = (allowed: boolean): Decision => ({ allowed, file: undefined, line: 0, by: "the test" })
 
-/** A step that answers later: each topic waits until `answer` is called for it. */
+/** A step that responds later: each topic waits until `respond` is called for it. */
 export class SlowRules {
   readonly asked: Array<string> = []
-  private readonly answers = new Map<string, Decision>()
+  private readonly results = new Map<string, Decision>()
   private waiting: Array<() => void> = []
 
   publish(topic: string): Decision {
-    const known = this.answers.get(topic)
+    const known = this.results.get(topic)
     if (known === undefined) this.asked.push(topic)
     return known ?? awaited
   }
@@ -31,8 +31,8 @@ export class SlowRules {
 
   settle(): void {}
 
-  answer(topic: string, allowed = true): void {
-    this.answers.set(topic, decision(allowed))
+  respond(topic: string, allowed = true): void {
+    this.results.set(topic, decision(allowed))
     const { waiting } = this
     this.waiting = []
     for (const done of waiting) done()
@@ -80,7 +80,7 @@ export class FakeJournal {
 export const sourceOf = (given: Partial<Source> = {}): Source => ({
   permissions: { publish: () => decision(true), fetch: () => () => {}, settle: () => {} },
   mountpoint: "",
-  answer: Answer.ReasonCode,
+  ackMode: AckMode.ReasonCode,
   isDurable: false,
   isLocal: false,
   ...given

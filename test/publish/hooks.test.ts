@@ -1,5 +1,5 @@
-// The hook step of `publish` in a real broker, with a hook that answers when the test says so: order, other publishers,
-// and all the ways by which messages come in.
+// The hook step of `publish` in a real broker, with a hook that responds when the test says so: order, other
+// publishers, and all the ways by which messages come in.
 import { assert, describe, it } from "@effect/vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import type { Message } from "../../src/mqtt/Message.ts"
@@ -8,7 +8,7 @@ import { adminCall } from "../support/adminCall.ts"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 
-/** Topics that begin with "slow/" wait until `answer` is called. */
+/** Topics that begin with "slow/" wait until `respond` is called. */
 class SlowHook implements MessageHooks {
   readonly wantsSystem = true
   readonly batchSize = 1
@@ -45,7 +45,7 @@ class SlowHook implements MessageHooks {
     return undefined
   }
 
-  whenAnswered(source: object, done: () => void): (() => void) | undefined {
+  whenDecided(source: object, done: () => void): (() => void) | undefined {
     const waits = this.waiting.get(source)
     if (waits === undefined || waits.result !== undefined) return undefined
     waits.done = done
@@ -54,7 +54,7 @@ class SlowHook implements MessageHooks {
 
   readonly pending: Array<() => void> = []
 
-  answer(): void {
+  respond(): void {
     for (const one of this.pending.splice(0)) one()
   }
 }
@@ -87,12 +87,12 @@ describe("the hook step", () => {
       await other.publish("other/1", "", { qos: 1 })
       await subscriber.receive("publish", { topic: "other/1" })
       await subscriber.expectNothing()
-      hook.answer()
+      hook.respond()
       await subscriber.receive("publish", { topic: "slow/1" })
       await subscriber.receive("publish", { topic: "fast/2" })
       await eventually("the hook has the third message", () => hook.pending.length === 1)
       await subscriber.expectNothing()
-      hook.answer()
+      hook.respond()
       await subscriber.receive("publish", { topic: "slow/3" })
       await subscriber.receive("publish", { topic: "fast/4" })
       for (const messageId of [1, 2, 3, 4]) await slow.receive("puback", { messageId })
@@ -107,20 +107,20 @@ describe("the hook step", () => {
       const client = await at.connect(4)
       const done = client.publish("slow/2", "x", { qos: 2 })
       await eventually("the hook has the message", () => hook.pending.length === 1)
-      hook.answer()
+      hook.respond()
       await done
       await subscriber.acknowledge(await subscriber.receive("publish", { topic: "slow/2", payload: "x" }))
       await subscriber.expectNothing()
     }))
 
-  it("a connection that ends in the turn of the answer stays closed", () =>
+  it("a connection that ends in the turn of the result stays closed", () =>
     withHook(async (at, hook) => {
       const subscriber = await at.connect(5)
       await subscriber.subscribe("slow/#")
       const client = await at.connect(5, { clientId: "c" })
       client.send({ cmd: "publish", topic: "slow/1", payload: "", qos: 1, messageId: 1, dup: false, retain: false })
       await eventually("the hook has the message", () => hook.pending.length === 1)
-      hook.answer()
+      hook.respond()
       at.connection("c").post({ _tag: "Close", reasonCode: 0x8e, reason: "taken over" })
       await client.expectRefused(0x8e)
       await subscriber.expectNothing()
@@ -135,16 +135,16 @@ describe("the hook step", () => {
       await subscriber.subscribe("slow/#")
       client.drop()
       await eventually("the hook has the will", () => hook.pending.length === 1)
-      const answer = adminCall(at, "POST", "/api/v1/publish/", { topic: "slow/http", payload: "h" })
+      const result = adminCall(at, "POST", "/api/v1/publish/", { topic: "slow/http", payload: "h" })
       await eventually("the hook has the message from HTTP", () => hook.pending.length === 2)
       const publisher = await at.connect(4)
       await publisher.publish("t", "1", { qos: 1 })
       await eventually("the hook has the message of the rule", () => hook.pending.length === 3)
       await subscriber.expectNothing()
-      hook.answer()
+      hook.respond()
       const topics = (await subscriber.receivePublishes(3)).map(({ topic }) => topic)
       assert.deepStrictEqual(topics.toSorted(), ["slow/http", "slow/rule", "slow/will"])
-      assert.isBelow((await answer).status, 300)
+      assert.isBelow((await result).status, 300)
       await eventually("the hook has a message under $SYS", () =>
         hook.seen.some((topic) => /^\$SYS\/brokers\/.*\/clients\/.*\/disconnected$/.test(topic)))
     }, (settings) => ({

@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import { later } from "../../src/publish/publish.ts"
-import { Answer, brokerSource } from "../../src/publish/Source.ts"
+import { AckMode, brokerSource } from "../../src/publish/Source.ts"
 import { Forward } from "../../src/router/Forward.ts"
 import { decision, fakePublish, SlowRules, sourceOf } from "./fakes.ts"
 
@@ -63,13 +63,13 @@ describe("publish", () => {
     assert.strictEqual(counters.messages_no_subscribers_total, 0)
   })
 
-  it("nothing is done with a message while a step has yet to answer", () => {
+  it("nothing is done with a message while a step has yet to respond", () => {
     const { publish, steps } = fakePublish()
     const permissions = new SlowRules()
     const source = sourceOf({ permissions })
     assert.strictEqual(publish(message("t", { retain: true }), source), later)
     assert.deepStrictEqual(steps, [])
-    permissions.answer("t")
+    permissions.respond("t")
     assert.strictEqual(publish(message("t"), source).receivers, 1)
   })
 
@@ -83,7 +83,7 @@ describe("publish", () => {
     assert.strictEqual(publish(message("t"), sourceOf()).batch, 7)
   })
 
-  it("the result says which other nodes have to answer, and forgets it with the next message", () => {
+  it("the result says which other nodes have to respond, and forgets it with the next message", () => {
     const forwards = [new Forward(), null, new Forward()]
     const { publish } = fakePublish({
       remote: { publish: () => ({ receivers: 1, forward: forwards.shift() ?? null }) }
@@ -116,7 +116,7 @@ describe("publish", () => {
     assert.deepStrictEqual(stored, [true, false, false, true])
   })
 
-  it("a message without a subscriber is counted and answered with 0x10", () => {
+  it("a message without a subscriber is counted and gets 0x10", () => {
     const { counters, publish } = fakePublish({ receivers: 0 })
     assert.strictEqual(publish(message("t"), sourceOf()).reasonCode, ReasonCode.NoMatchingSubscribers)
     assert.strictEqual(counters.messages_no_subscribers_total, 1)
@@ -137,9 +137,9 @@ describe("publish", () => {
       return parts
     }
     const retained = { retain: true } as const
-    const answers = [Answer.None, Answer.Acknowledgement, Answer.ReasonCode]
+    const ackModes = [AckMode.None, AckMode.Acknowledgement, AckMode.ReasonCode]
     const codes = (options: Partial<Parameters<typeof Message.make>[0]>) =>
-      answers.map((answer) => reached().publish(message("t", options), sourceOf({ answer })).reasonCode)
+      ackModes.map((ackMode) => reached().publish(message("t", options), sourceOf({ ackMode })).reasonCode)
     assert.deepStrictEqual(codes(retained), [0, 0, ReasonCode.QuotaExceeded])
     assert.deepStrictEqual(codes({ ...retained, qos: 0 }), [0, 0, 0])
     assert.deepStrictEqual(codes(invalidText), [0, 0, ReasonCode.PayloadFormatInvalid])
@@ -158,7 +158,7 @@ describe("publish", () => {
         message("t", { retain: true, payload: Buffer.alloc(0) }),
         message("t", { retain: true, qos: 0 }),
         message("t")
-      ].map((one) => publish(one, sourceOf({ answer: Answer.Acknowledgement })).reasonCode)
+      ].map((one) => publish(one, sourceOf({ ackMode: AckMode.Acknowledgement })).reasonCode)
     journal.failing = {}
     assert.deepStrictEqual(codes(), [ReasonCode.QuotaExceeded, ReasonCode.QuotaExceeded, 0, 0])
     journal.failing = null

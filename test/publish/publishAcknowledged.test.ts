@@ -14,7 +14,7 @@ const setUp = (forward: Forward | null = null) => {
   const tasks: Array<Task> = []
   const scheduler = { enqueue: (task: Task) => void tasks.push(task) }
   const parts = { ...fakes, scheduler, journal: fakes.journal as never }
-  const answers: Array<Acknowledgement> = []
+  const acks: Array<Acknowledgement> = []
   const publish = (qos: 0 | 1 | 2, recorded = true) => {
     fakes.on.deliver = (message) => {
       if (!recorded) return
@@ -22,18 +22,18 @@ const setUp = (forward: Forward | null = null) => {
     }
     const payload = Buffer.from("x")
     const message = Message.make({ topic: "t", payload, qos, retain: false, publisher: "p", properties: null, now: 0 })
-    publishAcknowledged(parts, new PublishQueue(parts, sourceOf(), 1), message, (answer) => void answers.push(answer))
+    publishAcknowledged(parts, new PublishQueue(parts, sourceOf(), 1), message, (ack) => void acks.push(ack))
     return message
   }
   const codes = () => {
     for (let task = tasks.shift(); task !== undefined; task = tasks.shift()) task.run()
-    return answers.map(({ reasonCode }) => reasonCode)
+    return acks.map(({ reasonCode }) => reasonCode)
   }
   return { ...fakes, publish, codes }
 }
 
 describe("publishAcknowledged", () => {
-  it("answers at once if nothing was stored, and for QoS 0", () => {
+  it("responds at once if nothing was stored, and for QoS 0", () => {
     const { codes, publish } = setUp()
     publish(1, false)
     publish(0)

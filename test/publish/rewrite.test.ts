@@ -11,7 +11,7 @@ import { storedSubject, subjectText } from "../../src/publish/storedSubject.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
-import { answerTo, decodeToml, logged, passTime, topicsOf, usingBroker, withTopics } from "./rewriteBroker.ts"
+import { ackCodeOf, decodeToml, logged, passTime, topicsOf, usingBroker, withTopics } from "./rewriteBroker.ts"
 
 const rule = (filter: string, pattern: string, to: string, action = "all") =>
   `[[rewrite.rules]]\naction = "${action}"\nfilter = '${filter}'\npattern = '${pattern}'\nto = '${to}'\n`
@@ -117,7 +117,7 @@ describe.concurrent("a broker with rewrite rules", () => {
     }, async (at) => {
       const client = await at.connect(5)
       for (const topic of ["old/a", "old/b"]) {
-        assert.deepStrictEqual([await answerTo(client, topic), await client.subscribe(topic)], [0x87, 0x87])
+        assert.deepStrictEqual([await ackCodeOf(client, topic), await client.subscribe(topic)], [0x87, 0x87])
       }
       for (const event of ["message denied", "subscription denied"]) {
         assert.match(logged(at, event), /"old\/b".*acl.config:1, after the rewrite to new\/b/)
@@ -129,9 +129,9 @@ describe.concurrent("a broker with rewrite rules", () => {
       { change: withTopics(rule("own", "", "of/${username}") + rule("a/#", "^a/(.*)", "$1")) },
       async (at) => {
         const client = await at.connect(5)
-        const answers = [await client.subscribe("own")]
-        for (const topic of ["own", "a/", "a/$SYS/x"]) answers.push(await answerTo(client, topic))
-        assert.deepStrictEqual(answers, [0x87, 0x90, 0x90, 0x87])
+        const results = [await client.subscribe("own")]
+        for (const topic of ["own", "a/", "a/$SYS/x"]) results.push(await ackCodeOf(client, topic))
+        assert.deepStrictEqual(results, [0x87, 0x90, 0x90, 0x87])
         assert.match(logged(at, "subscription refused for its filter"), /the client has no user name/)
       }
     ))

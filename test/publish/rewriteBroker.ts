@@ -61,7 +61,7 @@ export const passTime = ({ services }: Broker, seconds: number): void => {
 }
 
 /** Publishes with QoS 1, and returns the reason code of PUBACK. */
-export const answerTo = async (client: TestClient, topic: string, payload = ""): Promise<number> => {
+export const ackCodeOf = async (client: TestClient, topic: string, payload = ""): Promise<number> => {
   const messageId = client.nextPacketIdentifier()
   client.send({ cmd: "publish", topic, payload, qos: 1, messageId, dup: false, retain: false })
   return (await client.receive("puback", { messageId })).reasonCode ?? 0

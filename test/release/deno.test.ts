@@ -1,4 +1,5 @@
-// `deno task start` from a checkout: the permissions that deno.json names are enough to serve, to keep and to answer ctl.
+// `deno task start` from a checkout: the permissions that deno.json names are enough to serve, to keep and to respond
+// to ctl.
 import { afterEach, assert, beforeEach, it } from "@effect/vitest"
 import { type ChildProcess, spawn, spawnSync } from "node:child_process"
 import * as fs from "node:fs"

@@ -158,7 +158,7 @@ describe("RouteTable", () => {
   })
 })
 
-describe("answers are remembered", () => {
+describe("results are remembered", () => {
   it("the same object until something changes", () => {
     const table = new RouteTable()
     const x = topic("x")
@@ -180,7 +180,7 @@ describe("answers are remembered", () => {
     assert.strictEqual(table.match(y).routes.length, 1)
   })
 
-  it("a topic that nobody had subscribed to is answered anew when somebody does", () => {
+  it("a topic that nobody had subscribed to is matched anew when somebody does", () => {
     const table = new RouteTable()
     const name = topic("x")
     assert.isTrue(isEmpty(table.match(name)))
@@ -209,7 +209,7 @@ describe("answers are remembered", () => {
     }
   })
 
-  it("who joins or leaves a shared group changes no answer, a group that comes or goes does", () => {
+  it("who joins or leaves a shared group changes no result, a group that comes or goes does", () => {
     const table = new RouteTable()
     const a = new Recorder("a")
     const b = new Recorder("b")
@@ -224,7 +224,7 @@ describe("answers are remembered", () => {
     assert.isTrue(isEmpty(table.match(name)))
   })
 
-  it("what was handed out does not change under its reader, and a stale answer holds nobody", () => {
+  it("what was handed out does not change under its reader, and a stale result holds nobody", () => {
     const table = new RouteTable()
     const sessions = Array.from({ length: 30 }, (_, n) => new Recorder(`s${n}`))
     for (const session of sessions) table.subscribe(session, [subscription("x")])
@@ -243,16 +243,16 @@ describe("answers are remembered", () => {
     const table = new RouteTable({ topicCache: 10 })
     table.subscribe(new Recorder("a"), [subscription("t/#")])
     const names = Array.from({ length: 100 }, (_, n) => topic(`t/${n}`))
-    const answers = names.map((name) => table.match(name))
-    assert.strictEqual(table["answers"].size, 10)
-    assert.deepStrictEqual(answers.map((answer) => isValid(answer)), names.map((_, n) => n >= 90))
+    const results = names.map((name) => table.match(name))
+    assert.strictEqual(table["cache"].size, 10)
+    assert.deepStrictEqual(results.map((result) => isValid(result)), names.map((_, n) => n >= 90))
     for (const name of names) assert.strictEqual(table.match(name).routes.length, 1)
     // exact changes and evictions together
     for (let n = 0; n < 1_000; n++) {
       const text = `t/${n % 37}`
       table.match(topic(text))
       if (n % 3 === 0) table.subscribe(new Recorder(`b${n}`), [subscription(text)])
-      assert.isAtMost(table["answers"].size, 10)
+      assert.isAtMost(table["cache"].size, 10)
       const expected = 1 + [...Array(n + 1).keys()].filter((m) => m % 3 === 0 && m % 37 === n % 37).length
       assert.strictEqual(table.match(topic(text)).routes.length, expected)
     }
@@ -266,9 +266,9 @@ describe("answers are remembered", () => {
     assert.strictEqual(old.match(name).routes.length, 1)
     assert.strictEqual(next.match(name).routes.length, 0)
     assert.strictEqual(old.match(name).routes.length, 1)
-    const answer = old.match(name)
+    const result = old.match(name)
     old.retire()
-    assert.isFalse(isValid(answer))
+    assert.isFalse(isValid(result))
   })
 })
 
@@ -316,7 +316,7 @@ describe("other nodes", () => {
 })
 
 describe("a filter with 100,000 sessions", () => {
-  it("is not copied for an answer, only once for a change that follows one", () => {
+  it("is not copied for a result, only once for a change that follows one", () => {
     const table = new RouteTable()
     const sessions = Array.from({ length: 100_000 }, (_, n) => new Recorder(`s${n}`))
     for (const session of sessions) table.subscribe(session, [subscription("news/+")])
@@ -332,7 +332,7 @@ describe("a filter with 100,000 sessions", () => {
   })
 })
 
-describe("the answer for a topic that many subscriptions match", () => {
+describe("the result for a topic that many subscriptions match", () => {
   /** A filter of its own for each number, all of which match "a/a/…/a" of 14 levels. */
   const filterOf = (n: number): string =>
     Array.from({ length: 14 }, (_, level) => (n >> level) % 2 === 1 ? "a" : "+").join("/")

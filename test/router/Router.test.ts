@@ -78,24 +78,24 @@ const supervised = (options: Partial<RouterOptions> = {}) =>
       onCrash: ({ child, cause }) => crashes.push(`${child}: ${cause}`)
     })
     supervisor.startChild({ id: "router", kind: "worker", restart: "permanent", start: router })
-    const answers: Array<ReadonlyArray<boolean> | undefined> = []
+    const results: Array<ReadonlyArray<boolean> | undefined> = []
     const reply = (existed: ReadonlyArray<boolean> | undefined) => {
-      answers.push(existed)
+      results.push(existed)
     }
-    return { router, scheduler, sessions, rebuilt, crashes, answers, reply, later: (millis: number) => now += millis }
+    return { router, scheduler, sessions, rebuilt, crashes, results, reply, later: (millis: number) => now += millis }
   })
 
 describe("Router", () => {
-  it.effect("subscribes and unsubscribes by message, answers each, and never in the sender's stack", () =>
+  it.effect("subscribes and unsubscribes by message, responds to each, and never in the sender's stack", () =>
     Effect.gen(function* () {
-      const { answers, reply, router, scheduler } = yield* supervised()
+      const { results, reply, router, scheduler } = yield* supervised()
       const a = new Recorder("a")
       assert.isTrue(router.subscribe(a, [subscription("x"), subscription("y/+")], reply))
       assert.isTrue(router.subscribe(a, [subscription("x")], reply))
       assert.isTrue(router.unsubscribe(a, ["x", "z"], reply))
-      assert.deepStrictEqual(answers, [])
+      assert.deepStrictEqual(results, [])
       yield* turns(scheduler)
-      assert.deepStrictEqual(answers, [[false, false], [true], [true, false]])
+      assert.deepStrictEqual(results, [[false, false], [true], [true, false]])
       assert.strictEqual(router.publish(messageOn("x")), 0)
       assert.strictEqual(router.publish(messageOn("y/1")), 1)
       router.removeSubscriber(a, ["y/+"])
@@ -143,7 +143,7 @@ describe("Router", () => {
 
   it.effect("a full mailbox refuses to subscribe, never to take away, and keeps the order", () =>
     Effect.gen(function* () {
-      const { answers, reply, router, scheduler } = yield* supervised({ mailboxCapacity: 2 })
+      const { results, reply, router, scheduler } = yield* supervised({ mailboxCapacity: 2 })
       const a = new Recorder("a")
       const b = new Recorder("b")
       assert.isTrue(router.subscribe(a, [subscription("x")], reply))
@@ -153,7 +153,7 @@ describe("Router", () => {
       router.removeSubscriber(b, ["x"])
       assert.isFalse(router.subscribe(a, [subscription("x")], reply), "would overtake")
       yield* turns(scheduler)
-      assert.deepStrictEqual(answers, [[false], [false], [true]])
+      assert.deepStrictEqual(results, [[false], [false], [true]])
       assert.strictEqual(router.subscriptionCount, 0)
       assert.isTrue(router.subscribe(a, [subscription("x")], reply))
       yield* turns(scheduler)
@@ -164,7 +164,7 @@ describe("Router", () => {
 describe("a session with many subscriptions that ends", () => {
   it.effect("is removed in many runs, and requests of others are served in between", () =>
     Effect.gen(function* () {
-      const { answers, later, reply, router, scheduler } = yield* supervised()
+      const { results, later, reply, router, scheduler } = yield* supervised()
       const owner = new Recorder("owner")
       const count = 20_000
       router.subscribe(owner, Array.from({ length: count }, (_, n) => subscription(`a/${n}/+`)), reply)
@@ -182,7 +182,7 @@ describe("a session with many subscriptions that ends", () => {
       }
       router.removeSubscriber(owner, filters())
       yield* turns(scheduler)
-      assert.strictEqual(answers.length, 1)
+      assert.strictEqual(results.length, 1)
       assert.isAbove(left[0] ?? 0, count / 2, "b has waited for the end")
       assert.strictEqual(router.subscriptionCount, 1)
     }))
@@ -194,7 +194,7 @@ describe("a router that crashes", () => {
       const a = new Recorder("a")
       const taken: Array<boolean> = []
       const attempt: { again?: () => boolean } = {}
-      const { answers, reply, router, scheduler, sessions } = yield* supervised({
+      const { results, reply, router, scheduler, sessions } = yield* supervised({
         mailboxCapacity: 2,
         onRebuild: () => {
           if (attempt.again !== undefined) taken.push(attempt.again())
@@ -211,13 +211,13 @@ describe("a router that crashes", () => {
       yield* turns(scheduler)
       assert.isAtLeast(taken.length, 1)
       assert.isTrue(taken.every((one) => !one))
-      assert.deepStrictEqual(answers, [[false], undefined, [false], [false]])
+      assert.deepStrictEqual(results, [[false], undefined, [false], [false]])
       assert.strictEqual(router.publish(messageOn("x")), 0)
     }))
 
   it.effect("is restarted with a table of all that the sessions recorded; what waited in the mailbox is handled", () =>
     Effect.gen(function* () {
-      const { answers, crashes, rebuilt, reply, router, scheduler, sessions } = yield* supervised()
+      const { results, crashes, rebuilt, reply, router, scheduler, sessions } = yield* supervised()
       const a = new Recorder("a")
       const b = new Recorder("b")
       router.subscribe(a, sessions.record(a, "x/+", "$share/g/s"), reply)
@@ -240,7 +240,7 @@ describe("a router that crashes", () => {
       assert.include(crashes[0], "poison")
       assert.isAtLeast(rebuilt.length, 1)
       // b's filter was struck from the record before the rebuild: for the new table it did not exist any more.
-      assert.deepStrictEqual(answers, [[false, false], [false], undefined, [true], [false]])
+      assert.deepStrictEqual(results, [[false, false], [false], undefined, [true], [false]])
       assert.strictEqual(router.publish(messageOn("x/y")), 2)
       assert.deepStrictEqual([a, b, c].map(({ got }) => got.length), [3, 2, 1])
       assert.strictEqual(router.publish(messageOn("s")), 1)
@@ -248,9 +248,9 @@ describe("a router that crashes", () => {
       assert.isFalse(router.ended)
     }))
 
-  it.effect("answers the request it crashed on, done, when the request was not the cause", () =>
+  it.effect("responds to the request it crashed on, done, when the request was not the cause", () =>
     Effect.gen(function* () {
-      const { answers, crashes, reply, router, scheduler, sessions } = yield* supervised()
+      const { results, crashes, reply, router, scheduler, sessions } = yield* supervised()
       const a = new Recorder("a")
       Poisoned.poison.add("x")
       router.subscribe(a, sessions.record(a, "x"), (existed) => {
@@ -261,8 +261,8 @@ describe("a router that crashes", () => {
       poison.has = (filter) => Set.prototype.has.call(poison, filter) && poison.delete(filter)
       yield* turns(scheduler)
       assert.strictEqual(crashes.length, 1)
-      assert.strictEqual(answers.length, 1)
-      assert.isDefined(answers[0])
+      assert.strictEqual(results.length, 1)
+      assert.isDefined(results[0])
       assert.strictEqual(router.publish(messageOn("x")), 1)
     }))
 
@@ -283,7 +283,7 @@ describe("a router that crashes", () => {
       assert.strictEqual(router.publish(messageOn("z")), 1)
     }))
 
-  it.effect("answers of the table before are not used any more", () =>
+  it.effect("results of the table before are not used any more", () =>
     Effect.gen(function* () {
       const { reply, router, scheduler, sessions } = yield* supervised()
       const a = new Recorder("a")
@@ -321,7 +321,7 @@ describe("a router that crashes", () => {
 })
 
 describe("a table that throws at a reader", () => {
-  it.effect("is made anew once; a topic that no table can answer costs its publisher alone", () =>
+  it.effect("is made anew once; a topic that no table can match costs its publisher alone", () =>
     Effect.gen(function* () {
       const { crashes, later, rebuilt, reply, router, scheduler, sessions } = yield* supervised()
       const a = new Recorder("a")

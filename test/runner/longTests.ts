@@ -12,7 +12,7 @@ const groups = {
   ],
   "commands, with a process for each": [
     "cli/{aclTest,commands,copy*,ctl*,dashboard,dataDirectory,keys,lateAtBoot,listeners,openFiles,overview}",
-    "cli/{init,passwd,releasedAnswers,reload,ruleTest,start*,store,systemd}",
+    "cli/{init,passwd,releasedResponses,reload,ruleTest,start*,store,systemd}",
     "cli/{bridge/bridgeTest,import/importSettings,import/likeEmqx,import/likeMosquitto}",
     "e2e/{passwords,secrets,systemCas}",
     "cli/client/{clients,history,measuring,sameAsMosquitto}",

@@ -58,8 +58,8 @@ describe("Outgoing: exchanges", () => {
     client.acknowledge("pubcomp", 1)
     assert.strictEqual(client.outgoing.owed, 2)
     client.acknowledge("pubrec", 7)
-    const [answer] = client.turn()
-    assert.deepInclude(answer, { cmd: "pubrel", messageId: 7, reasonCode: 0x92 })
+    const [ack] = client.turn()
+    assert.deepInclude(ack, { cmd: "pubrel", messageId: 7, reasonCode: 0x92 })
   })
 })
 

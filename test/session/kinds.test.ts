@@ -18,7 +18,7 @@ import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 const ruleId = `rule:history:${defaultSettings.node.name}`
 const ownIds = ["bridge:cloud", ruleId]
 
-/** The bridge and the rule keep the messages of "plant/#", because their targets do not answer. */
+/** The bridge and the rule keep the messages of "plant/#", because their targets do not respond. */
 const withQueues = (settings: Settings, ...rules: ReadonlyArray<Partial<MessageRuleSettings>>): Settings => ({
   ...settings,
   bridges: [bridgeSettings("cloud", "mqtt://127.0.0.1:1", [{ filter: "plant/#", direction: "both", qos: 1 }])],
@@ -97,7 +97,7 @@ describe("a client with the name of a bridge or a rule", () => {
       expect((await get(at, "message-rules/peer")).matched).toBe(0)
     }))
 
-  it("has its own name in answers, in its events and in the log", () =>
+  it("has its own name in responses, in its events and in the log", () =>
     using(withQueues, async (at) => {
       const will = { topic: "gone", payload: "x", qos: 0, retain: true } as const
       const client = await at.connect(4, { clientId: "bridge:cloud", clean: false, will })
@@ -164,13 +164,13 @@ describe("the sessions of bridges and rules", () => {
     using(withQueues, async (at) => {
       await (await at.connect(4)).publish("plant/a", "reading", { qos: 1 })
       for (const id of ownIds) {
-        const answers = [
+        const responses = [
           await adminCall(at, "GET", `/api/v1/clients/${id}`),
           await adminCall(at, "DELETE", `/api/v1/clients/${id}`),
           await adminCall(at, "DELETE", `/api/v1/sessions/${id}`),
           await adminCall(at, "POST", "/api/v1/subscriptions", { client_id: id, topic_filter: "#" })
         ]
-        expect(answers.map(({ status }) => status)).toEqual([404, 404, 404, 404])
+        expect(responses.map(({ status }) => status)).toEqual([404, 404, 404, 404])
       }
       expect(waiting(at)).toEqual([1, 1])
     }))

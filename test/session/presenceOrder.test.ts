@@ -28,7 +28,7 @@ const toSink = (url: string) => (settings: Settings): Settings => ({
   message_rules: [{ ...rule, sink: "web" }]
 })
 
-/** A service that notes each event when it answers. It needs longer for the ends. */
+/** A service that notes each event when it responds. It needs longer for the ends. */
 const slowWithEnds = (written: Array<string>): Parameters<typeof withService>[0] => ({ body }, response) => {
   const isEnd = body.includes("disconnected")
   setTimeout(() => {
@@ -155,7 +155,7 @@ it("keeps the order if one rule writes the starts and a slower one the ends", ()
   })
 })
 
-it("lets clients move between nodes while a sink does not answer", () =>
+it("lets clients move between nodes while a sink does not respond", () =>
   withService(() => {}, async (url) => {
     const cluster = new BrokerCluster(toSink(url))
     try {

@@ -25,7 +25,7 @@ export interface ClientOptions {
   readonly session?: Partial<Settings["session"]>
 }
 
-/** A client that reads everything that a session sends, and answers only what the test says. */
+/** A client that reads everything that a session sends, and acknowledges only what the test says. */
 export const receivingClient = (options: ClientOptions = {}) => {
   const { version = 5, receiveMaximum = 65_535, maximumPacketSize = noMaximumPacketSize } = options
   const scheduler = new Scheduler({ clock: () => 0 })

@@ -196,9 +196,9 @@ describe("a change is refused, and changes nothing,", () => {
 
   it.each(refusals)("%s", async (_, refused, status, message) => {
     const [before, settings] = [revision(), node.broker.currentSettings]
-    const answer = await change(refused)
-    assert.strictEqual(answer.status, status, answer.body.message)
-    assert.match(answer.body.message, message)
+    const response = await change(refused)
+    assert.strictEqual(response.status, status, response.body.message)
+    assert.match(response.body.message, message)
     assert.strictEqual(revision(), before)
     assert.strictEqual(node.broker.currentSettings, settings)
   })
@@ -263,8 +263,8 @@ describe("secrets", () => {
     "auth_jwt.secret": secret
   })
 
-  it("appear in no answer and in no line of the log", async () => {
-    const answers = [
+  it("appear in no response and in no line of the log", async () => {
+    const responses = [
       await change({ set: await withSecrets("hunter-one"), dry_run: true }),
       await change({ set: await withSecrets("hunter-one") }),
       await change({ set: await withSecrets("hunter-two") }),
@@ -272,15 +272,15 @@ describe("secrets", () => {
         set: { "auth_jwt.secret": ["hunter-three"], "sinks.hook.url": "http://u:hunter-three@127.0.0.1" }
       })
     ]
-    assert.deepStrictEqual(answers.map(({ status }) => status), [200, 200, 200, 400])
-    assert.deepInclude(answers[2]?.body.difference, { key: "auth_jwt.secret", before: "********", after: "********" })
+    assert.deepStrictEqual(responses.map(({ status }) => status), [200, 200, 200, 400])
+    assert.deepInclude(responses[2]?.body.difference, { key: "auth_jwt.secret", before: "********", after: "********" })
     const paths = ["config", "config/history", "config/diff", "config/diff?from=0", "config/export", "settings"]
     for (const path of [...paths, "diagnostics?names=true", "log", "attention", "bridges/"]) {
-      answers.push(await call("administrator", "GET", path))
-      assert.strictEqual(answers.at(-1)?.status, 200, path)
+      responses.push(await call("administrator", "GET", path))
+      assert.strictEqual(responses.at(-1)?.status, 200, path)
     }
-    answers.push(await change({ unset: ["bridges", "sinks", "auth_jwt"] }))
-    assert.notInclude(JSON.stringify([answers, node.lines]), "hunter")
+    responses.push(await change({ unset: ["bridges", "sinks", "auth_jwt"] }))
+    assert.notInclude(JSON.stringify([responses, node.lines]), "hunter")
   })
 
   it("stay as they are if a form sends back what it was shown", async () => {

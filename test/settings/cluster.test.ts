@@ -36,7 +36,7 @@ const statesOf = ({ body }: { body: { nodes: Array<Record<string, string>> } }) 
   body.nodes.map(({ node, state }) => `${node} ${state}`)
 
 describe("stored settings in a cluster", () => {
-  it("apply on all nodes before the answer, except for a key of a node's own file", async () => {
+  it("apply on all nodes before the response, except for a key of a node's own file", async () => {
     const set = { "limits.message_rate": 7, "limits.byte_rate": 9000 }
     const tried = await patch(b, { set, dry_run: true })
     assert.deepStrictEqual(statesOf(tried), ["b@t would_apply", "a@t would_apply", "c@t would_apply"])
@@ -68,9 +68,9 @@ describe("stored settings in a cluster", () => {
   })
 
   it("take one of the changes that nodes make to the same revision at the same time", async () => {
-    const answers = await Promise.all([a, b, c].map((node, at) => setRate(node, at + 1, 0)))
-    assert.deepStrictEqual(answers.map(({ status }) => status).sort(), [200, 409, 409])
-    const winner = answers.findIndex(({ status }) => status === 200) + 1
+    const responses = await Promise.all([a, b, c].map((node, at) => setRate(node, at + 1, 0)))
+    assert.deepStrictEqual(responses.map(({ status }) => status).sort(), [200, 409, 409])
+    const winner = responses.findIndex(({ status }) => status === 200) + 1
     assert.deepStrictEqual([a, b, c].map(rateOf), [winner, winner, winner])
     await Promise.all([a, b, c].map((node, at) => patch(node, { set: { [`zones.z${at}.queue.capacity`]: 5 } })))
     const { revisions } = await get(a, "config/history")

@@ -161,11 +161,11 @@ describe("stored settings", { timeout: 120_000 }, () => {
     const setAll = (value: number) =>
       ask("PATCH", "config", { set: { "limits.message_rate": value, "zones.z.queue.capacity": value } })
     let broker = await start()
-    let answered = (await setAll(1)).revision
+    let responded = (await setAll(1)).revision
     for (let kill = 0; kill < Number(process.env["KILLS"] ?? 2); kill++) {
-      await setAll(++answered)
+      await setAll(++responded)
       const changing = async () => {
-        for (;;) answered = (await setAll(answered + 1)).revision
+        for (;;) responded = (await setAll(responded + 1)).revision
       }
       const ended = changing().catch(() => "the broker is gone")
       await sleep(20 + kill * 7 % 50)
@@ -174,10 +174,10 @@ describe("stored settings", { timeout: 120_000 }, () => {
 
       broker = await start()
       const { revision } = await ask("GET", "config")
-      assert.oneOf(revision, [answered, answered + 1])
+      assert.oneOf(revision, [responded, responded + 1])
       const stored = (await ask("GET", "settings")).filter(({ origin }: { origin: string }) => origin === "stored")
       assert.deepStrictEqual(stored.map(({ value }: { value: number }) => value), [revision, revision])
-      answered = revision
+      responded = revision
     }
   })
 

@@ -74,7 +74,7 @@ describe("with a birth on another node", () => {
     await edge.publishAsync("site/spBv1.0/plant/NBIRTH/edge-1", boilerBirth(), { qos: 1 })
     const query = "topic=site/spBv1.0/plant/NDATA/edge-1"
     await eventually(
-      "both nodes answer",
+      "both nodes respond",
       async () => !(await second.api("GET", `topics/birth?${query}`)).missing?.length
     )
     const { at, metrics } = await second.api("GET", `topics/birth?${query}`)

@@ -57,7 +57,7 @@ describe("postgres", () => {
         }
         own.resume()
         yield* engine.commit(batch(2), 3)
-        yield* engine.commit(batch(2), 4) // the same once more: an answer may have been lost
+        yield* engine.commit(batch(2), 4) // the same once more: a response may have been lost
         assert.deepStrictEqual(
           (yield* engine.readDeliveries(1, 0, 10)).map(({ sequence }) =>
             sequence

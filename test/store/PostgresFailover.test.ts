@@ -1,4 +1,4 @@
-// A real broker while its PostgreSQL restarts, fails over, loses answers, or goes back in time.
+// A real broker while its PostgreSQL restarts, fails over, loses responses, or goes back in time.
 import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
 import { parseAddress } from "../../src/store/postgres/address.ts"
@@ -64,15 +64,15 @@ describe.skipIf(missingPostgres !== undefined)("a broker with PostgreSQL", { tim
     await expectStored("during")
   })
 
-  it("stores a commit once whose answer was lost, and ends its own connection that still has the lock", async () => {
+  it("stores a commit once whose response was lost, and ends its own connection that still has the lock", async () => {
     const relay = await relayTo(PostgresDatabase.create())
     const { expectStored, failures, publish, publisher } = await startBroker(relay.url("lost"))
     await publish("before")
-    relay.lose("answers")
-    publisher.send(publishBytes(4, 0x32, "t", { messageId: 9, payload: "unanswered" }))
+    relay.lose("responses")
+    publisher.send(publishBytes(4, 0x32, "t", { messageId: 9, payload: "pending" }))
     await eventually("the broker gives the connection up", () => failures() > 0)
     await publisher.receive("puback", { messageId: 9 })
-    await expectStored("before", "unanswered")
+    await expectStored("before", "pending")
   })
 
   it.skipIf(missingPgBouncer !== undefined)(

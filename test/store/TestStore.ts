@@ -70,7 +70,7 @@ export class SqliteStore extends TestStore {
   crashAfter(work: (engine: Engine) => Effect.Effect<unknown, unknown>) {
     const files = [this.folder.file, `${this.folder.file}-wal`]
     return Effect.scoped(Effect.flatMap(this.open(), (engine) =>
-      // The engine answers the read after the work that follows its last commit, so the files are at rest.
+      // The engine responds to the read after the work that follows its last commit, so the files are at rest.
       Effect.map(Effect.andThen(work(engine), engine.recordKinds), () =>
         files.map((file) => [file, fs.readFileSync(file)] as const))))
       .pipe(Effect.map((saved) => saved.forEach(([file, bytes]) => fs.writeFileSync(file, bytes))))

@@ -119,7 +119,7 @@ const history = (makeStore) =>
     const restart = Effect.fnUntraced(function* (isCrash: boolean) {
       const closeFormer = close
       if (isCrash) {
-        // The engine answers this after the work that follows its last commit, so the files are at rest.
+        // The engine responds to this after the work that follows its last commit, so the files are at rest.
         yield* engine.recordKinds
         store.crash()
       } else yield* closeFormer
@@ -141,7 +141,7 @@ const history = (makeStore) =>
         const commit = engine.commit(batch, now)
         const beside = random.one([Effect.void, Effect.void, engine.tidy, engine.readDeliveries(1, 0, 10)])
         yield* Effect.all(random.shuffled([commit, beside]), { concurrency: 2 })
-        // The broker repeats a commit whose answer was lost.
+        // The broker repeats a commit whose response was lost.
         if (random.chance(8)) yield* Effect.andThen(random.one([Effect.void, engine.tidy, tidyUp]), commit)
         if (store.disconnect !== undefined && random.chance(30)) {
           store.disconnect()

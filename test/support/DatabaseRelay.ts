@@ -6,7 +6,7 @@ import type { PostgresDatabase } from "./PostgresServer.ts"
 
 interface Relayed {
   readonly sockets: readonly [client: Socket, server: Socket]
-  loses: "nothing" | "answers" | "everything"
+  loses: "nothing" | "responses" | "everything"
 }
 
 export class DatabaseRelay {

@@ -14,7 +14,7 @@ const program = programAt("haproxy")
 export const missingHaProxy = program === undefined ? "HAProxy is missing: apt-get install haproxy" : undefined
 
 export interface Backend {
-  /** A server gets connections while this HTTP path answers with 200. */
+  /** A server gets connections while this HTTP path responds with 200. */
   readonly check: string
   /** Further options of all servers. */
   readonly options: string

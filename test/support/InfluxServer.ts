@@ -42,7 +42,7 @@ export class InfluxServer {
     return running
   }
 
-  /** Returns the answer in JSON, with times in nanoseconds. */
+  /** Returns the response in JSON, with times in nanoseconds. */
   async query(q: string): Promise<string> {
     const body = new URLSearchParams({ db: "d", epoch: "ns", q })
     return (await fetch(`${this.origin}/query`, { method: "POST", body })).text()

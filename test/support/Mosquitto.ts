@@ -12,7 +12,7 @@ export const mosquittoMissing: string | undefined = programAt("mosquitto") === u
   ? "mosquitto not found"
   : undefined
 
-const answers = (port: number): Promise<boolean> =>
+const isListening = (port: number): Promise<boolean> =>
   new Promise((resolve) => {
     const socket = connect({ port, host: "127.0.0.1" })
     socket.once("connect", () => {
@@ -57,7 +57,7 @@ export class Mosquitto {
   static async start(more: ReadonlyArray<string> = []): Promise<Mosquitto> {
     const port = await freePort(4)
     const server = new Mosquitto(port, more)
-    while (!await answers(port + 3)) {
+    while (!await isListening(port + 3)) {
       if (server.child.exitCode !== null) throw new Error(`mosquitto ended with ${server.child.exitCode}`)
       await new Promise((resolve) => setTimeout(resolve, 20))
     }

@@ -95,8 +95,8 @@ export class Patroni {
     const isSynchronous = ({ httpPort }: Member) =>
       fetch(`http://127.0.0.1:${httpPort}/synchronous`, { method: "HEAD" }).then(({ ok }) => ok, () => false)
     await eventually("the standby is synchronous", async () => {
-      const answers = await Promise.all(this.members.map(isSynchronous))
-      return answers.includes(true) && (await this.proxy.serversUp()).length === 1
+      const responses = await Promise.all(this.members.map(isSynchronous))
+      return responses.includes(true) && (await this.proxy.serversUp()).length === 1
     })
   }
 

@@ -66,7 +66,7 @@ export class RedisServer {
     await untilSocket(this.process, this.socket)
   }
 
-  /** Suspends the process. It does not answer until it continues. */
+  /** Suspends the process. It does not respond until it continues. */
   freeze(): void {
     this.signal("SIGSTOP")
   }

@@ -1,5 +1,6 @@
-// An MQTT client that sends exactly what a test says, valid or not. It returns whole packets in order and never answers
-// by itself. A test awaits packets one by one, so an unexpected packet fails it at once and appears in the error.
+// An MQTT client that sends exactly what a test says, valid or not. It returns whole packets in order and never
+// responds by itself. A test awaits packets one by one, so an unexpected packet fails it at once and appears in the
+// error.
 // Invariant: the client drops nothing. `expectNothing` and `expectClosed` find packets that the test did not ask for.
 
 import { generate, type IConnackPacket, type IConnectPacket, type Packet, parser } from "mqtt-packet"

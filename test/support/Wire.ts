@@ -106,7 +106,7 @@ export const socketWire = (socket: Socket, events: WireEvents): Wire => {
   return socket
 }
 
-/** Resolves when bytes can be sent. Over WebSocket, that is after the answer to the upgrade. */
+/** Resolves when bytes can be sent. Over WebSocket, that is after the response to the upgrade. */
 export const openWire = async (
   port: number,
   events: WireEvents,
@@ -119,9 +119,9 @@ export const openWire = async (
   let pending = Buffer.alloc(0)
   let turn = 0
   let upgraded: ((error?: Error) => void) | undefined
-  const answered = new Promise<void>((resolve, reject) => {
+  const responded = new Promise<void>((resolve, reject) => {
     upgraded = (error) => error === undefined ? resolve() : reject(error)
-    socket.once("close", () => reject(new Error("closed before the upgrade was answered")))
+    socket.once("close", () => reject(new Error("closed before the upgrade got its response")))
   })
   socket.on("data", (chunk) => {
     pending = Buffer.concat([pending, Buffer.from(chunk)])
@@ -139,7 +139,7 @@ export const openWire = async (
     }
   })
   socket.write(upgrade)
-  await answered
+  await responded
   return {
     write: (bytes) => {
       for (const piece of oddly(bytes, turn++)) socket.write(piece)

@@ -1,5 +1,5 @@
 // Runs several brokers in this process, with bridges between them. `settle` waits until no message is on its way. The
-// brokers share one thread, so one look at all sessions gives an exact answer for QoS 1 and 2.
+// brokers share one thread, so one look at all sessions gives an exact result for QoS 1 and 2.
 import { Effect } from "effect"
 import { TopicMappings } from "../../src/bridge/topics/TopicMappings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
@@ -117,7 +117,7 @@ export class BridgedBrokers {
   }
 }
 
-/** Sends PINGREQ and returns the messages that arrive before the answer. */
+/** Sends PINGREQ and returns the messages that arrive before the response. */
 export const publishesOf = async (client: TestClient): Promise<ReadonlyArray<PacketOf<"publish">>> => {
   const found: Array<PacketOf<"publish">> = []
   client.send("c0 00")

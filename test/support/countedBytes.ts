@@ -22,12 +22,12 @@ export class Steps {
 
   private counted(target: Buffer, name: string, method: (...given: ReadonlyArray<unknown>) => unknown) {
     return (...given: ReadonlyArray<unknown>): unknown => {
-      const answer = method(...given)
-      if (name === "subarray" && Buffer.isBuffer(answer)) return this.of(answer)
-      if (name === "indexOf") this.taken += (answer === -1 ? target.length : Number(answer)) - Number(given[1] ?? 0) + 1
+      const result = method(...given)
+      if (name === "subarray" && Buffer.isBuffer(result)) return this.of(result)
+      if (name === "indexOf") this.taken += (result === -1 ? target.length : Number(result)) - Number(given[1] ?? 0) + 1
       else if (name === "toString") this.taken += Number(given[2] ?? target.length) - Number(given[1] ?? 0)
       else this.taken += name.startsWith("read") ? 1 : target.length
-      return answer
+      return result
     }
   }
 }

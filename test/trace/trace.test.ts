@@ -135,7 +135,7 @@ describe("a live trace", () => {
 
   it("is refused if there are too many, or if the question is wrong", async () => {
     for (let count = 0; count < mostTraces; count++) await follow("client=a")
-    const answers = await Promise.all(["client=a", "", "client=a&topic=b", "topic=a%23", "address=x"].map(ask))
-    expect(answers.map(({ status }) => status)).toEqual([409, 400, 400, 400, 400])
+    const responses = await Promise.all(["client=a", "", "client=a&topic=b", "topic=a%23", "address=x"].map(ask))
+    expect(responses.map(({ status }) => status)).toEqual([409, 400, 400, 400, 400])
   })
 })

@@ -1,4 +1,4 @@
-// What the broker answers to the dashboard, without a browser: files, rights, limits, and the answers of two workers.
+// What the broker sends to the dashboard, without a browser: files, rights, limits, and the responses of two workers.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
@@ -27,7 +27,7 @@ describe("the broker behind the dashboard", () => {
   const topics = async (query: string) =>
     (await broker.api("GET", `topics/tree?${query}`)).branches.map(({ topic }) => topic)
 
-  /** fetch cannot upgrade, and may keep the socket of a cancelled answer. */
+  /** fetch cannot upgrade, and may keep the socket of a cancelled response. */
   const send = async (line: string, headers: object, body = "") => {
     const { host, port } = new URL(broker.url)
     const socket = net.connect(Number(port), "127.0.0.1").on("error", () => {})
@@ -35,23 +35,23 @@ describe("the broker behind the dashboard", () => {
     socket.write(`${line} HTTP/1.1\r\n${all.map((pair) => `${pair.join(": ")}\r\n`).join("")}\r\n${body}`)
     let text = ""
     socket.on("data", (chunk) => text += chunk)
-    await eventually("an answer", () => text.includes("\r\n\r\n"))
+    await eventually("a response", () => text.includes("\r\n\r\n"))
     return { socket, status: Number(text.split(" ")[1]), text: () => text }
   }
 
   it("serves a page of less than 100 KB that names no other site", async () => {
     let bytes = 0
     for (const name of ["", "dashboard/page.js", "dashboard/page.css", "dashboard/icon.svg"]) {
-      const answer = await get(name, {})
-      const text = await answer.text()
-      assert.strictEqual(answer.status, 200)
+      const response = await get(name, {})
+      const text = await response.text()
+      assert.strictEqual(response.status, 200)
       // The names of XML namespaces are never requested.
       assert.notMatch(text, /https?:\/\/(?!www\.w3\.org\/)/)
       bytes += gzipSync(text).length
       if (name !== "") {
-        assert.strictEqual((await get(name, { "if-none-match": answer.headers.get("etag") })).status, 304)
+        assert.strictEqual((await get(name, { "if-none-match": response.headers.get("etag") })).status, 304)
       } else {assert.match(
-          answer.headers.get("content-security-policy"),
+          response.headers.get("content-security-policy"),
           /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'; require-trusted-types-for 'script'/
         )}
     }
@@ -90,7 +90,7 @@ describe("the broker behind the dashboard", () => {
     assert.strictEqual((await send("DELETE /dashboard/change?path=keys/viewer", viewer)).status, 403)
     const first = await live(["load", "retained/a%2Fkept", "messages?topic=%23"])
     for (const [index, status] of [200, 403, 403].entries()) {
-      await eventually(`answer ${index}`, () => first.text().includes(`{"question":${index},"status":${status},`))
+      await eventually(`response ${index}`, () => first.text().includes(`{"question":${index},"status":${status},`))
     }
     assert.strictEqual((await live(["load"])).status, 503)
     first.socket.destroy()
@@ -193,9 +193,9 @@ describe("the broker behind the dashboard", () => {
 it("a browser that opens http.path without a slash is sent to the page", async (context) => {
   const { stop, url } = await startHttpBroker((all) => ({ ...all, http: { ...all.http, path: "/tools/mqtt" } }))
   context.onTestFinished(stop)
-  const answer = await fetch(`${url}/tools/mqtt`, { headers: { accept: "text/html" } })
-  assert.strictEqual(answer.url, `${url}/tools/mqtt/`)
-  assert.include(await answer.text(), `src="dashboard/page.js"`)
+  const response = await fetch(`${url}/tools/mqtt`, { headers: { accept: "text/html" } })
+  assert.strictEqual(response.url, `${url}/tools/mqtt/`)
+  assert.include(await response.text(), `src="dashboard/page.js"`)
 })
 
 it("names a certificate that expires, a broken plugin, a bridge without its remote broker, and a reached limit", async (context) => {
@@ -222,7 +222,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${remote.address().port}"], top
   })
 })
 
-it("one worker answers for the topics, routes, rates and load of both", async (context) => {
+it("one worker responds for the topics, routes, rates and load of both", async (context) => {
   skipUnless(
     context,
     process.platform === "linux" && process.versions["deno"] === undefined,

@@ -17,9 +17,9 @@ describe("/docs", () => {
   /** fetch does not let a caller choose the Host header. */
   const statusFor = (host: string, path: string): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
-      const asked = request(`${broker.url}${path}`, { headers: { host }, agent: false }, (answer) => {
-        answer.resume()
-        resolve(answer.statusCode)
+      const asked = request(`${broker.url}${path}`, { headers: { host }, agent: false }, (response) => {
+        response.resume()
+        resolve(response.statusCode)
       })
       asked.on("error", reject)
       asked.end()
@@ -37,7 +37,7 @@ describe("/docs", () => {
     assert.notMatch(text, /<script|src=|@import|url\(/i)
   })
 
-  it("answers under known host names only, because other pages could give their name to this address", async () => {
+  it("responds under known host names only, because other pages could give their name to this address", async () => {
     for (const path of ["/docs", "/openapi.json"]) {
       assert.strictEqual(await statusFor("broker.example:80", path), 200)
       assert.strictEqual(await statusFor("other.example", path), 403)

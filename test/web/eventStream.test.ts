@@ -1,4 +1,4 @@
-// GET /api/v1/messages of a running broker: a subscription whose messages come as an endless HTTP answer.
+// GET /api/v1/messages of a running broker: a subscription whose messages come as an endless HTTP response.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { adminCall } from "../support/adminCall.ts"

@@ -22,7 +22,7 @@ const eventually = async (holds: () => Promise<boolean>): Promise<void> => {
 }
 
 describe("health checks", () => {
-  it("are answered while the store opens, when all other requests get 503", async () => {
+  it("are served while the store opens, when all other requests get 503", async () => {
     const port = await freePort()
     const mayOpen = Deferred.makeUnsafe<void>()
     const isOpening = Deferred.makeUnsafe<void>()
@@ -51,7 +51,7 @@ describe("health checks", () => {
     }
   })
 
-  it("need no credentials, answer HEAD, and list each check on request", async () => {
+  it("need no credentials, respond to HEAD, and list each check on request", async () => {
     const broker = await startHttpBroker()
     try {
       assert.strictEqual((await broker.ask("/readyz")).text, "ok\n")
@@ -120,12 +120,12 @@ describe("health checks", () => {
       }))
       try {
         const node = await cluster.startOne("a")
-        const answer = async () => (await fetch(`http://127.0.0.1:${httpPort(node)}/readyz`)).text()
-        await eventually(async () => await answer() === "ok\n")
+        const ask = async () => (await fetch(`http://127.0.0.1:${httpPort(node)}/readyz`)).text()
+        await eventually(async () => await ask() === "ok\n")
         server.pause()
-        await eventually(async () => (await answer()).includes("the database does not answer"))
+        await eventually(async () => (await ask()).includes("the database does not respond"))
         server.resume()
-        await eventually(async () => await answer() === "ok\n")
+        await eventually(async () => await ask() === "ok\n")
       } finally {
         await cluster.stop()
         server.stop()

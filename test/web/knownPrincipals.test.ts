@@ -39,7 +39,7 @@ describe("known principals", () => {
   const guess = async (name: string) => {
     for (let count = 0; count < 4; count++) await statusOf(`${name}:guess${count}`)
   }
-  /** Sends the head of a request, and keeps the connection. Returns the status of the answer. */
+  /** Sends the head of a request, and keeps the connection. Returns the status of the response. */
   const open = (request: string, credentials: string, body = "") =>
     new Promise<number>((resolve) => {
       const socket = connect(httpPort(broker), "127.0.0.1").on("error", () => {})

@@ -69,10 +69,10 @@ describe("a browser with a login link", () => {
   /** fetch sends neither Cookie nor Origin as a caller wants them. */
   const browse = (method: string, url: string, headers: Record<string, string> = {}) =>
     new Promise<{ status: number; headers: IncomingHttpHeaders; text: string }>((resolve, reject) => {
-      const asked = request(new URL(url, broker.url), { method, headers, agent: false }, (answer) => {
+      const asked = request(new URL(url, broker.url), { method, headers, agent: false }, (response) => {
         let text = ""
-        answer.setEncoding("utf8").on("data", (part: string) => text += part)
-        answer.on("end", () => resolve({ status: answer.statusCode ?? 0, headers: answer.headers, text }))
+        response.setEncoding("utf8").on("data", (part: string) => text += part)
+        response.on("end", () => resolve({ status: response.statusCode ?? 0, headers: response.headers, text }))
       })
       asked.on("error", reject)
       asked.end()

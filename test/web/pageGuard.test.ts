@@ -23,17 +23,17 @@ describe("a request of a page", () => {
     ["a link in a page of another site", { "sec-fetch-site": "cross-site", "sec-fetch-mode": "navigate" }, true]
   ]
   it.each(rules)("%s", (_, headers, passes) => {
-    const answer = refusePage(request(headers), closed)
-    assert.strictEqual(answer?.status, passes ? undefined : 403)
+    const response = refusePage(request(headers), closed)
+    assert.strictEqual(response?.status, passes ? undefined : 403)
   })
 
   it("passes if http.origins or http.hosts names it", () => {
     const origin = "https://example.com"
     for (const origins of [[origin], ["*"]]) {
       assert.isUndefined(refusePage(request({ origin }), { origins, hosts: [] }))
-      const answer = withOrigin(request({ origin }), new Response(), { origins, hosts: [] })
-      assert.strictEqual(answer.headers.get("access-control-allow-origin"), origin)
-      assert.strictEqual(answer.headers.get("vary"), "origin")
+      const response = withOrigin(request({ origin }), new Response(), { origins, hosts: [] })
+      assert.strictEqual(response.headers.get("access-control-allow-origin"), origin)
+      assert.strictEqual(response.headers.get("vary"), "origin")
     }
     const own = request({ host: "broker.lan:18083", origin: "http://broker.lan:18083" })
     assert.isUndefined(refusePage(own, { origins: [], hosts: ["broker.lan"] }))
@@ -59,8 +59,8 @@ describe.skipIf(missing !== undefined)("in a real browser", { timeout: 300_000 }
       const script = `
         const call = async (method, path, more = {}) => {
           try {
-            const answer = await fetch("http://127.0.0.1:${httpPort(broker)}" + path, { method, ...more })
-            return answer.type === "opaque" ? "opaque" : answer.status
+            const response = await fetch("http://127.0.0.1:${httpPort(broker)}" + path, { method, ...more })
+            return response.type === "opaque" ? "opaque" : response.status
           } catch { return "blocked" }
         }
         const headers = { authorization: "Basic " + btoa("shop:${body.secret}") }

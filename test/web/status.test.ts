@@ -1,7 +1,7 @@
 // The status pages that install scripts and uptime monitors read, without credentials.
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { answerStatus } from "../../src/web/status.ts"
+import { statusResponse } from "../../src/web/status.ts"
 import { startCurlBroker } from "./emqx/curlBroker.ts"
 
 describe("the status page", () => {
@@ -26,10 +26,10 @@ describe("the status page", () => {
     }
   })
 
-  it("answers 503 with Retry-After while the broker takes no clients", async () => {
+  it("responds with 503 with Retry-After while the broker takes no clients", async () => {
     const health = { startup: () => [], ready: () => [{ name: "listeners", error: "not open yet" }] }
-    const answer = answerStatus(new Request("http://localhost/api/v5/status"), defaultSettings, health)
-    assert.deepStrictEqual([answer?.status, answer?.headers.get("retry-after")], [503, "1"])
-    assert.strictEqual(await answer?.text(), "Node emqttd@127.0.0.1 is stopped\nemqx is not_running")
+    const response = statusResponse(new Request("http://localhost/api/v5/status"), defaultSettings, health)
+    assert.deepStrictEqual([response?.status, response?.headers.get("retry-after")], [503, "1"])
+    assert.strictEqual(await response?.text(), "Node emqttd@127.0.0.1 is stopped\nemqx is not_running")
   })
 })

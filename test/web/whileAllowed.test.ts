@@ -1,8 +1,8 @@
-// A streamed answer ends when its principal has lost the right to it.
+// A streamed response ends when its principal has lost the right to it.
 import { assert, describe, it } from "@effect/vitest"
 import { whileAllowed } from "../../src/web/whileAllowed.ts"
 
-describe("a streamed answer", () => {
+describe("a streamed response", () => {
   const streamed = (onCancel: () => void) => {
     let count = 0
     return new Response(
@@ -35,7 +35,7 @@ describe("a streamed answer", () => {
     assert.strictEqual(checks, 3)
   })
 
-  it("sends nothing while the answer of a check is missing", async () => {
+  it("sends nothing while the response of a check is missing", async () => {
     let send: (text: string) => void = () => {}
     const source = new ReadableStream<Uint8Array>({
       start: (controller) => void (send = (text) => controller.enqueue(new TextEncoder().encode(text)))

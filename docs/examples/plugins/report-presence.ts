@@ -19,7 +19,7 @@ export default {
         body: JSON.stringify({ event, ...message.json() }),
         signal: AbortSignal.timeout(10_000)
       }).then(
-        ({ ok, status }) => ok || log.warning(`the web service has answered ${status}`),
+        ({ ok, status }) => ok || log.warning(`the web service has responded with ${status}`),
         (error) => log.warning(`the web service cannot be reached: ${error}`)
       )
     }

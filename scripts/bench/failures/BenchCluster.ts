@@ -68,10 +68,10 @@ export class BenchCluster {
   /** The members as this node sees them. */
   async members(index = 0): Promise<ReadonlyArray<Member>> {
     const socketPath = `${this.folder}/${index}/emqttd.sock`
-    const answer = await new Promise<http.IncomingMessage>((resolve, reject) =>
+    const response = await new Promise<http.IncomingMessage>((resolve, reject) =>
       http.get({ socketPath, path: "/api/v1/cluster/", agent: false }, resolve).on("error", reject)
     )
-    return (JSON.parse(await text(answer)) as { members?: ReadonlyArray<Member> }).members ?? []
+    return (JSON.parse(await text(response)) as { members?: ReadonlyArray<Member> }).members ?? []
   }
 
   /** Waits until each node knows this number of topic filters. */

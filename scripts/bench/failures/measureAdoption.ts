@@ -45,11 +45,11 @@ export const measureAdoption = (signal: "SIGKILL" | "SIGSTOP", url: string, sess
     const failedAt = performance.now()
     const resume = async (id: number, messages: number): Promise<void> => {
       const { port } = id % 2 === 0 ? first : second
-      const answer = await ProbeClient.connect(port, `device-${id}`, expirySeconds).catch(() => undefined)
-      if (answer === undefined) return pause(retryMillis).then(() => resume(id, messages))
-      if (!answer.present) throw new Error(`device-${id} has got a new session`)
-      for (let left = messages; left > 0; left--) await answer.client.receive()
-      answer.client.socket.destroy()
+      const response = await ProbeClient.connect(port, `device-${id}`, expirySeconds).catch(() => undefined)
+      if (response === undefined) return pause(retryMillis).then(() => resume(id, messages))
+      if (!response.present) throw new Error(`device-${id} has got a new session`)
+      for (let left = messages; left > 0; left--) await response.client.receive()
+      response.client.socket.destroy()
     }
     const timeOf = (work: Promise<unknown>): Promise<number> =>
       Promise.race([

@@ -32,7 +32,7 @@ export interface StormOptions {
   readonly runs: number
 }
 
-/** The number of CONNECT packets that wait for their answer. */
+/** The number of CONNECT packets that wait for their response. */
 export const stormWidth = 500
 const restMillis = 300
 /** A cluster is at rest if it uses less of a core. */
@@ -44,7 +44,7 @@ const cpuMillisOf = (pid: number): number => {
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks) * 10, 0)
 }
 
-/** The client shares the cores with the nodes, so it sends prepared bytes and reads only two bytes of each answer. */
+/** The client shares the cores with the nodes, so it sends prepared bytes and reads only two bytes of each response. */
 class Device {
   private readonly connect: Buffer
   private readonly subscribe: Buffer

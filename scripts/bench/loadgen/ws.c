@@ -81,7 +81,7 @@ ptrdiff_t ws_deframe(struct ws_in *in, uint8_t *p, size_t len)
     return (ptrdiff_t)to;
 }
 
-ptrdiff_t ws_answer(const uint8_t *p, size_t len)
+ptrdiff_t ws_response(const uint8_t *p, size_t len)
 {
     const uint8_t *end = memmem(p, len, "\r\n\r\n", 4);
     if (!end)

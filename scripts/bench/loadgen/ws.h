@@ -16,7 +16,7 @@ struct ws_in {
     uint64_t left;      /* payload bytes of the current frame still to come */
     uint8_t head[10];   /* an incomplete header */
     uint8_t head_len;
-    bool upgrading;     /* the answer to the upgrade is not complete yet */
+    bool upgrading;     /* the response to the upgrade is not complete yet */
 };
 
 /* Writes the upgrade request for a path and returns its length. */
@@ -31,8 +31,8 @@ size_t ws_frame(uint8_t *p, size_t len);
  * broker must not send. */
 ptrdiff_t ws_deframe(struct ws_in *in, uint8_t *p, size_t len);
 
-/* Returns the length of the broker's HTTP answer, 0 if it is not complete yet,
+/* Returns the length of the broker's HTTP response, 0 if it is not complete yet,
  * or -1 if the broker refused the upgrade. */
-ptrdiff_t ws_answer(const uint8_t *p, size_t len);
+ptrdiff_t ws_response(const uint8_t *p, size_t len);
 
 #endif

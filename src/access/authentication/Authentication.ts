@@ -1,6 +1,6 @@
 // The authentication chain finds out who a client is. It asks its authenticators in order, until one allows or denies.
 // A reload makes a new chain that replaces this one.
-// Invariants: if no authenticator needs time, the answer is returned at once. A client that no authenticator allows is
+// Invariants: if no authenticator needs time, the result is returned at once. A client that no authenticator allows is
 // refused. A failure, an exception or a time-out never counts as an allow.
 import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
@@ -10,9 +10,9 @@ import type { Histogram } from "../../metrics/Histogram.ts"
 import { timed } from "../../metrics/timed.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import {
-  type Answer,
   type Authenticator,
   authenticatorFailure,
+  type AuthResult,
   type Credentials,
   type Deny,
   ignore
@@ -25,7 +25,7 @@ import { VerifiedCache } from "./VerifiedCache.ts"
 
 export type { Verdict } from "./Authenticator.ts"
 
-/** The answer takes time. The chain calls `done` once with it, unless the caller cancels. */
+/** The result takes time. The chain calls `done` once with it, unless the caller cancels. */
 export interface Awaited {
   readonly _tag: "Awaited"
   readonly cancel: () => void
@@ -56,11 +56,11 @@ export interface AuthenticationOptions extends
   readonly fork: (effect: Effect.Effect<void>) => () => void
 }
 
-/** The authenticator with this index needs time for its answer. */
+/** The authenticator with this index needs time for its result. */
 interface Asked {
   readonly _tag: "Asked"
   readonly index: number
-  readonly answer: Effect.Effect<Answer, AuthenticatorFailure>
+  readonly result: Effect.Effect<AuthResult, AuthenticatorFailure>
 }
 
 /**
@@ -78,11 +78,11 @@ export class Authentication {
   private readonly load: { waiting: number }
   private readonly waitingFor = new Map<string, number>()
   private whenIdle: (() => void) | undefined
-  /** Undefined if no answer of this chain is worth remembering. */
+  /** Undefined if no result of this chain is worth remembering. */
   private readonly cache: VerifiedCache | undefined
   private readonly refusals: RefusalMemory
   private readonly cacheable: ReadonlySet<string>
-  /** Counts the calls of `forget`. An answer is not cached if `forget` was called while the chain waited for it. */
+  /** Counts the calls of `forget`. A result is not cached if `forget` was called while the chain waited for it. */
   private forgotten = 0
 
   constructor(authenticators: ReadonlyArray<Authenticator>, options: AuthenticationOptions) {
@@ -101,7 +101,7 @@ export class Authentication {
     if (this.waiting === 0) idle()
   }
 
-  /** Clears the cached answers, because users have changed. */
+  /** Clears the cached results, because users have changed. */
   forget(): void {
     this.forgotten++
     this.cache?.clear()
@@ -186,9 +186,9 @@ export class Authentication {
     for (let i = index; i < this.authenticators.length; i++) {
       const authenticator = this.authenticators[i]
       if (authenticator === undefined) continue
-      const answer = this.check(authenticator, i, credentials)
-      if (Effect.isEffect(answer)) return { _tag: "Asked", index: i, answer }
-      if (answer._tag !== "Ignore") return { ...answer, by: authenticator.name }
+      const result = this.check(authenticator, i, credentials)
+      if (Effect.isEffect(result)) return { _tag: "Asked", index: i, result }
+      if (result._tag !== "Ignore") return { ...result, by: authenticator.name }
     }
     const { unknownClientReason } = this.options
     // [MQTT5-3.1.4-2] [MQTT-3.1.4-2]
@@ -202,8 +202,8 @@ export class Authentication {
       let asked = first
       for (;;) {
         const by = this.authenticators[asked.index]?.name ?? ""
-        const answer = yield* this.withTimeout(by, asked.answer)
-        if (answer._tag !== "Ignore") return { ...answer, by }
+        const result = yield* this.withTimeout(by, asked.result)
+        if (result._tag !== "Ignore") return { ...result, by }
         const next = this.askFrom(asked.index + 1, credentials)
         if (next._tag !== "Asked") return next
         asked = next
@@ -211,12 +211,12 @@ export class Authentication {
     })
   }
 
-  private withTimeout(by: string, answer: Effect.Effect<Answer, AuthenticatorFailure>): Effect.Effect<Answer> {
+  private withTimeout(by: string, result: Effect.Effect<AuthResult, AuthenticatorFailure>): Effect.Effect<AuthResult> {
     const { timeoutMillis } = this.options
-    return answer.pipe(
+    return result.pipe(
       Effect.timeoutOrElse({
         duration: timeoutMillis,
-        orElse: () => Effect.fail(authenticatorFailure("no answer within authentication.timeout"))
+        orElse: () => Effect.fail(authenticatorFailure("no response within authentication.timeout"))
       }),
       Effect.catchDefect((defect) => Effect.fail(authenticatorFailure(`internal error: ${String(defect)}`))),
       Effect.catch((failure) => Effect.sync(() => this.failed(by, failure.message)))
@@ -227,25 +227,25 @@ export class Authentication {
     authenticator: Authenticator,
     index: number,
     credentials: Credentials
-  ): Answer | Effect.Effect<Answer, AuthenticatorFailure> {
+  ): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure> {
     const times = this.times[index] ??= this.options.counters.times.authenticator(typeOf(authenticator.name))
     const started = performance.now()
     try {
-      const answer = authenticator.check(credentials)
-      if (Effect.isEffect(answer)) return timed(answer, times)
+      const result = authenticator.check(credentials)
+      if (Effect.isEffect(result)) return timed(result, times)
       times.record(performance.now() - started)
-      return answer
+      return result
     } catch (defect) {
       return this.failed(authenticator.name, `internal error: ${String(defect)}`)
     }
   }
 
-  private failed(by: string, message: string): Answer {
+  private failed(by: string, message: string): AuthResult {
     const { counters, log, onFailure } = this.options
     counters.authentication_failures_total++
     log.warning("authenticator failed", { link: by, reason: message, on_failure: onFailure })
     if (onFailure === "ignore") return ignore
-    return deny(ReasonCode.ServerUnavailable, `${by} cannot answer (authentication.on_failure = "deny")`)
+    return deny(ReasonCode.ServerUnavailable, `${by} cannot respond (authentication.on_failure = "deny")`)
   }
 
   /** Returns a refusal if the address or client id is paused because of wrong passwords, and counts it. */
@@ -309,7 +309,7 @@ export class Authentication {
   }
 }
 
-/** The reason codes that answer a wrong guess. */
+/** The reason codes that respond to a wrong guess. */
 const isGuess: ReadonlySet<number> = new Set([ReasonCode.BadUserNameOrPassword, ReasonCode.NotAuthorized])
 /** Returns the type in a name such as "password_file etc/passwd". */
 const typeOf = (name: string): string => name.split(" ")[0] ?? ""

@@ -1,4 +1,4 @@
-// An authenticator is one step of the authentication chain. It is asked who a client is, and answers allow, deny or
+// An authenticator is one step of the authentication chain. It is asked who a client is, and returns allow, deny or
 // ignore. The folder `authenticators` has a file for each type. A failure or a time-out never counts as an allow.
 import type { Effect } from "effect"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -53,9 +53,9 @@ export interface Ignore {
   readonly _tag: "Ignore"
 }
 
-export type Answer = Allow | Deny | Ignore
+export type AuthResult = Allow | Deny | Ignore
 
-/** The answer of the chain. `by` names the authenticator that gave it, for the log. It is "" if none did. */
+/** The result of the chain. `by` names the authenticator that gave it, for the log. It is "" if none did. */
 export type Verdict = (Allow | Deny) & { readonly by: string }
 
 export const ignore: Ignore = { _tag: "Ignore" }
@@ -72,7 +72,7 @@ export const checkedUserName = (
 ): string | undefined => checked ?? (isNameCertified === true ? userName : undefined)
 
 /**
- * A back end cannot be reached or its answer makes no sense. `message` is one line for the operator.
+ * A back end cannot be reached or its result makes no sense. `message` is one line for the operator.
  * `authentication.on_failure` says what it means for the client.
  */
 export interface AuthenticatorFailure {
@@ -96,11 +96,11 @@ export interface Authenticator {
   readonly name: string
   /** True if an allow costs a request or much CPU, so the chain may remember it for a limited time. */
   readonly cacheable: boolean
-  /** Answers at once, or with an Effect if it takes time. Never throws. */
-  check(credentials: Credentials): Answer | Effect.Effect<Answer, AuthenticatorFailure>
+  /** Returns at once, or with an Effect if it takes time. Never throws. */
+  check(credentials: Credentials): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure>
   /**
    * Called after a reload for each client that this type of authenticator has allowed. Returns true if the client may
-   * stay with the same rights. It must answer at once, without the password. Without this method, all clients stay.
+   * stay with the same rights. It must return at once, without the password. Without this method, all clients stay.
    */
   stillAllows?(who: AdmittedClient): boolean
 }

@@ -21,7 +21,7 @@ export interface UserRow {
 }
 
 /**
- * "away": the database was not reached, did not answer, or the connection was lost. "refused": it answered with an
+ * "away": the database was not reached, did not respond, or the connection was lost. "refused": it responded with an
  * error, so the settings or its tables are wrong. "busy": too many requests were waiting already. `message` is one
  * line without secrets.
  */
@@ -31,7 +31,7 @@ export interface BackendFailure {
   readonly message: string
   /** True if a value does not fit the type of its column, so it equals nothing there. */
   readonly isBadValue?: boolean
-  /** Defined if the server has answered a request with an error. Then `message` may quote values of the request. */
+  /** Defined if the server has responded to a request with an error. Then `message` may quote values of the request. */
   readonly reported?: ServerError
 }
 

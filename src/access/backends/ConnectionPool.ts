@@ -1,5 +1,5 @@
 // Holds the connections to one database, and a breaker. It limits the connections, the waiting requests and the time
-// for an answer.
+// for a response.
 // Invariants: a connection that failed is never used again. Requests change nothing in the database, so a request that
 // met a closed connection is repeated once on a new one. The log gets one line when a database becomes unreachable, and
 // one when it is back.
@@ -48,8 +48,8 @@ export class ConnectionPool<S extends DatabaseConnection> {
       failures: settings.breakerFailures,
       restMillis: settings.breakerRestMillis,
       onOpen: (failure) =>
-        log.warning("back end does not answer, requests stop for a while", { back_end: name, failure }),
-      onClose: () => log.info("back end answers again", { back_end: name })
+        log.warning("back end does not respond, requests stop for a while", { back_end: name, failure }),
+      onClose: () => log.info("back end responds again", { back_end: name })
     })
   }
 
@@ -98,7 +98,7 @@ export class ConnectionPool<S extends DatabaseConnection> {
           orElse: () =>
             Effect.fail(
               started
-                ? backendFailure("away", `${name}: no answer in ${timeoutMillis} ms`)
+                ? backendFailure("away", `${name}: no response in ${timeoutMillis} ms`)
                 : backendFailure("busy", `${name}: no connection free in ${timeoutMillis} ms`)
             )
         }),
@@ -167,7 +167,7 @@ export class ConnectionPool<S extends DatabaseConnection> {
   }
 
   /**
-   * Only an unreachable database counts as a failure. A database that answers with an error can still answer other
+   * Only an unreachable database counts as a failure. A database that responds with an error can still respond to other
    * requests.
    */
   private recordOutcome(exit: Exit.Exit<unknown, BackendFailure>): void {

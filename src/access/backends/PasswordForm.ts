@@ -119,8 +119,8 @@ export const verifyStoredPassword = (
 }
 
 /**
- * Returns a row to check unknown users against, so the answer takes as long as for a known one. `like` is the row of a
- * known user. Undefined means that a check takes no time anyway.
+ * Returns a row to check unknown users against, so the response takes as long as for a known one. `like` is the row of
+ * a known user. Undefined means that a check takes no time anyway.
  */
 export const decoyFor = (hash: PasswordForm, like: UserRow | undefined): UserRow | undefined => {
   const decoy = (password: string): UserRow => ({ password, salt: "decoy", userName: undefined })

@@ -1,5 +1,5 @@
 // One connection to an LDAP server, for bind and search. Loaded only if a directory is asked.
-// Invariants: wrong credentials are an answer, not a failure. After a client was bound, the connection is bound again
+// Invariants: wrong credentials are a result, not a failure. After a client was bound, the connection is bound again
 // before it searches.
 import { Effect, type Scope } from "effect"
 import { Client, ResultCodeError } from "ldapts"
@@ -45,18 +45,18 @@ export const openLdap = (
     const database = yield* readDatabase("ldap", name, settings)
     const { limited, server, tls } = yield* socketOptions(name, database)
     const secure = new URL(settings.url).protocol === "ldaps:"
-    // The library copies the whole answer for each chunk, so a long answer would block the event loop. The connection
-    // is closed if an answer gets too long.
-    let answered = 0
+    // The library copies the whole response for each chunk, so a long response would block the event loop. The
+    // connection is closed if a response gets too long.
+    let received = 0
     const bounded = <S extends net.Socket>(socket: S): S => {
       socket.on("data", (chunk: Buffer) => {
-        answered += chunk.length
-        if (answered > maxAnswer) socket.destroy(new Error(`an answer of more than ${maxAnswer} bytes`))
+        received += chunk.length
+        if (received > maxResponse) socket.destroy(new Error(`a response of more than ${maxResponse} bytes`))
       })
       return socket
     }
     const ask = <A>(request: () => A): A => {
-      answered = 0
+      received = 0
       return request()
     }
     const client = yield* Effect.acquireRelease(
@@ -70,7 +70,7 @@ export const openLdap = (
           createConnection: () => bounded(net.connect({ ...server, ...limited })),
           createSecureConnection: ((upgrade: number | ConnectionOptions) => {
             if (typeof upgrade !== "object") return bounded(connectTls({ ...server, ...limited, ...tls }))
-            // After StartTLS, the answer comes from the TLS socket, so the bytes of the plain socket no longer count.
+            // After StartTLS, the response comes from the TLS socket, so the bytes of the plain socket no longer count.
             upgrade.socket?.removeAllListeners("data")
             return bounded(connectTls(upgrade))
           }) as typeof connectTls
@@ -110,8 +110,8 @@ export const openLdap = (
     }
   })
 
-/** The highest number of bytes in all answers to one request. Two entries with a few short attributes need far less. */
-const maxAnswer = 262_144
+/** The most bytes in all responses to one request. Two entries with a few short attributes need far less. */
+const maxResponse = 262_144
 
 /** RFC 4532, section 2.1 */
 const whoAmI = "1.3.6.1.4.1.4203.1.11.3"

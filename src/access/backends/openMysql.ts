@@ -26,14 +26,14 @@ export const openMysql = (
       isOpen,
       query: (sql, parameters, most, isKept = true) =>
         Effect.callback<ReadonlyArray<SqlRow>, BackendFailure>((resume) => {
-          const answered = (error: QueryError | null, rows: unknown) =>
+          const onResult = (error: QueryError | null, rows: unknown) =>
             resume(
               error === null
                 ? Effect.succeed(Array.isArray(rows) ? rows.slice(0, most).map(plainRow) : [])
                 : Effect.fail(failureOf(name, error))
             )
-          if (isKept) connection.execute(sql, [...parameters], answered)
-          else connection.query(sql, answered)
+          if (isKept) connection.execute(sql, [...parameters], onResult)
+          else connection.query(sql, onResult)
         })
     }
   })

@@ -72,7 +72,7 @@ const connectFirst = Effect.fnUntraced(function* (name: string, settings: ReachS
 
 const reportOf = (error: SqlError): { readonly reported?: ServerError } => {
   const code = stateOf(error)
-  // The library ends the connection if it cannot decode a row of the answer. 0A000 is "feature not supported".
+  // The library ends the connection if it cannot decode a row of the response. 0A000 is "feature not supported".
   if (error.reason.cause instanceof PgTypes.CodecError) return { reported: { code: "0A000", text: messageOf(error) } }
   if (code === undefined) return {}
   const fields: ErrorFields = Object.assign({}, error.reason.cause)

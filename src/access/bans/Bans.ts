@@ -96,7 +96,7 @@ export class Bans {
     const ban = this.list.delete(kind, value)
     if (ban === undefined) return false
     this.changedIn = this.parts.journal.deleteRecord(banRecords, banKey(ban))
-    this.parts.log.answer("info", "ban removed", { kind, value, by })
+    this.parts.log.always("info", "ban removed", { kind, value, by })
     return ban.until > this.parts.now()
   }
 
@@ -156,7 +156,7 @@ export class Bans {
     // Clients can cause any number of bans for flapping. So a ban gets its own log line only if an administrator made
     // it.
     if (by === "flapping") this.parts.log.warning("banned", fields)
-    else this.parts.log.answer("warning", "banned", fields)
+    else this.parts.log.always("warning", "banned", fields)
   }
 
   private sweep(): void {

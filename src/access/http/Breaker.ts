@@ -1,6 +1,6 @@
-// Stops requests to a back end that does not answer. After `failures` failures in a row, nothing is sent for
-// `restMillis`. Then one request is tried, and when it is answered all others follow. Invariant: the log gets one line
-// when the requests stop and one when they start again.
+// Stops requests to a back end that does not respond. After `failures` failures in a row, nothing is sent for
+// `restMillis`. Then one request is tried, and when it gets a response all others follow. Invariant: the log gets one
+// line when the requests stop and one when they start again.
 
 export interface BreakerOptions {
   /** Failures in a row. 0 turns the breaker off. */
@@ -52,7 +52,7 @@ export class Breaker {
     onOpen(reason)
   }
 
-  /** The caller stopped waiting, so there is no answer to count. */
+  /** The caller stopped waiting, so there is no response to count. */
   abandoned(): void {
     this.probing = false
   }

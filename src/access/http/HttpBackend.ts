@@ -1,6 +1,6 @@
-// Asks one HTTP service about clients, through a breaker. It limits the number of requests, and the time and size of an
-// answer. Invariants: redirects are not followed. The text of an answer is never logged. A failed request counts as no
-// answer.
+// Asks one HTTP service about clients, through a breaker. It limits the number of requests, and the time and size of a
+// response. Invariants: redirects are not followed. The text of a response is never logged. A failed request counts as
+// no response.
 import { Effect, Exit, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
 import type { Dialling } from "../../config/sections/outbound.ts"
@@ -25,13 +25,13 @@ export interface HttpBackendOptions extends Dialling {
   readonly waiting: number
   /** True if HTTP_PROXY of the environment also applies to servers nearby (isNearby). */
   readonly proxyNearby?: boolean
-  /** The highest number of bytes in an answer's body. */
-  readonly maxAnswer: number
+  /** The highest number of bytes in a response's body. */
+  readonly maxResponse: number
   readonly counters: Counters
   readonly breaker: BreakerOptions
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number
   readonly isJson: boolean
   readonly body: string
@@ -72,7 +72,7 @@ export class HttpBackend {
     return backend
   })
 
-  send(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, AuthenticatorFailure> {
+  send(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpResponse, AuthenticatorFailure> {
     return Effect.suspend(() => {
       const { connections, counters, name, waiting } = this.options
       if (this.asked >= connections + waiting) {
@@ -99,7 +99,7 @@ export class HttpBackend {
     this.trusting.close()
   }
 
-  private guarded(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, AuthenticatorFailure> {
+  private guarded(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpResponse, AuthenticatorFailure> {
     return Effect.flatMap(monotonicMillis, (now) => {
       const { breaker, options: { counters, name, timeoutMillis } } = this
       if (!breaker.admits(now)) {
@@ -107,11 +107,11 @@ export class HttpBackend {
         return Effect.fail(authenticatorFailure(`${name}: no requests for a while after failures`))
       }
       counters.http_backend_requests_total++
-      const answered = Effect.timeoutOrElse(this.exchangeAgain(request), {
+      const exchange = Effect.timeoutOrElse(this.exchangeAgain(request), {
         duration: timeoutMillis,
-        orElse: () => Effect.fail(`no answer in ${timeoutMillis} ms`)
+        orElse: () => Effect.fail(`no response in ${timeoutMillis} ms`)
       })
-      return Effect.onExit(answered, (exit) =>
+      return Effect.onExit(exchange, (exit) =>
         Effect.map(monotonicMillis, (then) => {
           if (Exit.isSuccess(exit)) return breaker.succeeded()
           const [reason] = exit.cause.reasons.filter((one) => one._tag === "Fail")
@@ -125,7 +125,7 @@ export class HttpBackend {
   /**
    * A request changes nothing at the service, so a request that met a closed connection is repeated once on a new one.
    */
-  private exchangeAgain(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpAnswer, string> {
+  private exchangeAgain(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpResponse, string> {
     const mayBeKept = this.keepsConnections
     return Effect.tap(
       Effect.catchIf(
@@ -137,12 +137,12 @@ export class HttpBackend {
     )
   }
 
-  /** Some statuses mean that the service cannot answer. They count as failures. */
+  /** Some statuses mean that the service cannot respond. They count as failures. */
   private exchange(
     request: HttpClientRequest.HttpClientRequest,
     change: RequestInit
-  ): Effect.Effect<HttpAnswer, string> {
-    const { client, options: { maxAnswer, proxyNearby = false }, trusting } = this
+  ): Effect.Effect<HttpResponse, string> {
+    const { client, options: { maxResponse, proxyNearby = false }, trusting } = this
     const isDirect = !proxyNearby && URL.canParse(request.url) && isNearby(new URL(request.url).hostname)
     const init = trusting.optionsFor(request.url, isDirect)
     return client.execute(request).pipe(
@@ -153,7 +153,7 @@ export class HttpBackend {
         }
         const isJson = /^application\/(?:[\w.-]+\+)?json\b/i.test(response.headers["content-type"] ?? "")
         const text = Effect.catch(
-          textOf(response.stream, maxAnswer),
+          textOf(response.stream, maxResponse),
           (error) =>
             typeof error !== "string" && error.reason._tag === "EmptyBodyError"
               ? Effect.succeed("")
@@ -179,7 +179,7 @@ const textOf = <E>(stream: Stream.Stream<Uint8Array, E>, atMost: number): Effect
     return Effect.andThen(
       Stream.runForEach(stream, (chunk) => {
         length += chunk.length
-        if (length > atMost) return Effect.fail(`an answer of more than ${atMost} bytes`)
+        if (length > atMost) return Effect.fail(`a response of more than ${atMost} bytes`)
         chunks.push(chunk)
         return Effect.void
       }),

@@ -24,14 +24,14 @@ export const makeHttpBackend = Effect.fnUntraced(function* (settings: AuthHttpSe
     timeoutMillis: settings.timeoutMillis,
     connections: settings.poolSize,
     waiting: settings.maxWaiting,
-    maxAnswer: settings.maxAnswerBytes,
+    maxResponse: settings.maxAnswerBytes,
     proxyNearby: settings.proxyNearby,
     counters,
     breaker: {
       failures: settings.breakerFailures,
       restMillis: settings.breakerRestMillis,
-      onOpen: (reason) => log.error("auth_http does not answer, requests stop for a while", { reason }),
-      onClose: () => log.info("auth_http answers again", {})
+      onOpen: (reason) => log.error("auth_http does not respond, requests stop for a while", { reason }),
+      onClose: () => log.info("auth_http responds again", {})
     }
   })
 })

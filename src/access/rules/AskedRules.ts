@@ -1,6 +1,6 @@
-// Lets a service decide what one client may do. The service is asked for each action and topic, and its answers are
+// Lets a service decide what one client may do. The service is asked for each action and topic, and its results are
 // kept for a while. This object belongs to the Permissions object of a connection.
-// Invariants: an expired answer is never used. The number of kept answers is bounded. An answer that the connection
+// Invariants: an expired result is never used. The number of kept results is bounded. A result that the connection
 // waits for is kept until it was used, whatever the limit.
 import type { Action, Decision, Subject } from "./Rule.ts"
 
@@ -15,32 +15,32 @@ export interface RuleQuestion {
 export interface FetchedDecision {
   /** Undefined means that the next source is asked. */
   readonly decision: Decision | undefined
-  /** False if the service did not answer, so the question is asked again next time. */
+  /** False if the service did not respond, so the question is asked again next time. */
   readonly keeps: boolean
 }
 
 /** A source of rules that has to be asked. All clients share one. */
 export interface AskedSource {
   readonly file: string
-  /** For a source that may know the answer at once. If it returns `awaited`, `fetch` gets the same question object. */
-  answerNow?(subject: Subject, question: RuleQuestion): Decision | undefined
-  /** Answers each question through `answered`, in any order, then calls `done`. Returns a function that stops it. */
+  /** For a source that may know the result at once. If it returns `awaited`, `fetch` gets the same question object. */
+  decideNow?(subject: Subject, question: RuleQuestion): Decision | undefined
+  /** Decides each question through `onResult`, in any order, then calls `done`. Returns a function that stops it. */
   fetch(
     subject: Subject,
     questions: ReadonlyArray<RuleQuestion>,
-    answered: (question: RuleQuestion, answer: FetchedDecision) => void,
+    onResult: (question: RuleQuestion, result: FetchedDecision) => void,
     done: () => void
   ): () => void
   /** In ms, by the node's own clock. */
   now(): number
-  /** The number of answers that a connection keeps. 0 keeps none. */
+  /** The number of results that a connection keeps. 0 keeps none. */
   readonly cacheSize: number
-  /** In ms. 0 keeps no answer. */
+  /** In ms. 0 keeps no result. */
   readonly cacheMillis: number
 }
 
-/** Stands for an answer that has to be fetched first. The caller then calls `Permissions.fetch` and asks again. */
-export const awaited: Decision = { allowed: false, file: undefined, line: 0, by: "an answer that is still to come" }
+/** Stands for a result that has to be fetched first. The caller then calls `Permissions.fetch` and asks again. */
+export const awaited: Decision = { allowed: false, file: undefined, line: 0, by: "a result that is still to come" }
 
 interface Kept {
   readonly decision: Decision | undefined
@@ -48,7 +48,7 @@ interface Kept {
 }
 
 export class AskedRules {
-  /** This class has its own cache, with an expiry and a size limit. So Permissions must not cache its answers. */
+  /** This class has its own cache, with an expiry and a size limit. So Permissions must not cache its results. */
   readonly conditional = true
   private readonly source: AskedSource
   private readonly subject: Subject
@@ -61,7 +61,7 @@ export class AskedRules {
     this.subject = subject
   }
 
-  /** Undefined means that the next source is asked. `awaited` means that the answer has to be fetched. */
+  /** Undefined means that the next source is asked. `awaited` means that the result has to be fetched. */
   publish(topic: string, qos: number, retain: boolean): Decision | undefined {
     return this.decide("publish", topic, qos, retain)
   }
@@ -74,15 +74,15 @@ export class AskedRules {
     return this.wanted.size > 0
   }
 
-  /** Fetches the answers that were missing. Returns undefined if no answer was missing. */
+  /** Fetches the results that were missing. Returns undefined if no result was missing. */
   fetch(done: () => void): (() => void) | undefined {
     if (this.wanted.size === 0) return undefined
     const questions = [...this.wanted.values()]
     this.wanted.clear()
-    return this.source.fetch(this.subject, questions, (question, answer) => this.keep(question, answer), done)
+    return this.source.fetch(this.subject, questions, (question, result) => this.keep(question, result), done)
   }
 
-  /** Called after the connection has used the answers for which it waited. */
+  /** Called after the connection has used the results for which it waited. */
   settle(): void {
     this.taken.clear()
   }
@@ -93,9 +93,9 @@ export class AskedRules {
     if (kept !== undefined && kept.until > this.source.now()) return kept.decision
     if (this.taken.has(key)) return this.taken.get(key)
     const question = { action, topic, qos, retain }
-    const answer = this.source.answerNow === undefined ? awaited : this.source.answerNow(this.subject, question)
-    if (answer === awaited) this.wanted.set(key, question)
-    return answer
+    const result = this.source.decideNow === undefined ? awaited : this.source.decideNow(this.subject, question)
+    if (result === awaited) this.wanted.set(key, question)
+    return result
   }
 
   private keep({ action, qos, retain, topic }: RuleQuestion, { decision, keeps }: FetchedDecision): void {

@@ -30,7 +30,7 @@ export class Authorization {
   private readonly sets: ReadonlyArray<Exclude<RuleSourceInForce, RuleFile>>
   /** False if a service decides about each topic. The broker cannot also ask that service about each message. */
   readonly checksMessages: boolean
-  /** True if some answers have to be fetched, so a decision may be `awaited`. */
+  /** True if some results have to be fetched, so a decision may be `awaited`. */
   readonly awaits: boolean
 
   constructor(files: ReadonlyArray<RuleSourceInForce>, options: RuleOptions) {

@@ -6,7 +6,7 @@ import type { Decision } from "./Rule.ts"
 import type { RuleTable } from "./TopicList.ts"
 
 export class ClientRules {
-  /** True if the answer depends on QoS or RETAIN, so it holds only for packets with the same ones. */
+  /** True if the result depends on QoS or RETAIN, so it holds only for packets with the same ones. */
   readonly conditional: boolean
   private readonly tables: ReadonlyArray<RuleTable>
   private readonly client: ClientMatcher

@@ -18,7 +18,7 @@ interface Known {
   /** The source that fetched the rules. After a reload there is a new one. */
   readonly by: FetchedSource
   /** The rules, or a fixed decision if the fetch failed. Undefined means that the next source is asked. */
-  readonly answer: ClientRules | Decision | undefined
+  readonly result: ClientRules | Decision | undefined
   readonly until: number
 }
 
@@ -44,19 +44,19 @@ export class FetchedSource {
   private readonly options: FetchedSourceOptions
   private readonly slots: Semaphore.Semaphore
   private readonly waiting = new Map<Subject, Set<() => void>>()
-  private readonly cannotAnswer: Decision | undefined
+  private readonly failureDecision: Decision | undefined
 
   constructor(options: FetchedSourceOptions) {
     const { fetches, name, onFailure } = options
     this.file = name
     this.options = options
     this.slots = Semaphore.makeUnsafe(fetches)
-    this.cannotAnswer = onFailure === "ignore" ? undefined : {
+    this.failureDecision = onFailure === "ignore" ? undefined : {
       allowed: false,
       file: undefined,
       line: 0,
-      unanswered: true,
-      by: `${name} cannot answer (auth_${name}.acl_on_failure = "deny")`
+      sourceFailed: true,
+      by: `${name} cannot respond (auth_${name}.acl_on_failure = "deny")`
     }
   }
 
@@ -71,7 +71,7 @@ export class FetchedSource {
     return found !== undefined && found.by === this && parts.now() < found.until ? found : undefined
   }
 
-  /** Calls `done` when there is an answer, never within this call. Returns a function that prevents the call. */
+  /** Calls `done` when there is a result, never within this call. Returns a function that prevents the call. */
   fetch(subject: Subject, done: () => void): () => void {
     const present = this.waiting.get(subject)
     const waiting = present ?? new Set()
@@ -95,25 +95,25 @@ export class FetchedSource {
     return () => void waiting.delete(done)
   }
 
-  private keep(subject: Subject, answer: Known["answer"], millis: number): void {
+  private keep(subject: Subject, result: Known["result"], millis: number): void {
     const { known, parts } = this.options
-    known.set(subject, { by: this, answer, until: parts.now() + millis })
+    known.set(subject, { by: this, result, until: parts.now() + millis })
   }
 
   private failed(subject: Subject, reason: string): void {
     const { known, onFailure, parts, refreshMillis } = this.options
-    const before = known.get(subject)?.answer
+    const before = known.get(subject)?.result
     const hasRules = before !== undefined && !("allowed" in before)
     const field = { source: this.file, client_id: subject.clientId, reason }
     if (hasRules) parts.log.warning("access rules not fetched again, the former ones stay", field)
     else parts.log.warning("access rules not fetched", { ...field, acl_on_failure: onFailure })
     if (hasRules) this.keep(subject, before, Math.min(refreshMillis, renewedAgainMillis))
-    else this.keep(subject, this.cannotAnswer, askedAgainMillis)
+    else this.keep(subject, this.failureDecision, askedAgainMillis)
   }
 }
 
 export class FetchedRules {
-  /** The rules are fetched again from time to time, so Permissions remembers no answers. */
+  /** The rules are fetched again from time to time, so Permissions remembers no results. */
   readonly conditional = true
   private readonly source: FetchedSource
   private readonly subject: Subject
@@ -128,15 +128,15 @@ export class FetchedRules {
   publish(topic: string, qos: number, retain: boolean): Decision | undefined {
     const known = this.known()
     if (known === undefined) return awaited
-    const { answer } = known
-    return answer === undefined || "allowed" in answer ? answer : answer.publish(topic, qos, retain)
+    const { result } = known
+    return result === undefined || "allowed" in result ? result : result.publish(topic, qos, retain)
   }
 
   subscribe(filter: string, qos: number, denyCovers: boolean): Decision | undefined {
     const known = this.known()
     if (known === undefined) return awaited
-    const { answer } = known
-    return answer === undefined || "allowed" in answer ? answer : answer.subscribe(filter, qos, denyCovers)
+    const { result } = known
+    return result === undefined || "allowed" in result ? result : result.subscribe(filter, qos, denyCovers)
   }
 
   /** Returns undefined if no rules were missing. */

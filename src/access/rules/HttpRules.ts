@@ -1,13 +1,13 @@
 // The source "http" of access rules: asks the service of `[auth_http]` about each action, topic, QoS and RETAIN, with
 // acl_req as in the original emqttd. All clients share one.
-// Invariants: if the service does not answer, `auth_http.acl_on_failure` decides, and this decision is not kept. A
+// Invariants: if the service does not respond, `auth_http.acl_on_failure` decides, and this decision is not kept. A
 // client has only a few requests at a time.
 import { Effect } from "effect"
 import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { verdictOf } from "../http/httpAnswer.ts"
 import type { HttpBackend } from "../http/HttpBackend.ts"
+import { verdictOf } from "../http/httpResponse.ts"
 import type { RequestTemplate } from "../http/RequestTemplate.ts"
 import type { AskedSource, FetchedDecision, RuleQuestion } from "./AskedRules.ts"
 import type { Decision, Subject } from "./Rule.ts"
@@ -57,12 +57,12 @@ export class HttpRules implements AskedSource {
   fetch(
     subject: Subject,
     questions: ReadonlyArray<RuleQuestion>,
-    answered: (question: RuleQuestion, answer: FetchedDecision) => void,
+    onResult: (question: RuleQuestion, response: FetchedDecision) => void,
     done: () => void
   ): () => void {
     const each = Effect.forEach(
       questions,
-      (question) => Effect.map(this.ask(subject, question), (answer) => answered(question, answer)),
+      (question) => Effect.map(this.ask(subject, question), (result) => onResult(question, result)),
       { concurrency: atATime, discard: true }
     )
     return this.parts.fork(Effect.map(each, done))
@@ -74,22 +74,22 @@ export class HttpRules implements AskedSource {
       if (request === undefined) return Effect.succeed({ decision: notInPath, keeps: true })
       return Effect.match(this.backend.send(request), {
         onFailure: ({ message }) => this.failed(message),
-        onSuccess: (answer): FetchedDecision => {
-          const verdict = verdictOf(answer)
+        onSuccess: (response): FetchedDecision => {
+          const verdict = verdictOf(response)
           if (typeof verdict === "string") return this.failed(`auth_http: ${verdict}`)
           return { decision: decisions[verdict.result], keeps: true }
         }
       })
     }).pipe(
-      // The client waits for an answer, so a defect has to give one too.
+      // The client waits for a response, so a defect has to give one too.
       Effect.catchDefect((defect) => Effect.sync(() => this.failed(`internal error: ${String(defect)}`)))
     )
   }
 
   private failed(reason: string): FetchedDecision {
     const { onFailure, parts } = this
-    parts.log.warning("access rules: no answer", { source: this.file, reason, acl_on_failure: onFailure })
-    return { decision: onFailure === "deny" ? cannotAnswer : undefined, keeps: false }
+    parts.log.warning("access rules: no response", { source: this.file, reason, acl_on_failure: onFailure })
+    return { decision: onFailure === "deny" ? failureDecision : undefined, keeps: false }
   }
 }
 
@@ -100,9 +100,9 @@ const decisions: { readonly [Result in "allow" | "deny" | "ignore"]: Decision | 
   deny: decided(false, "http"),
   ignore: undefined
 }
-const cannotAnswer: Decision = {
-  ...decided(false, `http cannot answer (auth_http.acl_on_failure = "deny")`),
-  unanswered: true
+const failureDecision: Decision = {
+  ...decided(false, `http cannot respond (auth_http.acl_on_failure = "deny")`),
+  sourceFailed: true
 }
 const notInPath = decided(false, "http: a name or topic that cannot stand in the path")
 

@@ -4,7 +4,7 @@
 // Invariant: the expression has to match the whole name.
 import { type Item, parsePattern } from "./parsePattern.ts"
 
-/** Names up to this length are checked, in UTF-16 units. For a longer one the answer is unknown. */
+/** Names up to this length are checked, in UTF-16 units. For a longer one the result is unknown. */
 export const maxNameLength = 1024
 
 /** A state either reads a character and continues at `next`, or continues at `next` and `other` without reading. */

@@ -1,6 +1,6 @@
-// The rights of one connection. It asks the current access rules and remembers a few answers. The connection creates
-// this object when the client first publishes or subscribes. Invariants: an answer is never older than the rules in
-// force. The number of remembered answers is bounded.
+// The rights of one connection. It asks the current access rules and remembers a few results. The connection creates
+// this object when the client first publishes or subscribes. Invariants: a result is never older than the rules in
+// force. The number of remembered results is bounded.
 import { hasWildcard, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { RoleRules } from "../dynamicSecurity/RoleRules.ts"
 import { type Authorization, type InForce, type RulesInForce, superuser } from "./Authorization.ts"
@@ -24,7 +24,7 @@ export class Permissions {
   private lastTopic = ""
   private lastDecision: Decision | undefined = undefined
 
-  /** `cacheSize` is the number of topics whose answer is remembered. With 0, only the last answer is. */
+  /** `cacheSize` is the number of topics whose result is remembered. With 0, only the last result is. */
   constructor(inForce: InForce, subject: Subject, cacheSize: number) {
     this.inForce = inForce
     this.subject = subject
@@ -72,7 +72,7 @@ export class Permissions {
   }
 
   /**
-   * Says whether a subscription to this filter may deliver a message with this topic. An answer that has to be fetched
+   * Says whether a subscription to this filter may deliver a message with this topic. A result that has to be fetched
    * first counts as a refusal.
    */
   delivers(topicFilter: string, topic: string, qos: number): boolean {
@@ -82,7 +82,7 @@ export class Permissions {
   }
 
   /**
-   * Fetches the answers that were `awaited`, and calls `done` when they are there, never within this call. Then the
+   * Fetches the results that were `awaited`, and calls `done` when they are there, never within this call. Then the
    * caller asks again, which may lead to a fetch from another source. Returns a function that cancels the fetch.
    */
   fetch(done: () => void): () => void {
@@ -97,7 +97,7 @@ export class Permissions {
       left++
       stops.push(stop)
     }
-    // No source has an answer to fetch, because the rules have changed meanwhile.
+    // No source has a result to fetch, because the rules have changed meanwhile.
     queueMicrotask(one)
     return () => {
       left = Infinity
@@ -110,12 +110,12 @@ export class Permissions {
     return this.rules.some((rules) => "wanting" in rules && rules.wanting)
   }
 
-  /** Called when the fetched answers have been used. From now on, only cached answers are used. */
+  /** Called when the fetched results have been used. From now on, only cached results are used. */
   settle(): void {
     for (const rules of this.rules) if ("settle" in rules) rules.settle()
   }
 
-  /** The number of remembered answers. The latest answer is kept apart and does not count. */
+  /** The number of remembered results. The latest result is kept apart and does not count. */
   get remembered(): number {
     return this.cache?.size ?? 0
   }
@@ -130,7 +130,7 @@ export class Permissions {
   }
 
   private remember(topic: string, decision: Decision): void {
-    // A full cache keeps its first answers, because replacing one costs more than most decisions do.
+    // A full cache keeps its first results, because replacing one costs more than most decisions do.
     if (this.remembered >= this.cacheSize) return
     this.cache ??= new Map()
     this.cache.set(topic, decision)

@@ -113,9 +113,9 @@ export interface Decision {
   /** "acl.config:3", "authorization.no_match" or "superuser". */
   readonly by: string
   /**
-   * True if the action was denied only because a service or database did not answer. Existing subscriptions then stay.
+   * True if the action was denied only because a service or database did not respond. Existing subscriptions then stay.
    */
-  readonly unanswered?: true
+  readonly sourceFailed?: true
   /** True for a SUBSCRIBE that may match messages that the client may not read, so each message is checked. */
   readonly filtered?: true
 }

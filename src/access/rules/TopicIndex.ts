@@ -54,7 +54,7 @@ export class TopicIndex implements RuleTable {
   private readonly conditions: Array<Entry> = []
   /** Denials whose number of levels changes if a client has a slash or wildcard in its name. */
   private readonly stretching = new TopicList()
-  private readonly answers = new TopicAnswers()
+  private readonly cache = new TopicCache()
 
   // The state of the current search.
   private client: ClientMatcher | undefined = undefined
@@ -65,7 +65,7 @@ export class TopicIndex implements RuleTable {
 
   add(entry: Entry): void {
     this.size++
-    this.answers.clear()
+    this.cache.clear()
     this.differs ||= entry.who !== undefined
     if (isConditional(entry)) insert(this.conditions, entry)
     const { decision, order, topic } = entry
@@ -86,7 +86,7 @@ export class TopicIndex implements RuleTable {
 
   remove(topic: TopicSpec | undefined, order: number): void {
     this.size--
-    this.answers.clear()
+    this.cache.clear()
     takeOut(this.conditions, order)
     takeOut(this.everywhere, order)
     if (topic === undefined) return
@@ -102,7 +102,7 @@ export class TopicIndex implements RuleTable {
 
   publish(topic: string, packet: number, client: ClientMatcher, best: Entry | undefined): Entry | undefined {
     if (this.differs || this.conditions.length > 0) return this.findPublish(topic, packet, client, best)
-    const found = this.answers.get(topic, () => this.findPublish(topic, packet, client, undefined))
+    const found = this.cache.get(topic, () => this.findPublish(topic, packet, client, undefined))
     return found !== undefined && (best === undefined || found.order < best.order) ? found : best
   }
 
@@ -276,11 +276,11 @@ const below = (levels: Map<string, Level>, text: string): Level => {
   return made
 }
 
-/** The number of topics whose answer is remembered for all clients, besides what each connection remembers. */
+/** The number of topics whose result is remembered for all clients, besides what each connection remembers. */
 const rememberedTopics = 2_048
 
 /** A cache of two halves. When the younger half is full, the older half is dropped. */
-class TopicAnswers {
+class TopicCache {
   private young = new Map<string, Entry | undefined>()
   private old = this.young
 
@@ -292,12 +292,12 @@ class TopicAnswers {
     const young = this.young.get(topic)
     if (young !== undefined || this.young.has(topic)) return young
     const known = this.old.get(topic)
-    const answer = known !== undefined || this.old.has(topic) ? known : find()
+    const result = known !== undefined || this.old.has(topic) ? known : find()
     if (this.young.size >= rememberedTopics >> 1) {
       this.old = this.young
       this.young = new Map()
     }
-    this.young.set(topic, answer)
-    return answer
+    this.young.set(topic, result)
+    return result
   }
 }

@@ -7,7 +7,7 @@ import type { TopicSpec } from "./Rule.ts"
 
 /** Entries that are evaluated in their order. */
 export interface RuleTable {
-  /** False if the answer is the same for all clients. */
+  /** False if the result is the same for all clients. */
   readonly differs: boolean
   readonly size: number
   add(entry: Entry): void

@@ -1,5 +1,5 @@
-// Access rules for one client that come with an answer: a claim of a JWT, or the "acl" of an HTTP answer. There are two
-// forms: lists of topics by action, and a list of rules in the broker's own form or in EMQX's words.
+// Access rules for one client that come with a response: a claim of a JWT, or the "acl" of an HTTP response. There are
+// two forms: lists of topics by action, and a list of rules in the broker's own form or in EMQX's words.
 // Invariant: if one part cannot be read, the result is an error, never fewer rules.
 import { Predicate } from "effect"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"

@@ -11,7 +11,7 @@ export interface Changed {
 }
 
 export class UserDatabase {
-  /** Called after each change, wherever it came from. Cached answers may be wrong after a change. */
+  /** Called after each change, wherever it came from. Cached results may be wrong after a change. */
   onChange: () => void = () => {}
   private readonly journal: Journal
   private readonly maximum: () => number

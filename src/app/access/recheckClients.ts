@@ -58,7 +58,7 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
   const { authentication, authorization } = settings
   const { services, sessions } = broker
   const check = (listener: Listener, connection: Connection): void => {
-    // The client is not authenticated yet. The chain in force will authenticate it, or will check its answer again
+    // The client is not authenticated yet. The chain in force will authenticate it, or will check its result again
     // (ConnectAttempt.ts).
     if (!connection.connected && connection.subject.by === undefined) return
     const { clientId } = connection

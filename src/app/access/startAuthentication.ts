@@ -1,6 +1,6 @@
 // Makes the authentication chains from the settings, at the start and at each reload. New chains replace the former
 // ones at once. An invalid chain is never used. The connections and files of a former chain are closed when no
-// client waits for its answer any more.
+// client waits for its result any more.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Exit, Scope } from "effect"
 import { Authentication, type AuthenticationInForce } from "../../access/authentication/Authentication.ts"
@@ -19,7 +19,7 @@ import { ProgramParts } from "../ProgramParts.ts"
 
 export interface ReloadableAuthentication {
   readonly inForce: AuthenticationInForce
-  /** Clears the answers that the chains remember, because users have changed. */
+  /** Clears the results that the chains remember, because users have changed. */
   readonly forget: () => void
   /** If the new settings have an error, the former chain stays in force. */
   readonly reload: (settings: Settings) => Effect.Effect<void, AuthenticationInvalid>

@@ -83,9 +83,9 @@ export interface ClusteredNode {
   /** Nodes ask each other through this. */
   readonly requests: PeerRequests
   readonly clocks: PeerClocks
-  /** Passes requests of the management API on to the other nodes, and answers theirs. */
+  /** Passes requests of the management API on to the other nodes, and responds to theirs. */
   readonly apiRequests: ApiRequests
-  /** Answers requests of other nodes from now on. */
+  /** Responds to requests of other nodes from now on. */
   readonly serveApi: (api: ApiHandler) => void
   /** A node that has left takes no part until `join`. */
   readonly state: "member" | "leaving" | "left"

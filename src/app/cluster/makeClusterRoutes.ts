@@ -116,7 +116,7 @@ export const makeClusterRoutes = (
   return routes
 }
 
-/** Answers the questions of the routes about sessions. */
+/** Responds to the questions of the routes about sessions. */
 export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): SessionKnowledge => ({
   hasEnded: ({ clientId, token }, node) => {
     const record = cluster.reconciler?.recordOf(clientId)

@@ -20,7 +20,7 @@ import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import { uniformSettings } from "../../config/uniformSettings.ts"
 import { isOnNetwork } from "../../config/workerSettings.ts"
-import { answerOtherNodes, otherNodes } from "../../manage/server/requestsBetweenNodes.ts"
+import { otherNodes, serveOtherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ClientTls } from "../../platform/connect.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
@@ -81,7 +81,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     onFull: (name) =>
       log.warning("cluster: node refused, the cluster is full", { node: name, limit: "cluster.max_members" }),
     // When the node comes back, the parts must repeat their setup for a new link.
-    onDeadLink: (name) => links.drop(name, "it did not answer in time"),
+    onDeadLink: (name) => links.drop(name, "it did not respond in time"),
     onSameName: () => {
       // Only a later holder of the lease can have the name of this node.
       if (lease !== undefined) return links.onAdopted()
@@ -150,7 +150,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
     requests,
     clocks,
     apiRequests,
-    serveApi: (api) => answerOtherNodes(apiRequests, api),
+    serveApi: (api) => serveOtherNodes(apiRequests, api),
     transport,
     routes: makeClusterRoutes(needs, cluster, links, membership),
     later: {},

@@ -67,8 +67,8 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
     isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.recoveries === 0,
     onFailure: (failure) => {
       const { log } = needs.core.services
-      if (failure === undefined) return log.info("cluster: the table of owners answers again", {})
-      log.warning("cluster: the table of owners does not answer, durable clients wait", { reason: failure.message })
+      if (failure === undefined) return log.info("cluster: the table of owners responds again", {})
+      log.warning("cluster: the table of owners does not respond, durable clients wait", { reason: failure.message })
     }
   })
 

@@ -27,7 +27,7 @@ export const prepareStopping = (
       takeover.sayClosing()
       // Slow clients can use up the time for the stop, so a first list goes out now.
       announceStop(clusteredNode, takeover, sessions)
-      // Wills that wait for an answer of other nodes are only in memory.
+      // Wills that wait for a response of other nodes are only in memory.
       clusteredNode.later.reconciler?.resync.end()
     })
     const mostMillis = Math.min(drainTimeoutMillis, settings.node.shutdownTimeoutMillis / 2)

@@ -1,17 +1,17 @@
 // The listeners of the HTTP API, `[http]` and `[http_listeners]`. They open before the store is read, so that health
-// checks are answered during a long recovery. Other requests get status 503 until `serve` is called.
+// checks are served during a long recovery. Other requests get status 503 until `serve` is called.
 // Invariant: a failed change leaves a listener as it was.
 import { Effect, Exit, Scope, Semaphore } from "effect"
 import type { Bans } from "../../access/bans/Bans.ts"
 import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
-import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import { givesWay, httpDefaults } from "../../config/sections/http.ts"
+import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import type { Expiry } from "../../listener/expiring.ts"
 import type { ListenerFailed } from "../../listener/transport.ts"
-import { errorAnswer } from "../../web/answers.ts"
-import { answerHealth, type HealthChecks } from "../../web/health.ts"
-import { answerStatus } from "../../web/status.ts"
+import { type HealthChecks, healthResponse } from "../../web/health.ts"
+import { errorResponse } from "../../web/responses.ts"
+import { statusResponse } from "../../web/status.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { type HttpSite, type OpenHttpListener, openHttpListener, rulesOf } from "./openHttpListener.ts"
 
@@ -58,11 +58,11 @@ export class HttpListeners {
   private constructor(foundation: Foundation, health: HealthChecks) {
     this.foundation = foundation
     this.handler = (request, remote) => {
-      const answer = answerHealth(request, health) ?? answerStatus(request, foundation.settings, health)
-      if (answer !== undefined) return Promise.resolve(answer)
+      const response = healthResponse(request, health) ?? statusResponse(request, foundation.settings, health)
+      if (response !== undefined) return Promise.resolve(response)
       if (this.site !== undefined) return this.site.handler(request, remote)
       const message = "The broker is starting or stopping. /readyz says when it is ready."
-      return Promise.resolve(errorAnswer(503, "NotReady", message, { "retry-after": "1" }))
+      return Promise.resolve(errorResponse(503, "NotReady", message, { "retry-after": "1" }))
     }
   }
 
@@ -111,7 +111,7 @@ export class HttpListeners {
         if (wanted.some((one) => one.name === name)) continue
         this.opened.delete(name)
         yield* closeGently(listener)
-        this.foundation.log.answer("info", "HTTP listener closed", { listener: httpTable(listener.settings) })
+        this.foundation.log.always("info", "HTTP listener closed", { listener: httpTable(listener.settings) })
       }
       for (const one of wanted) {
         yield* Effect.catch(this.change(one, settings), ({ detail }) =>
@@ -170,12 +170,12 @@ export class HttpListeners {
       const opened = this.opened.get(name)
       if (opened === undefined) return
       const { bound: { address, port }, settings } = opened
-      this.foundation.log.answer("info", "HTTP listener opened", { listener: httpTable(settings), address, port })
+      this.foundation.log.always("info", "HTTP listener opened", { listener: httpTable(settings), address, port })
     })
   }
 
   private notStarted(reason: string): undefined {
-    this.foundation.log.answer("warning", "HTTP API not started", {
+    this.foundation.log.always("warning", "HTTP API not started", {
       reason,
       remedy: "set http.port, or http.enabled = false"
     })
@@ -203,6 +203,6 @@ export class HttpListeners {
 const closeNow = ({ boundScope, server }: OpenHttpListener): Effect.Effect<void> =>
   Effect.andThen(Scope.close(boundScope, Exit.void), Effect.sync(() => server.closeAll()))
 
-/** Requests in progress are answered, such as the one that asked for the reload. */
+/** Requests in progress are completed, such as the one that asked for the reload. */
 const closeGently = ({ boundScope, server }: OpenHttpListener): Effect.Effect<void> =>
   Effect.andThen(Scope.close(boundScope, Exit.void), Effect.sync(() => server.retire()))

@@ -1,4 +1,4 @@
-// Answers the health checks of this node. Broker.start reports here when a phase of the start is over.
+// Responds to the health checks of this node. Broker.start reports here when a phase of the start is over.
 // Invariant: no check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
 // nodes out of service.
 import type { Settings } from "../../config/Settings.ts"
@@ -50,8 +50,8 @@ export class NodeHealth implements HealthChecks {
   }
 
   /**
-   * The store check fails while this process or another worker of its node refuses durable clients. The answer names no
-   * details, because health checks need no credentials.
+   * The store check fails while this process or another worker of its node refuses durable clients. The response names
+   * no details, because health checks need no credentials.
    */
   watchStores({ engine, journal }: DurableStore, node: ClusteredNode | undefined, settings: Settings): void {
     const { name, worker } = settings.node
@@ -59,7 +59,7 @@ export class NodeHealth implements HealthChecks {
     const isOwnWorker = (peer: string) => worker > 0 && nodeOfWorker(peer) === nodeOfWorker(name)
     this.storeError = () => {
       if (lease !== undefined && lease.age >= Math.max(settings.store.refuseAfterMillis, 4 * renewMillis)) {
-        return "the database does not answer"
+        return "the database does not respond"
       }
       if (journal.failing !== null) return "the store takes no changes"
       const other = [...node?.routes.stores.down ?? []].find(isOwnWorker)

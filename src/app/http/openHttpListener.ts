@@ -26,7 +26,7 @@ export interface OpenHttpListener {
   readonly boundScope: Scope.Closeable
 }
 
-/** The time limit for a client to read its answer or to close the connection, in ms. */
+/** The time limit for a client to read its response or to close the connection, in ms. */
 const sendMillis = 60_000
 const closeMillis = 5_000
 

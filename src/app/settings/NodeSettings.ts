@@ -214,7 +214,7 @@ export class NodeSettings {
       if (revisions.latest === former) continue
       const lost = [...revisions.unsettled.values()].flat().slice(0, 50).join(", ") || undefined
       const fields = { revision: revisions.latest.number, lost }
-      host.services.log.answer(lost === undefined ? "info" : "warning", "stored settings merged", fields)
+      host.services.log.always(lost === undefined ? "info" : "warning", "stored settings merged", fields)
     }
   })
 
@@ -239,7 +239,7 @@ export class NodeSettings {
     }
     this.inForce = { base: former.base, loaded, revision, leftOut: [] }
     this.attempt = { revision, foreseen, errors: [], wasUndone: false }
-    this.host.services.log.answer("info", "stored settings applied", { revision: revision.number })
+    this.host.services.log.always("info", "stored settings applied", { revision: revision.number })
   })
 
   /** Returns the errors of the parts that have refused the settings. */

@@ -25,7 +25,7 @@ const Question = Schema.Union([
 ])
 type Question = typeof Question.Type
 
-interface Answers {
+interface Responses {
   /** The id of the latest revision. */
   readonly latest: string
   readonly state: NodeRevision
@@ -36,7 +36,7 @@ interface Answers {
   readonly release: null
 }
 
-type Reply<A> = { readonly answer: A } | { readonly reason: string; readonly isOldRelease: boolean }
+type Reply<A> = { readonly response: A } | { readonly reason: string; readonly isOldRelease: boolean }
 
 interface Claim {
   readonly id: string
@@ -49,7 +49,7 @@ interface Claim {
 
 /** A claim ends after this time at the latest. In ms, as the other times. */
 const claimMillis = 15_000
-/** A node waits this long before it answers that it has not tried a revision. The asking node waits for two seconds. */
+/** A node waits this long before it responds that it has not tried a revision. The asking node waits two seconds. */
 const outcomeMillis = 1_500
 /** A node that starts waits this long for the revisions of the others. */
 const catchUpMillis = 2_000
@@ -65,13 +65,13 @@ export class SettingsPeers {
     this.cluster = cluster
   }
 
-  /** Answers the questions of other nodes, and leaves their other requests to `api`. */
+  /** Responds to the questions of other nodes, and leaves their other requests to `api`. */
   serve(api: ApiHandler): ApiHandler {
     return async (request, principal) => {
       if (new URL(request.url).pathname !== path) return api(request, principal)
       const question = await readJsonBody(request)
       return Schema.is(Question)(question)
-        ? Response.json(await Effect.runPromise(this.answer(question)))
+        ? Response.json(await Effect.runPromise(this.respond(question)))
         : Response.json({ message: "its release does not know this request" }, { status: 400 })
     }
   }
@@ -102,8 +102,8 @@ export class SettingsPeers {
     return Effect.flatMap(
       this.ask(node, { asks: "latest" }),
       (reply) =>
-        "answer" in reply
-          ? Effect.as(until(() => this.own.revisions.get(reply.answer) !== undefined), true)
+        "response" in reply
+          ? Effect.as(until(() => this.own.revisions.get(reply.response) !== undefined), true)
           : Effect.succeed(reply.isOldRelease)
     ).pipe(
       Effect.timeoutOrElse({ duration: catchUpMillis, orElse: () => Effect.succeed(false) })
@@ -115,8 +115,8 @@ export class SettingsPeers {
     return Effect.gen({ self: this }, function* () {
       for (const node of [this.self, ...this.others].sort()) {
         const reply = yield* this.ask(node, { asks: "claim", id, number, node: this.self })
-        if (!("answer" in reply)) continue
-        if (!reply.answer) return undefined
+        if (!("response" in reply)) continue
+        if (!reply.response) return undefined
         const release = this.ask(node, { asks: "release", id })
         const made = yield* Effect.onError(make, () => release)
         if (made === undefined) yield* release
@@ -130,7 +130,7 @@ export class SettingsPeers {
   get states(): Effect.Effect<Pick<Config, "missing" | "nodes">> {
     const ask = (node: string) => Effect.map(this.ask(node, { asks: "state" }), (reply) => ({ node, ...reply }))
     return Effect.map(Effect.forEach([this.self, ...this.others], ask, { concurrency: "unbounded" }), (all) => ({
-      nodes: all.flatMap((one) => "answer" in one ? [one.answer] : []),
+      nodes: all.flatMap((one) => "response" in one ? [one.response] : []),
       missing: all.flatMap((one) => "reason" in one ? [{ node: one.node, reason: one.reason }] : [])
     }))
   }
@@ -146,7 +146,7 @@ export class SettingsPeers {
       const asked = this.ask(node, { asks: "outcome", id })
       return Effect.flatMap(
         asked,
-        (reply) => "answer" in reply && reply.answer === null ? asked : Effect.succeed(reply)
+        (reply) => "response" in reply && reply.response === null ? asked : Effect.succeed(reply)
       )
     })
   }
@@ -163,7 +163,7 @@ export class SettingsPeers {
   private askAll(ask: (node: string) => Effect.Effect<Reply<NodeOutcome | null>>) {
     return Effect.forEach([this.self, ...this.others], (node) =>
       Effect.map(ask(node), (reply): NodeOutcome => {
-        if ("answer" in reply && reply.answer !== null) return reply.answer
+        if ("response" in reply && reply.response !== null) return reply.response
         const { isOldRelease, reason } = "reason" in reply
           ? reply
           : { isOldRelease: false, reason: "it is still at work" }
@@ -171,11 +171,11 @@ export class SettingsPeers {
       }), { concurrency: "unbounded" })
   }
 
-  private ask<Q extends Question>(node: string, question: Q): Effect.Effect<Reply<Answers[Q["asks"]]>> {
-    // `answer` gives the type of the question, here and on the other node.
-    const typed = (answer: unknown) => ({ answer: answer as Answers[Q["asks"]] })
+  private ask<Q extends Question>(node: string, question: Q): Effect.Effect<Reply<Responses[Q["asks"]]>> {
+    // `respond` gives the type of the question, here and on the other node.
+    const typed = (response: unknown) => ({ response: response as Responses[Q["asks"]] })
     const nodes = this.cluster?.otherNodes
-    if (nodes === undefined || node === this.self) return Effect.map(this.answer(question), typed)
+    if (nodes === undefined || node === this.self) return Effect.map(this.respond(question), typed)
     const body = Buffer.from(JSON.stringify(question))
     const request = {
       method: "POST",
@@ -194,7 +194,7 @@ export class SettingsPeers {
     })
   }
 
-  private answer(question: Question): Effect.Effect<Answers[keyof Answers]> {
+  private respond(question: Question): Effect.Effect<Responses[keyof Responses]> {
     const { own } = this
     switch (question.asks) {
       case "latest":

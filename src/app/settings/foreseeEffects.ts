@@ -1,5 +1,5 @@
-// Says what other settings would do to this node, as in "closes listener ws, disconnects 12 clients". A dry run answers
-// with this, and so does a change. It changes nothing.
+// Says what other settings would do to this node, as in "closes listener ws, disconnects 12 clients". A dry run
+// responds with this, and so does a change. It changes nothing.
 import { Effect, Equal, Record } from "effect"
 import { changedForRestart } from "../../config/changedSettings.ts"
 import { httpTable } from "../../config/httpListeners.ts"

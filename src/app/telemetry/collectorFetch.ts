@@ -1,6 +1,6 @@
-// Sends the requests of the OTLP exporters. Effect's exporters wait for an answer without a limit, and tell nobody of a
-// refusal, so this file does both.
-// Invariant: no log line has a header, the address or the answer, because each of them may contain a secret.
+// Sends the requests of the OTLP exporters. Effect's exporters wait for a response without a limit, and tell nobody of
+// a refusal, so this file does both.
+// Invariant: no log line has a header, the address or the response, because each of them may contain a secret.
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { isNearby } from "../../platform/addresses.ts"
 import type { Trusting } from "../../platform/fetchTrusting.ts"
@@ -29,20 +29,23 @@ export const collectorFetch = (
     const { host, hostname, href } = new URL(input instanceof Request ? input.url : input)
     const late = AbortSignal.timeout(timeoutMillis)
     try {
-      const answer = await trusting.fetch(href, {
+      const response = await trusting.fetch(href, {
         ...init,
         // A collector on this machine or in the local network is reached without the proxy to the internet.
         ...trusting.optionsFor(href, isNearby(hostname)),
         signal: AbortSignal.any(init?.signal ? [init.signal, late] : [late])
       })
-      const body = Buffer.from(await answer.arrayBuffer())
-      const isJson = answer.headers.get("content-type")?.includes("json") === true
-      report(host, !answer.ok ? `status ${answer.status}` : rejectsPart(body, isJson) ? "it rejects a part" : undefined)
-      return new Response(null, { status: answer.status, headers: answer.headers })
+      const body = Buffer.from(await response.arrayBuffer())
+      const isJson = response.headers.get("content-type")?.includes("json") === true
+      report(
+        host,
+        !response.ok ? `status ${response.status}` : rejectsPart(body, isJson) ? "it rejects a part" : undefined
+      )
+      return new Response(null, { status: response.status, headers: response.headers })
     } catch (error) {
       // The exporter aborts its request when the broker stops.
       if (init?.signal?.aborted !== true) {
-        report(host, late.aborted ? `no answer in ${timeoutMillis} ms` : codeOf(error))
+        report(host, late.aborted ? `no response in ${timeoutMillis} ms` : codeOf(error))
       }
       throw error
     }
@@ -54,8 +57,8 @@ const codeOf = (error: unknown): string =>
   error instanceof Error && "code" in error ? `no connection (${String(error.code)})` : "no connection"
 
 /**
- * A collector answers with status 200 also if it has rejected some points or spans. Their number is then in field 1 of
- * `partial_success`, which is field 1 of the answer. Protobuf leaves out a number that is 0.
+ * A collector responds with status 200 also if it has rejected some points or spans. Their number is then in field 1 of
+ * `partial_success`, which is field 1 of the response. Protobuf leaves out a number that is 0.
  */
 const rejectsPart = (body: Buffer, isJson: boolean): boolean => {
   if (isJson) return /"rejected(?:DataPoints|Spans)"\s*:\s*"?[1-9]/.test(body.toString())

@@ -1,6 +1,6 @@
 // An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it,
 // and `bridge test` does on a socket of its own.
-// Invariant: each request gets exactly one answer or fails, at the latest when the broker has been silent for
+// Invariant: each request gets exactly one response or fails, at the latest when the broker has been silent for
 // `patienceMillis`.
 import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
@@ -47,19 +47,19 @@ export interface ClientWatch {
 }
 
 /** Reason codes: one for a message, one for each topic filter of a subscription. */
-type Answer = ReadonlyArray<number>
+type ReasonCodes = ReadonlyArray<number>
 
-const success: Answer = [0]
+const success: ReasonCodes = [0]
 
 interface Waiter {
-  readonly resolve: (answer: Answer) => void
+  readonly resolve: (codes: ReasonCodes) => void
   readonly reject: (error: Error) => void
 }
 
 const patienceMillis = 30_000
 /** After DISCONNECT, the broker has this time to close the connection. */
 const farewellMillis = 1_000
-/** Pending answers are stored by packet identifier. CONNACK has none, so it uses this key. */
+/** Pending responses are stored by packet identifier. CONNACK has none, so it uses this key. */
 const connackKey = -1
 
 export class BrokerClient {
@@ -85,7 +85,7 @@ export class BrokerClient {
   private failure: BrokerFailed | undefined
   private lastIdentifier = 0
   private isConnected = true
-  private hasAnswered = false
+  private hasResponded = false
   private isAccepted = false
 
   private constructor(name: string, socket: ClientSocket, session: Identity, watch: ClientWatch) {
@@ -128,7 +128,7 @@ export class BrokerClient {
     client.isConnected = false
     socket.once(broker.tls === undefined ? "connect" : "secureConnect", () => client.isConnected = true)
     socket.setTimeout(patienceMillis, () => {
-      if (client.waiting.size + client.pings.length > 0) client.end("the broker does not answer", "ETIMEDOUT")
+      if (client.waiting.size + client.pings.length > 0) client.end("the broker does not respond", "ETIMEDOUT")
     })
     socket.on("data", (chunk: Buffer) => client.onData(chunk))
     socket.on("drain", () => client.writer.onDrain())
@@ -144,7 +144,7 @@ export class BrokerClient {
     }
     if (session.keepAliveSeconds > 0) {
       client.keepAlive = setInterval(() => {
-        // Without an answer the connection counts as lost, and `onLost` reports that.
+        // Without a response the connection counts as lost, and `onLost` reports that.
         client.ping().catch(() => {})
       }, session.keepAliveSeconds * 1000)
     }
@@ -203,7 +203,7 @@ export class BrokerClient {
   /** Resolves when the broker has handled all earlier packets of this client. */
   async ping(): Promise<void> {
     this.trace?.("sending PINGREQ")
-    await new Promise<Answer>((resolve, reject) => {
+    await new Promise<ReasonCodes>((resolve, reject) => {
       if (this.failure !== undefined) return reject(this.failure)
       this.pings.push({ resolve, reject })
       this.writer.send(pingreq)
@@ -211,7 +211,7 @@ export class BrokerClient {
   }
 
   /**
-   * Returns the reason code. With QoS 0 there is no answer, so the code is 0. `topicAlias` replaces the topic
+   * Returns the reason code. With QoS 0 there is no response, so the code is 0. `topicAlias` replaces the topic
    * if `omitTopic` is true.
    */
   async publish(message: Message, now: number, topicAlias = 0, omitTopic = false): Promise<number> {
@@ -235,7 +235,7 @@ export class BrokerClient {
     this.trace?.(`sending PUBLISH (d0, ${described(message, packetIdentifier)})`)
     writePublish(this.writer.room(size), message, hop, now)
     if (qos === 0) return 0
-    const [code = 0] = await this.answerTo(packetIdentifier)
+    const [code = 0] = await this.ackOf(packetIdentifier)
     return code
   }
 
@@ -273,22 +273,22 @@ export class BrokerClient {
     return this.lastIdentifier
   }
 
-  private ask(key: number, packet: Buffer): Promise<Answer> {
+  private ask(key: number, packet: Buffer): Promise<ReasonCodes> {
     if (this.failure === undefined) this.writer.send(packet)
-    return this.answerTo(key)
+    return this.ackOf(key)
   }
 
-  private answerTo(key: number): Promise<Answer> {
+  private ackOf(key: number): Promise<ReasonCodes> {
     return new Promise((resolve, reject) => {
       if (this.failure !== undefined) return reject(this.failure)
       this.waiting.set(key, { resolve, reject })
     })
   }
 
-  private answer(key: number, answer: Answer): void {
+  private onAck(key: number, codes: ReasonCodes): void {
     const waiter = this.waiting.get(key)
     this.waiting.delete(key)
-    waiter?.resolve(answer)
+    waiter?.resolve(codes)
   }
 
   private fail(error: BrokerFailed): void {
@@ -305,8 +305,8 @@ export class BrokerClient {
   }
 
   private lost(reason: string, code: string): void {
-    // Old brokers close the connection of an MQTT 5 client without an answer.
-    if (this.version === 5 && this.isConnected && !this.hasAnswered) {
+    // Old brokers close the connection of an MQTT 5 client without a response.
+    if (this.version === 5 && this.isConnected && !this.hasResponded) {
       this.fail(this.refusal(ReasonCode.UnsupportedProtocolVersion))
     } else this.end(reason, code)
   }
@@ -327,7 +327,7 @@ export class BrokerClient {
   }
 
   onData(chunk: Buffer): void {
-    this.hasAnswered = true
+    this.hasResponded = true
     if (this.failure !== undefined) return
     try {
       this.reader.push(chunk)
@@ -359,7 +359,7 @@ export class BrokerClient {
         }
         const codes = [...buffer.subarray(bytes.position, end)]
         if (type === PacketType.Suback) this.watch.trace?.(`Subscribed (mid: ${identifier}): ${codes.join(", ")}`)
-        return this.answer(identifier, codes)
+        return this.onAck(identifier, codes)
       }
       case PacketType.Pingresp: {
         this.trace?.("received PINGRESP")
@@ -396,14 +396,14 @@ export class BrokerClient {
     } else {
       const name = type === PacketType.Puback ? "PUBACK" : type === PacketType.Pubrec ? "PUBREC" : "PUBCOMP"
       this.trace?.(`received ${name} (Mid: ${identifier}, RC:${code})`)
-      this.answer(identifier, code === 0 ? success : [code])
+      this.onAck(identifier, code === 0 ? success : [code])
     }
   }
 
   private onConnack(): void {
     const { bodyStart, buffer, end } = this.reader
     const code = buffer[bodyStart + 1] ?? ReasonCode.UnspecifiedError
-    // A broker of MQTT 3 answers in its own form.
+    // A broker of MQTT 3 responds in its own form.
     const isOld = this.version === 5 && end - bodyStart === 2
     if (this.version === 5 && !isOld) {
       const connack = decodeConnack(this.reader, 5)
@@ -414,7 +414,7 @@ export class BrokerClient {
     this.trace?.(`received CONNACK (${code})`)
     if (isOld) return this.fail(this.refusal(ReasonCode.UnsupportedProtocolVersion))
     this.isAccepted = code === 0
-    this.answer(connackKey, [code])
+    this.onAck(connackKey, [code])
   }
 
   private onPublish(): void {

@@ -8,7 +8,7 @@ export type Failure =
   | { readonly _tag: "Refused"; readonly reasonCode: number }
   /** The broker has sent DISCONNECT with this reason code. */
   | { readonly _tag: "Ended"; readonly reasonCode: number }
-  /** The connection ended without a reason, or the broker does not answer. `cause` is set for an invalid packet. */
+  /** The connection ended without a reason, or the broker does not respond. `cause` is set for an invalid packet. */
   | { readonly _tag: "Lost"; readonly reason?: string; readonly cause?: unknown }
 
 /** A failure with one line for the operator. */

@@ -89,7 +89,7 @@ const findName = ({ onStep, settings }: DryRun, { host }: DialAddress) =>
     Effect.timeoutOrElse({
       duration: settings.connectTimeoutMillis,
       orElse: () =>
-        Effect.fail(new StepFailed({ step: "name", code: "EAI_AGAIN", reason: "the name server does not answer" }))
+        Effect.fail(new StepFailed({ step: "name", code: "EAI_AGAIN", reason: "the name server does not respond" }))
     })
   )
 
@@ -113,10 +113,10 @@ const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAdd
   }
   const client = yield* connect(attempt, address, { admits, maximumPacketSize: login.maximumPacketSize })
   if (isFirst && address.path !== undefined) onStep({ step: "websocket", path: shownPath(address.path) })
-  const answered = yield* Effect.result(ask(attempt, "connack", "", () => client.logIn(connectPacket(login))))
+  const outcome = yield* Effect.result(ask(attempt, "connack", "", () => client.logIn(connectPacket(login))))
   if (connack === undefined) {
-    if (answered._tag === "Success" || (!isLast && answered.failure.code === "")) return "another version"
-    return yield* answered.failure
+    if (outcome._tag === "Success" || (!isLast && outcome.failure.code === "")) return "another version"
+    return yield* outcome.failure
   }
   const { reasonCode, reasonString } = connack
   if (reasonCode !== ReasonCode.Success) {
@@ -192,7 +192,7 @@ const connect = (
   return Effect.acquireRelease(opening, (client) => Effect.promise(() => client.close()), { interruptible: true })
 }
 
-/** Waits for an answer of the remote broker. The reason of a failure begins with `prefix`. */
+/** Waits for a response of the remote broker. The reason of a failure begins with `prefix`. */
 const ask = <A>({ settings }: Attempt, step: StepName, prefix: string, request: () => Promise<A>) => {
   const failed = (reason: string, reasonCode?: number) =>
     new StepFailed({ step, code: reasonCode === undefined ? "" : reasonName(reasonCode), reason: prefix + reason })
@@ -210,7 +210,7 @@ const ask = <A>({ settings }: Attempt, step: StepName, prefix: string, request: 
   }
   return Effect.timeoutOrElse(Effect.tryPromise({ try: request, catch: explain }), {
     duration: settings.connectTimeoutMillis,
-    orElse: () => Effect.fail(failed("the remote broker does not answer"))
+    orElse: () => Effect.fail(failed("the remote broker does not respond"))
   })
 }
 
@@ -237,11 +237,11 @@ const publish = Effect.fnUntraced(function* (
   const message = Message.make({ topic, payload, qos, retain: false, publisher: "", properties: null, now })
   const begun = performance.now()
   const code = yield* ask(attempt, "publish", `${topic}: `, async () => {
-    const answer = await client.publish(message, now)
-    // QoS 0 has no answer. If the remote broker still answers a PINGREQ, the message has not made it close the
+    const ack = await client.publish(message, now)
+    // QoS 0 has no response. If the remote broker still responds to a PINGREQ, the message has not made it close the
     // connection.
     if (qos === 0) await client.ping()
-    return answer
+    return ack
   })
   if (code < 0x80) return attempt.onStep({ step: "publish", topic, qos, millis: performance.now() - begun })
   const name = reasonName(code)

@@ -1,5 +1,5 @@
 // The topics of one bridge: which local topics go to the remote broker and under which names, and the reverse. Pure,
-// except for its memory of the last answers. Invariant: if several mappings match a topic, the first one in the
+// except for its memory of the last results. Invariant: if several mappings match a topic, the first one in the
 // settings counts.
 import { type RemoteLimits, remoteLimits, topicError } from "../../config/remoteLimits.ts"
 import type { BridgeTopic } from "../../config/Settings.ts"
@@ -31,12 +31,12 @@ interface Mapping {
   readonly maxAgeMillis: number
 }
 
-/** Number of topics whose answer is remembered, for each direction. */
+/** Number of topics whose result is remembered, for each direction. */
 const remembered = 10_000
 
 class Direction {
   readonly mappings: ReadonlyArray<Mapping>
-  private answers = new Map<string, Mapped | null>()
+  private cache = new Map<string, Mapped | null>()
   private readonly errorOf: (topic: string) => string | undefined
 
   constructor(mappings: ReadonlyArray<Mapping>, errorOf: (topic: string) => string | undefined) {
@@ -45,7 +45,7 @@ class Direction {
   }
 
   map(topic: string): Mapped | undefined {
-    const known = this.answers.get(topic)
+    const known = this.cache.get(topic)
     return known === undefined ? this.find(topic) : known ?? undefined
   }
 
@@ -53,8 +53,8 @@ class Direction {
   private find(topic: string): Mapped | undefined {
     const mapping = this.mappings.find(({ filter }) => matches(filter, topic))
     const mapped = mapping === undefined ? null : this.mappedBy(mapping, topic)
-    if (this.answers.size >= remembered) this.answers = new Map()
-    this.answers.set(topic, mapped)
+    if (this.cache.size >= remembered) this.cache = new Map()
+    this.cache.set(topic, mapped)
     return mapped ?? undefined
   }
 

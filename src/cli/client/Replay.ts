@@ -1,4 +1,4 @@
-// `emqttd sub --since`: makes the topic filters that read a stream, and understands the broker's answers and notices.
+// `emqttd sub --since`: makes the topic filters that read a stream, and understands the broker's responses and notices.
 // Invariant: a history that is refused or incomplete never ends with exit code 0.
 import { Property } from "../../mqtt/Properties.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
@@ -99,7 +99,7 @@ export class Replay {
       readRoundedJson(payload.toString())
     )
     const gaps: ReadonlyArray<string> = event === "end" || event === "moved"
-      ? missing.map((absent: string) => `the messages of ${absent} are missing, because this node does not answer`)
+      ? missing.map((absent: string) => `the messages of ${absent} are missing, because this node does not respond`)
       : event === "removed"
       ? [`stream ${stream} does not keep the topics of ${subscription} any more`]
       : [`some messages of stream ${stream} on ${node} ${lossText({ cause, reason: event })}, and are missing here`]

@@ -24,7 +24,7 @@ const advice: ReadonlyMap<string, string> = new Map([
   ["ENOENT", 'there is no such socket. Is the broker running? "emqttd" starts one'],
   ["ENOTFOUND", "no such host"],
   ["EAI_AGAIN", "the host name cannot be resolved now"],
-  ["ETIMEDOUT", "no answer"],
+  ["ETIMEDOUT", "no response"],
   ["DEPTH_ZERO_SELF_SIGNED_CERT", "its certificate is self-signed. Name it with --cafile if you trust it"],
   ["SELF_SIGNED_CERT_IN_CHAIN", "its certificate is from an unknown CA. Name the CA with --cafile"],
   ["UNABLE_TO_VERIFY_LEAF_SIGNATURE", "its certificate is from an unknown CA. Name the CA with --cafile"],

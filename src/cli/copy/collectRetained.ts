@@ -29,16 +29,16 @@ const quietSteps = 4
 const stepMillis = 250
 
 /**
- * Waits until the broker has answered a PINGREQ and then sent nothing for a while, or until `isDone`. Mosquitto drops
- * the PINGRESP if the client's queue is full, so this repeats the PINGREQ.
+ * Waits until the broker has responded to a PINGREQ and then sent nothing for a while, or until `isDone`. Mosquitto
+ * drops the PINGRESP if the client's queue is full, so this repeats the PINGREQ.
  */
 const untilQuiet = async (client: BrokerClient, arrived: () => number, isDone = () => false): Promise<void> => {
-  let isAnswered = false
+  let hasResponse = false
   let failure: unknown
   let before = -1
-  for (let quiet = 0, step = 0; !isDone() && (!isAnswered || quiet < quietSteps); step++) {
-    if (!isAnswered && step % quietSteps === 0) {
-      client.ping().then(() => isAnswered = true, (error: unknown) => failure = error)
+  for (let quiet = 0, step = 0; !isDone() && (!hasResponse || quiet < quietSteps); step++) {
+    if (!hasResponse && step % quietSteps === 0) {
+      client.ping().then(() => hasResponse = true, (error: unknown) => failure = error)
     }
     await sleep(stepMillis)
     if (failure !== undefined) throw failure

@@ -1,12 +1,12 @@
 // The typed client of the management API for one node: a local one on the sockets of its workers, or that of --url,
-// which answers for its whole cluster. The subcommands of `emqttd ctl` use it through subcommand.ts.
+// which responds for its whole cluster. The subcommands of `emqttd ctl` use it through subcommand.ts.
 // Invariant: a request that fails prints its reason and ends the command, with 69 if the node cannot be reached.
 import { Array, Console, Context, Effect } from "effect"
 import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
 import { HttpApiClient } from "effect/http-api"
 import { Api } from "../../manage/Api.ts"
 import { Invalid, NotFound, Refused } from "../../manage/errors.ts"
-import { leftOutHeader, missingHeader } from "../../manage/server/jointAnswer.ts"
+import { leftOutHeader, missingHeader } from "../../manage/server/jointResponse.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { askWorkers, inTime, type MissingWorker, type Worker, WorkersMissing } from "./askWorkers.ts"
@@ -50,7 +50,7 @@ export type ApiCall<A, E> = (api: ApiClient) => Effect.Effect<A, E>
 export class NodeClient {
   /** The address of a remote node. */
   readonly url: string | undefined
-  /** The workers that have not answered so far. Each of them is named on stderr once. */
+  /** The workers that have not responded so far. Each of them is named on stderr once. */
   readonly missingWorkers: Array<MissingWorker> = []
   readonly workers: Array.NonEmptyReadonlyArray<Worker>
   private readonly remote: RemoteNode | undefined
@@ -69,26 +69,26 @@ export class NodeClient {
     return this.workers.length > 1
   }
 
-  /** Returns one answer for the whole node. The endpoint decides which workers are asked. */
+  /** Returns one response for the whole node. The endpoint decides which workers are asked. */
   ask<A, E>(call: ApiCall<A, E>): Effect.Effect<A, ExitWith> {
     return Effect.catchTag(this.run(this.workers, call), "WorkersMissing", (error) => this.unavailable(error))
   }
 
-  /** Returns the answer of each worker that is there, for subcommands that show or need them one by one. */
+  /** Returns the response of each worker that is there, for subcommands that show or need them one by one. */
   askEachWorker<A, E>(call: ApiCall<A, E>, { needsAll = false } = {}) {
     return Effect.gen({ self: this }, function* () {
       const all = yield* Effect.forEach(this.workers, (one) =>
         this.run([one], call).pipe(
-          Effect.map((answer) => ({ answers: [{ worker: one.worker, answer }], missing: [] })),
-          Effect.catchTag("WorkersMissing", ({ missing }) => Effect.succeed({ answers: [], missing }))
+          Effect.map((response) => ({ responses: [{ worker: one.worker, response }], missing: [] })),
+          Effect.catchTag("WorkersMissing", ({ missing }) => Effect.succeed({ responses: [], missing }))
         ), { concurrency: "unbounded" })
-      const answers = all.flatMap(({ answers }) => answers)
+      const responses = all.flatMap(({ responses }) => responses)
       const missing = all.flatMap(({ missing }) => missing)
-      if (!Array.isArrayNonEmpty(answers) || (needsAll && missing.length > 0)) {
+      if (!Array.isArrayNonEmpty(responses) || (needsAll && missing.length > 0)) {
         return yield* this.unavailable({ missing })
       }
       yield* this.warnOf(missing)
-      return answers
+      return responses
     })
   }
 
@@ -132,7 +132,7 @@ export class NodeClient {
     const isStopped = missing.length === this.workers.length && missing.every(({ isAway }) => isAway)
     const [{ socket }] = this.workers
     const reasons = isStopped
-      ? [`no node answers on ${socket}. Start it, or name its data directory with --data or its socket with --socket.`]
+      ? [`no node responds on ${socket}. Start it, or name its data directory with --data or its socket with --socket.`]
       : missing.map(({ reason }) => reason)
     return exitWith(ExitCode.Unavailable, reasons.map((reason) => `emqttd: ${reason}`))
   }
@@ -153,5 +153,5 @@ const explain = (error: unknown, address: string): Effect.Effect<never, ExitWith
     : undefined
   if (cause instanceof WorkersMissing) return Effect.fail(cause)
   if (cause instanceof RemoteFailed) return exitWith(cause.exitCode, [`emqttd: ${cause.message}`], cause.tag)
-  return exitWith(ExitCode.Refused, [`emqttd: the node on ${address} did not answer as expected: ${String(error)}`])
+  return exitWith(ExitCode.Refused, [`emqttd: the node on ${address} did not respond as expected: ${String(error)}`])
 }

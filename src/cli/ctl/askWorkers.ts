@@ -1,4 +1,4 @@
-// Sends one request of `emqttd ctl` to the workers of a local node, and makes one answer of theirs. The endpoint
+// Sends one request of `emqttd ctl` to the workers of a local node, and makes one response of theirs. The endpoint
 // declares how, and the code that combines the nodes of a cluster does it. A node without workers counts as one worker.
 // The last worker passes a change on to the other nodes of the cluster.
 // Invariant: each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
@@ -8,14 +8,14 @@ import { combiningAt } from "../../manage/Api.ts"
 import { type Combining, everyone } from "../../manage/combining.ts"
 import { linesType } from "../../manage/pages.ts"
 import {
-  answerOf,
-  jointAnswer,
+  jointResponse,
   leftOutHeader,
   missingHeader,
+  readResponse,
   responseOf,
   workersHeader
-} from "../../manage/server/jointAnswer.ts"
-import type { JointNodeAnswer } from "../../manage/server/OtherNodes.ts"
+} from "../../manage/server/jointResponse.ts"
+import type { JointNodeResponse } from "../../manage/server/OtherNodes.ts"
 import { jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { atOnce } from "../../otp/inSlices.ts"
 import { invariant } from "../../otp/invariant.ts"
@@ -28,7 +28,7 @@ export interface Worker {
 
 export interface MissingWorker {
   readonly worker: number
-  /** The reason why there is no answer, in one line. */
+  /** The reason why there is no response, in one line. */
   readonly reason: string
 }
 
@@ -37,7 +37,7 @@ interface Unreached extends MissingWorker {
   readonly isAway: boolean
 }
 
-/** The request needs workers that have not answered. */
+/** The request needs workers that have not responded. */
 export class WorkersMissing extends Data.TaggedError("WorkersMissing")<{
   readonly missing: ReadonlyArray<Unreached>
 }> {}
@@ -57,10 +57,10 @@ interface Outcome {
 
 const patienceSeconds = 10
 
-/** Fails if the worker, or a remote node with its URL as `socket`, does not answer in time. */
-export const inTime = <A, E>({ socket, worker }: Worker, answer: Effect.Effect<A, E>) => {
-  const reason = `the node on ${socket} did not answer within ${patienceSeconds} seconds`
-  return Effect.timeoutOrElse(answer, {
+/** Fails if the worker, or a remote node with its URL as `socket`, does not respond in time. */
+export const inTime = <A, E>({ socket, worker }: Worker, response: Effect.Effect<A, E>) => {
+  const reason = `the node on ${socket} did not respond within ${patienceSeconds} seconds`
+  return Effect.timeoutOrElse(response, {
     duration: `${patienceSeconds} seconds`,
     orElse: () => new WorkersMissing({ missing: [{ worker, reason, isAway: false }] })
   })
@@ -72,13 +72,13 @@ const send = ({ socket, worker }: Worker, request: WorkerRequest): Effect.Effect
     Effect.mapError(requestHttpSocket(socket, request.url, request), ({ code, message }) => {
       const isAway = code === "ENOENT" || code === "ECONNREFUSED"
       const reason = isAway
-        ? `worker ${worker} of the node does not answer on ${socket}. It is starting, or restarting after a crash: see the log.`
+        ? `worker ${worker} of the node does not respond on ${socket}. It is starting, or restarting after a crash: see the log.`
         : `cannot reach the node: ${message}`
       return new WorkersMissing({ missing: [{ worker, reason, isAway }] })
     })
   )
 
-/** The first worker that is there answers. */
+/** The first worker that is there responds. */
 const askFirst = Effect.fnUntraced(function* (workers: ReadonlyArray<Worker>, request: WorkerRequest) {
   const missing: Array<Unreached> = []
   for (const worker of workers) {
@@ -98,7 +98,7 @@ const askTogether = Effect.fnUntraced(function* (
 ) {
   const headers = combining._tag === "Pages" ? { ...request.headers, accept: linesType } : request.headers
   const byName = new Map(workers.map((one) => [`worker ${one.worker}`, one]))
-  const answers = new Map<string, JointNodeAnswer>()
+  const responses = new Map<string, JointNodeResponse>()
   const unreached = new Map<string, ReadonlyArray<Unreached>>()
   const ask = async (node: string) => {
     const worker = byName.get(node)
@@ -107,33 +107,33 @@ const askTogether = Effect.fnUntraced(function* (
     const sent = await Effect.runPromise(Effect.result(send(worker, own)))
     if (sent._tag === "Failure") {
       unreached.set(node, sent.failure.missing)
-      return { node, reason: "it does not answer" }
+      return { node, reason: "it does not respond" }
     }
-    const answer = await answerOf(sent.success)
-    answers.set(node, answer)
-    return answer
+    const response = await readResponse(sent.success)
+    responses.set(node, response)
+    return response
   }
   const joint = yield* Effect.promise(() =>
-    jointAnswer(combining, {
+    jointResponse(combining, {
       ...partsOf(request),
       nodes: [...byName.keys()],
       ask,
-      // A client that no answering worker has counts as not found.
+      // A client that no responding worker has counts as not found.
       isDead: () => true,
       inSlices: async (work) => atOnce(work())
     })
   )
-  // A cluster counts a node that refuses as missing. For ctl its refusal is the answer.
-  const response = responseOf(joint.missing.flatMap(({ node }) => answers.get(node) ?? [])[0] ?? joint.answer)
+  // A cluster counts a node that refuses as missing. For ctl its refusal is the response.
+  const response = responseOf(joint.missing.flatMap(({ node }) => responses.get(node) ?? [])[0] ?? joint.response)
   // The last worker that has responded knows most about the other nodes.
-  const last = [...byName.keys()].flatMap((node) => answers.get(node) ?? []).at(-1)
+  const last = [...byName.keys()].flatMap((node) => responses.get(node) ?? []).at(-1)
   for (const name of [missingHeader, leftOutHeader]) {
     const value = last?.headers.find(([key]) => key === name)?.[1]
     if (value === undefined) response.headers.delete(name)
     else response.headers.set(name, value)
   }
   const missing = joint.missing.flatMap(({ node }) => unreached.get(node) ?? [])
-  // A change has to reach all workers. For most changes the combined answer says so itself, with the status 503.
+  // A change has to reach all workers. For most changes the combined response says so itself, with the status 503.
   const needsAll = response.status === 503 || (combining._tag === "Merged" && request.method !== "GET" && response.ok)
   if (needsAll && missing.length > 0) return yield* new WorkersMissing({ missing })
   // After a refusal the missing workers matter only if one of them may have the client or the user.
@@ -158,7 +158,7 @@ export const askWorkers = (
   if (workers.length === 1) return askFirst(workers, withWorkers(request, 1))
   switch (combining._tag) {
     case "Merged":
-      // ctl names missing workers by their numbers, and not in the answer.
+      // ctl names missing workers by their numbers, and not in the response.
       return askTogether(workers, request, { ...combining, addsMissing: false })
     case "NotWithWorkers":
       // Only ctl can reach all workers while they give up their links.

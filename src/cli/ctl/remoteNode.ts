@@ -7,7 +7,7 @@ import { FetchHttpClient, HttpClient, HttpClientError, HttpClientRequest, type H
 import { remoteEnvironment } from "../../config/environment.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
 import type { Missing } from "../../manage/combining.ts"
-import { leftOutHeader, missingHeader } from "../../manage/server/jointAnswer.ts"
+import { leftOutHeader, missingHeader } from "../../manage/server/jointResponse.ts"
 import { fetchTrusting } from "../../platform/fetchTrusting.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
 import { plain } from "./render.ts"
@@ -68,7 +68,7 @@ export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effe
   }
 })
 
-/** An HTTP client that fails with `RemoteFailed` if the answer does not come from the API. */
+/** An HTTP client that fails with `RemoteFailed` if the response does not come from the API. */
 export const overHttp = ({ ca, key, url }: RemoteNode): Effect.Effect<HttpClient.HttpClient> =>
   Effect.gen(function* () {
     const client = yield* HttpClient.HttpClient
@@ -115,7 +115,7 @@ const unreached = (url: string, { reason }: HttpClientError.HttpClientError): Re
 }
 
 /**
- * Passes on the answers that the API client understands. It names missing and left-out nodes on stderr.
+ * Passes on the responses that the API client understands. It names missing and left-out nodes on stderr.
  */
 export const checked = (
   url: string,
@@ -126,7 +126,7 @@ export const checked = (
     const isJson = /^application\/json\b/i.test(headers["content-type"] ?? "")
     if ((status >= 200 && status < 300) || (isJson && (status === 404 || status === 409))) {
       for (const { node, reason } of listIn<Missing>(headers[missingHeader])) {
-        yield* Console.error(`emqttd: ${plain(node)} has not answered: ${plain(reason)}`)
+        yield* Console.error(`emqttd: ${plain(node)} has not responded: ${plain(reason)}`)
       }
       const leftOut = listIn<string>(headers[leftOutHeader]).map(plain).join(", ")
       if (leftOut !== "") yield* Console.error(`emqttd: this command covers one node, and leaves out ${leftOut}`)
@@ -135,7 +135,7 @@ export const checked = (
     const body = isJson ? yield* Effect.orElseSucceed(response.json, () => undefined) : undefined
     const message = Predicate.hasProperty(body, "message") ? plain(String(body.message)) : ""
     return yield* new RemoteFailed({
-      message: message === "" ? `${url} answered with the status ${status}` : message,
+      message: message === "" ? `${url} responded with the status ${status}` : message,
       tag: Predicate.hasProperty(body, "_tag") ? plain(String(body._tag)) : undefined,
       exitCode: status >= 500 ? ExitCode.Unavailable : ExitCode.Refused
     })

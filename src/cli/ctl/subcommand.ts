@@ -1,5 +1,5 @@
-// The steps of a subcommand of `emqttd ctl`: ask the node, and print the answer as text or JSON. The subcommands stand
-// beside their endpoints, in manage/<resource>/ctl.ts.
+// The steps of a subcommand of `emqttd ctl`: ask the node, and print the response as text or JSON. The subcommands
+// stand beside their endpoints, in manage/<resource>/ctl.ts.
 // Invariant: every start of the program loads the subcommands. So they import only types from api.ts, and get the HTTP
 // client through this file when they run.
 import { Console, Context, Effect } from "effect"
@@ -17,17 +17,17 @@ export const nodeClient = Target.use(({ client }) => client)
 /** True with --json. */
 export const printsJson = JsonErrors
 
-/** Returns one answer for the whole node, with or without workers. An error ends the command with its exit code. */
+/** Returns one response for the whole node, with or without workers. An error ends the command with its exit code. */
 export const ask = <A, E>(call: ApiCall<A, E>) => Effect.flatMap(nodeClient, (node) => node.ask(call))
 
-/** Prints the answer itself with --json, and else its lines. */
-export const print = Effect.fnUntraced(function* <A>(answer: A, linesOf: (answer: A) => ReadonlyArray<string>) {
-  const text = (yield* printsJson) ? JSON.stringify(answer, null, 2) : linesOf(answer).join("\n")
+/** Prints the response itself with --json, and else its lines. */
+export const print = Effect.fnUntraced(function* <A>(response: A, linesOf: (response: A) => ReadonlyArray<string>) {
+  const text = (yield* printsJson) ? JSON.stringify(response, null, 2) : linesOf(response).join("\n")
   if (text !== "") yield* Console.log(text)
 })
 
-export const askAndPrint = <A, E>(call: ApiCall<A, E>, linesOf: (answer: A) => ReadonlyArray<string>) =>
-  Effect.flatMap(ask(call), (answer) => print(answer, linesOf))
+export const askAndPrint = <A, E>(call: ApiCall<A, E>, linesOf: (response: A) => ReadonlyArray<string>) =>
+  Effect.flatMap(ask(call), (response) => print(response, linesOf))
 
 interface Page<Row> {
   readonly total: number

@@ -17,7 +17,7 @@ const readLine = (prompt: string, isTerminal: boolean): Effect.Effect<string, Pa
       process.stderr.write(prompt)
       stdin.setRawMode(true)
     }
-    const leave = (answer: Effect.Effect<string, PasswordNotGiven>) => {
+    const leave = (result: Effect.Effect<string, PasswordNotGiven>) => {
       stdin.off("data", onData)
       stdin.off("end", onEnd)
       stdin.pause()
@@ -25,7 +25,7 @@ const readLine = (prompt: string, isTerminal: boolean): Effect.Effect<string, Pa
         stdin.setRawMode(false)
         process.stderr.write("\n")
       }
-      resume(answer)
+      resume(result)
     }
     const notGiven = (message: string) => leave(Effect.fail(new PasswordNotGiven({ message })))
     const onEnd = () =>

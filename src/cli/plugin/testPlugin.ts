@@ -91,7 +91,7 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
       return yield* exitWith(ExitCode.Refused, [`emqttd: the plugin has failed: ${outcome.reason}`])
     case "Late":
       return yield* exitWith(ExitCode.Refused, [
-        `emqttd: the plugin has not answered within plugins.time_limit (${timeLimitMillis} ms)`
+        `emqttd: the plugin has not responded within plugins.time_limit (${timeLimitMillis} ms)`
       ])
   }
 }, Effect.scoped)

@@ -11,7 +11,7 @@ import { selfCommand } from "../../platform/selfCommand.ts"
 
 /** The message that a worker sends when it listens. */
 export const readyMessage = "emqttd: ready"
-/** The parent sends this answer once all workers are ready. */
+/** The parent sends this response once all workers are ready. */
 const allReadyMessage = "emqttd: all workers are ready"
 const restartMessage = "emqttd: restart all workers"
 

@@ -47,7 +47,7 @@ export interface BridgePlacementOptions {
 
 export class BridgePlacement implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Bridges]
-  /** Called when answers of `nodeOf` may have changed. */
+  /** Called when results of `nodeOf` may have changed. */
   onChange: () => void = () => {}
   /** Returns the time at which this node got the stored session of the bridge, or 0 if it has none. */
   heldSince: (bridge: string) => number = () => 0
@@ -76,7 +76,7 @@ export class BridgePlacement implements BusPart, MembersListener {
     this.names = bridges
     this.waiting.push(done)
     if (!this.isWithdrawn) this.announce()
-    if (this.isSettled) this.answerWaiting()
+    if (this.isSettled) this.notifyWaiting()
     else this.settle()
   }
 
@@ -149,10 +149,10 @@ export class BridgePlacement implements BusPart, MembersListener {
     if (!isDue && (isAlone || members.present.some((name) => name !== bus.self.name && !this.others.has(name)))) return
     this.isSettled = true
     this.decide()
-    this.answerWaiting()
+    this.notifyWaiting()
   }
 
-  private answerWaiting(): void {
+  private notifyWaiting(): void {
     const { waiting } = this
     this.waiting = []
     for (const done of waiting) done()

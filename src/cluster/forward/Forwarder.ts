@@ -93,7 +93,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     FrameKind.ForwardPosition,
     FrameKind.MessagesProgress,
     FrameKind.Overtake,
-    FrameKind.OvertakeAnswer
+    FrameKind.OvertakeResponse
   ]
   private readonly options: ForwarderOptions
   private readonly bus: Bus
@@ -104,7 +104,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   /** Peers that have not been told yet how much of their stream has arrived here, because the link had no room. */
   private readonly positionsDue = new Set<string>()
   private readonly acksDue = new Set<string>()
-  /** Peers whose offer has not been answered yet, because the link had no room. */
+  /** Peers whose offer has no response yet, because the link had no room. */
   private readonly offersDue = new Set<string>()
   /** The nodes that count as dead. */
   private readonly dead = new Set<string>()
@@ -274,11 +274,11 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       if (this.journal.isStalled) this.reportProgress(reception)
     }
     for (const peer of this.acksDue) this.acknowledge(peer)
-    for (const peer of this.offersDue) this.answerOffer(peer)
+    for (const peer of this.offersDue) this.respondToOffer(peer)
     if (waits) this.journal.wait(this)
   }
 
-  /** The journal has committed a batch, or another node has answered. */
+  /** The journal has committed a batch, or another node has responded. */
   wake(): void {
     if (this.flushDue) return
     this.flushDue = true
@@ -338,7 +338,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     const stream = this.stream(name)
     if (kind === FrameKind.MessagesAck) stream.onAck(readPosition(body))
     else if (kind === FrameKind.MessagesProgress) stream.onProgress(readProgress(body), this.options.now())
-    else if (kind === FrameKind.OvertakeAnswer) stream.onOvertaken(readPosition(body))
+    else if (kind === FrameKind.OvertakeResponse) stream.onOvertaken(readPosition(body))
     else stream.onPosition(readPosition(body))
     this.wake()
   }
@@ -428,11 +428,11 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       this.origin = null
     }
     this.offersDue.add(name)
-    this.answerOffer(name)
+    this.respondToOffer(name)
   }
 
-  private answerOffer(name: string): void {
-    if (this.send(name, FrameKind.OvertakeAnswer, this.reception(name).lastTicket)) this.offersDue.delete(name)
+  private respondToOffer(name: string): void {
+    if (this.send(name, FrameKind.OvertakeResponse, this.reception(name).lastTicket)) this.offersDue.delete(name)
   }
 
   private deliver(message: Message, target: Target): Forward | null {

@@ -13,7 +13,7 @@ const entriesForAPause = 1_000
 const pauseMillis = 5
 
 export class Overtaking {
-  /** True while the peer's answer is awaited on this link. */
+  /** True while the peer's response is awaited on this link. */
   isAsking = false
   /** The ticket of the first offered entry. The others follow it. */
   private ticket: Position
@@ -64,7 +64,7 @@ export class Overtaking {
   }
 
   /** Ends the offer. Returns the entries that the peer has taken. */
-  answered(last: Position): ReadonlyArray<Entry> {
+  onResponse(last: Position): ReadonlyArray<Entry> {
     const { offered, ticket: { epoch, sequence } } = this
     const taken = last.epoch === epoch ? Math.max(0, last.sequence + 1 - sequence) : 0
     const declined = offered.slice(taken).find((entry) => !entry.isGone)

@@ -28,7 +28,7 @@ import { type NodeNames, outboxKey, outboxKind, outboxValue } from "./outboxReco
 import { Overtaking } from "./Overtaking.ts"
 
 export interface StreamLimits extends OutboxLimits {
-  /** After this time without an answer of the peer, a message goes to disk and its publisher is answered. */
+  /** After this time without a response of the peer, a message goes to disk and its publisher is acknowledged. */
   readonly forwardTimeoutMillis: number
   /** A longer message does not fit into a frame and goes to no peer. */
   readonly mostMessageBytes: number
@@ -417,7 +417,7 @@ export class PeerStream {
   }
 
   onOvertaken(lastTicket: Position): void {
-    for (const entry of this.overtaking.answered(lastTicket)) {
+    for (const entry of this.overtaking.onResponse(lastTicket)) {
       if (entry.isGone) continue
       this.counts.forward_sent_total += entry.count
       this.discard(entry)
@@ -455,7 +455,7 @@ export class PeerStream {
 
   // --- the outbox --------------------------------------------------------------------------------------------------
 
-  /** The peer cannot answer, so its messages go to disk without a wait. */
+  /** The peer cannot respond, so its messages go to disk without a wait. */
   private isAway(now: number): boolean {
     if (this.isDown || now - this.brokenSince >= brokenLinkMillis) return true
     // Publishers have to slow down if the outbox is more than half full and the peer still has a link.
@@ -471,7 +471,7 @@ export class PeerStream {
     this.secureOverdue(now)
   }
 
-  /** Answers publishers that have waited too long, after their messages are on disk. */
+  /** Responds to publishers that have waited too long, after their messages are on disk. */
   private secureOverdue(now: number): void {
     for (; this.kept < this.entries.length; this.kept++) this.entries[this.kept]?.detach()
     if (this.size > 0) this.silentSince = Math.min(this.silentSince, now)

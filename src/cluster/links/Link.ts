@@ -133,7 +133,7 @@ export class Link {
   /** Set when the initiator has read a secret from a file. The next turn continues the handshake with it. */
   private goOn: (() => void) | undefined = undefined
   /** The identities of initiator and acceptor, as bytes. */
-  private transcript: readonly [hello: Buffer, answer: Buffer] = [Buffer.alloc(0), Buffer.alloc(0)]
+  private transcript: readonly [hello: Buffer, response: Buffer] = [Buffer.alloc(0), Buffer.alloc(0)]
   /** The acceptor expects one of these proofs. */
   private expected: ReadonlyArray<{ readonly secret: string; readonly proof: Buffer }> = []
   private invitation: Exchange<void> | undefined = undefined
@@ -374,9 +374,9 @@ export class Link {
   }
 
   private prove({ identity, proofs }: Challenge, secrets: ReadonlyArray<string>): void {
-    const [hello, answer] = this.transcript
+    const [hello, response] = this.transcript
     this.secret = secrets.find((secret) => {
-      const expected = proofOf(secret, "acceptor", hello, answer)
+      const expected = proofOf(secret, "acceptor", hello, response)
       return proofs.some((proof) => isProof(proof, expected))
     })
     if (this.secret === undefined) {
@@ -387,7 +387,7 @@ export class Link {
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
     if (!this.passesGuard()) return
     this.phase = "proving"
-    this.say(FrameKind.Proof, proofOf(this.secret, "initiator", hello, answer))
+    this.say(FrameKind.Proof, proofOf(this.secret, "initiator", hello, response))
   }
 
   /** Refuses the other node if it returns false. */
@@ -436,8 +436,8 @@ export class Link {
   }
 
   private seal(): void {
-    const [hello, answer] = this.transcript
-    const keyOf = (role: Role) => sealingKeyOf(this.secret ?? "", role, hello, answer)
+    const [hello, response] = this.transcript
+    const keyOf = (role: Role) => sealingKeyOf(this.secret ?? "", role, hello, response)
     this.writer = new SealedWriter(this.socket, keyOf(this.role))
     this.opener = new RecordOpener(keyOf(this.role === "initiator" ? "acceptor" : "initiator"))
     this.cutter.maximum = longestRecord

@@ -1,7 +1,7 @@
 // The frames that wait for one peer, as blocks of whole frames in two lists. Frames of the link itself and of
 // membership are sent first and need no credit, so that a busy peer does not look dead.
 // Invariant: each list keeps the order of `push`. The waiting bytes exceed the limit by at most one frame. The bytes
-// sent without an answer exceed the peer's window by at most one block.
+// sent without a response exceed the peer's window by at most one block.
 import { FrameKind } from "../Bus.ts"
 import { frameHeaderBytes } from "./FrameCutter.ts"
 import type { Writer } from "./Seal.ts"
@@ -11,7 +11,7 @@ const blockBytes = 64 * 1024
 const urgentBytes = 16 * 1024 * 1024
 
 /**
- * Requests and answers about sessions are short, so they may exceed the limit by this factor. Bulk data may not,
+ * Requests and responses about sessions are short, so they may exceed the limit by this factor. Bulk data may not,
  * because it is sent again.
  */
 const sessionRequestFactor = 1.25

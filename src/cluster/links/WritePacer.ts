@@ -14,7 +14,7 @@ const longestPauseMillis = 25
 
 /** All other frames leave at the end of their turn, and take the waiting frames of their link along. */
 export const mayWait = (kind: number): boolean =>
-  kind === FrameKind.RoutesDelta || kind === FrameKind.Claim || kind === FrameKind.ClaimAnswer ||
+  kind === FrameKind.RoutesDelta || kind === FrameKind.Claim || kind === FrameKind.ClaimResponse ||
   kind === FrameKind.Release
 
 export class WritePacer<Link> {

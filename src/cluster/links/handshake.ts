@@ -160,24 +160,24 @@ export const readChallenge = (body: Buffer): Challenge => {
 
 export type Role = "acceptor" | "initiator"
 
-const digestOf = (secret: string, purpose: string, hello: Buffer, answer: Buffer): Buffer => {
+const digestOf = (secret: string, purpose: string, hello: Buffer, response: Buffer): Buffer => {
   const lengths = Buffer.alloc(8)
   lengths.writeUInt32BE(hello.length, 0)
-  lengths.writeUInt32BE(answer.length, 4)
+  lengths.writeUInt32BE(response.length, 4)
   return createHmac("sha256", secret).update(`emqttd cluster ${purpose}\0`).update(lengths).update(hello)
-    .update(answer).digest()
+    .update(response).digest()
 }
 
-/** `hello` and `answer` are the identities of both nodes, as bytes. */
-export const proofOf = (secret: string, role: Role, hello: Buffer, answer: Buffer): Buffer =>
-  digestOf(secret, role, hello, answer)
+/** `hello` and `response` are the identities of both nodes, as bytes. */
+export const proofOf = (secret: string, role: Role, hello: Buffer, response: Buffer): Buffer =>
+  digestOf(secret, role, hello, response)
 
 /**
  * After the handshake, the node with this role encrypts its frames with this key. It differs for each link, because it
  * depends on both nonces.
  */
-export const sealingKeyOf = (secret: string, role: Role, hello: Buffer, answer: Buffer): Buffer =>
-  digestOf(secret, `${role} key`, hello, answer)
+export const sealingKeyOf = (secret: string, role: Role, hello: Buffer, response: Buffer): Buffer =>
+  digestOf(secret, `${role} key`, hello, response)
 
 export const isProof = (received: Buffer, expected: Buffer): boolean =>
   received.length === expected.length && timingSafeEqual(received, expected)
@@ -206,8 +206,8 @@ export const peerOf = (ours: Identity, theirs: Identity): Peer => ({
 })
 
 /** A node that refuses another one sends no Proof. This shows that it knows the secret, but opens no link. */
-export const refusalProofOf = (secret: string, detail: string, hello: Buffer, answer: Buffer): Buffer =>
-  digestOf(secret, `refusal ${detail}`, hello, answer)
+export const refusalProofOf = (secret: string, detail: string, hello: Buffer, response: Buffer): Buffer =>
+  digestOf(secret, `refusal ${detail}`, hello, response)
 
 export const refusedBody = (code: Refusal, detail: string, proof: Buffer = Buffer.alloc(0)): Buffer =>
   Buffer.from(new BodyWriter(64).uint8(code).text(detail).raw(proof).written())

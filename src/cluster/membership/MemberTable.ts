@@ -102,7 +102,7 @@ export class MemberTable {
       return undefined
     }
     const before = { ...known }
-    // If a suspected member answers and is later suspected again, its time limit starts again.
+    // If a suspected member responds and is later suspected again, its time limit starts again.
     if (known.status !== news.status || known.incarnation !== news.incarnation) {
       known.since = now - (isGone ? news.ageSeconds * 1000 : 0)
     }

@@ -1,5 +1,5 @@
 // Finds out which nodes are members and which are alive, by gossip (SWIM). Each node regularly probes one other node,
-// first directly and then through others. A node that does not answer is suspected. If it does not object in time, it
+// first directly and then through others. A node that does not respond is suspected. If it does not object in time, it
 // counts as dead. Plain code over the bus, in the cluster's turn.
 // Invariant: only a member itself raises its incarnation. So all nodes agree on the order of entries about a member
 // (MemberTable.ts).
@@ -240,7 +240,7 @@ export class Membership implements BusPart, Members {
         return
       }
       case FrameKind.ProbeAck: {
-        const asker = this.probes.answered(reader.uint32())
+        const asker = this.probes.onAck(reader.uint32())
         this.readNews(reader, peer.name)
         if (asker !== undefined) this.sendNumbered(asker.asker, FrameKind.ProbeAck, asker.number)
         return
@@ -416,7 +416,7 @@ export class Membership implements BusPart, Members {
   }
 
   /**
-   * Some nodes tell a suspected member again that it is suspected. The first message or the member's answer may have
+   * Some nodes tell a suspected member again that it is suspected. The first message or the member's response may have
    * been lost.
    */
   private remindSuspects(): void {

@@ -1,13 +1,13 @@
 // The current probes: those of this node, direct or through others, and those that it sends for other nodes. Pure.
 // Membership sends and evaluates them.
-// Invariant: each probe ends within its time limit, with or without an answer, and their number is limited.
+// Invariant: each probe ends within its time limit, with or without a response, and their number is limited.
 
 export interface Probe {
   readonly member: string
   readonly epoch: number
   /** When other nodes are asked to probe too. */
   indirectAt: number
-  /** When the probe counts as unanswered. */
+  /** When the probe counts as timed out. */
   until: number
   isIndirect: boolean
 }
@@ -51,7 +51,7 @@ export class Probes {
   }
 
   /** Ends the probe with this number. Returns the node that asked for it, if it was sent for another node. */
-  answered(number: number): { readonly asker: string; readonly number: number } | undefined {
+  onAck(number: number): { readonly asker: string; readonly number: number } | undefined {
     const probe = this.own.get(number)
     if (probe !== undefined) {
       this.end(number, probe)
@@ -70,21 +70,21 @@ export class Probes {
   }
 
   /**
-   * Reports probes that must now go through others, and those without an answer. `lateMillis` is the time for which
+   * Reports probes that must now go through others, and those without a response. `lateMillis` is the time for which
    * this node was paused.
    */
   tick(
     now: number,
     lateMillis: number,
     ask: (number: number, probe: Probe) => void,
-    unanswered: (probe: Probe) => void
+    onTimeout: (probe: Probe) => void
   ): void {
     for (const [number, probe] of this.own) {
       probe.indirectAt += lateMillis
       probe.until += lateMillis
       if (now >= probe.until) {
         this.end(number, probe)
-        unanswered(probe)
+        onTimeout(probe)
       } else if (now >= probe.indirectAt && !probe.isIndirect) {
         probe.isIndirect = true
         ask(number, probe)

@@ -1,36 +1,36 @@
-// Sends requests of the management API to other nodes, and answers theirs. The other node trusts the role that this node
-// sends.
+// Sends requests of the management API to other nodes, and responds to theirs. The other node trusts the role that this
+// node sends.
 // Invariant: a reader ignores what follows the fields that it knows, so later versions can add fields.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { FrameKind } from "../Bus.ts"
 import type { PeerRequests } from "./PeerRequests.ts"
-import { type ApiAnswer, type ApiRequest, longFrames, mostRequestBytes } from "./requestFrames.ts"
+import { type ApiRequest, type ApiResponse, longFrames, mostRequestBytes } from "./requestFrames.ts"
 import { requestKind } from "./RequestKind.ts"
 
-/** The reason for a missing answer, in a few words for people. */
-export interface Unanswered {
+/** The reason for a missing response, in a few words for people. */
+export interface NoResponse {
   readonly reason: string
 }
 
-/** The longest answer. The longest page of clients has about 3 MB. */
-export const mostAnswerBytes = 32 * 1024 * 1024
-/** Requests of one other node that this node answers at the same time. Further ones get the status 503. */
+/** The longest response. The longest page of clients has about 3 MB. */
+export const mostResponseBytes = 32 * 1024 * 1024
+/** Requests of one other node that this node serves at the same time. Further ones get the status 503. */
 export const mostForPeer = 64
 const mostTextBytes = 0xffff
 
 export class ApiRequests {
-  /** Answers a request of another node, which waits for `limitMillis` at most. It is set once this node can answer. */
-  answer: (request: ApiRequest, limitMillis: number, signal: AbortSignal) => Promise<ApiAnswer> = () =>
+  /** Serves a request of another node, which waits for `limitMillis` at most. It is set once this node can respond. */
+  respond: (request: ApiRequest, limitMillis: number, signal: AbortSignal) => Promise<ApiResponse> = () =>
     Promise.resolve(refusal("busy", "the node is starting"))
   private readonly requests: PeerRequests
 
   constructor(requests: PeerRequests) {
     this.requests = requests
-    requests.serve(apiRequest, (request, { limitMillis, signal }) => this.answer(request, limitMillis, signal))
+    requests.serve(apiRequest, (request, { limitMillis, signal }) => this.respond(request, limitMillis, signal))
   }
 
-  async ask(peer: string, request: ApiRequest, limitMillis: number): Promise<ApiAnswer | Unanswered> {
+  async ask(peer: string, request: ApiRequest, limitMillis: number): Promise<ApiResponse | NoResponse> {
     const result = await this.requests.ask(apiRequest, peer, request, { limitMillis })
     return "response" in result ? result.response : { reason: result.reason }
   }
@@ -59,31 +59,31 @@ const readRequest = (bytes: Buffer): ApiRequest => {
   return { method, path, role, principal, contentType, accept, body: reader.data() }
 }
 
-const writeAnswer = ({ body, headers, status }: ApiAnswer): Uint8Array => {
+const writeResponse = ({ body, headers, status }: ApiResponse): Uint8Array => {
   const fitting = headers.filter(([name, value]) => Buffer.byteLength(name + value) <= mostTextBytes)
   return new BodyWriter(body.length + 1024).uint16(status).uint16(fitting.length).texts(fitting.flat()).raw(body)
     .written()
 }
 
-/** `bytes` are all pieces of the answer. */
-const readAnswer = (bytes: Buffer): ApiAnswer => {
+/** `bytes` are all pieces of the response. */
+const readResponse = (bytes: Buffer): ApiResponse => {
   const reader = new BodyReader(bytes)
   const status = reader.uint16()
   const headers = Array.from({ length: reader.uint16() }, () => [reader.text(), reader.text()] as const)
   return { status, headers, body: reader.take(reader.left) }
 }
 
-const refusal = (error: "busy" | "failed", message: string): ApiAnswer => ({
+const refusal = (error: "busy" | "failed", message: string): ApiResponse => ({
   status: error === "busy" ? 503 : 500,
   headers: [["content-type", "application/json"]],
   body: Buffer.from(JSON.stringify({ _tag: "Unavailable", message }))
 })
 
-const apiRequest = requestKind<ApiRequest, ApiAnswer>("api", {
-  frames: longFrames(FrameKind.ApiRequest, FrameKind.ApiAnswer, FrameKind.ApiCancel),
+const apiRequest = requestKind<ApiRequest, ApiResponse>("api", {
+  frames: longFrames(FrameKind.ApiRequest, FrameKind.ApiResponse, FrameKind.ApiCancel),
   request: { write: writeRequest, read: readRequest },
-  response: { write: writeAnswer, read: readAnswer },
+  response: { write: writeResponse, read: readResponse },
   mostForPeer,
-  mostBytes: mostAnswerBytes,
+  mostBytes: mostResponseBytes,
   refusal
 })

@@ -48,7 +48,7 @@ const mostPartialBytes = 256 * 1024 * 1024
 const piecesPerTurn = 16
 /** The first protocol whose links prove that both nodes know the secret. */
 const firstTrustedVersion = 2
-const unsupported = { error: "unsupported", reason: "its version cannot answer" } as const
+const unsupported = { error: "unsupported", reason: "its version cannot respond" } as const
 
 type AnyKind = Omit<RequestKind<unknown, unknown>, "request" | "response">
 
@@ -97,15 +97,15 @@ export class PeerRequests implements BusPart {
     FrameKind.RequestCancel,
     FrameKind.RequestError,
     FrameKind.ApiRequest,
-    FrameKind.ApiAnswer,
+    FrameKind.ApiResponse,
     FrameKind.ApiCancel,
     FrameKind.StreamRequest,
-    FrameKind.StreamAnswer,
+    FrameKind.StreamResponse,
     FrameKind.StreamCancel,
     FrameKind.SessionQuery,
-    FrameKind.SessionQueryAnswer,
+    FrameKind.SessionQueryResponse,
     FrameKind.ConnectionsQuestion,
-    FrameKind.ConnectionsAnswer
+    FrameKind.ConnectionsResponse
   ]
   private readonly options: PeerRequestsOptions
   private readonly open = new Map<number, Open>()
@@ -210,7 +210,7 @@ export class PeerRequests implements BusPart {
         else this.sendFrame(peer, kind.frames.response, { id, bytes: kind.response.write(kind.refusal(error, reason)) })
       }
       if (serving.size >= kind.mostForPeer) {
-        return refuse("busy", "the node answers too many requests of this node already")
+        return refuse("busy", "the node serves too many requests of this node already")
       }
       const work = new AbortController()
       const { signal } = work
@@ -298,7 +298,7 @@ export class PeerRequests implements BusPart {
   tick(): void {
     const now = this.options.now()
     for (const [id, { deadline }] of this.open) {
-      if (now >= deadline) this.cancel(id, "timeout", "it did not answer in time")
+      if (now >= deadline) this.cancel(id, "timeout", "it did not respond in time")
     }
   }
 
@@ -329,7 +329,7 @@ export class PeerRequests implements BusPart {
     open.bytes += bytes.length
     this.partialBytes += bytes.length
     if (open.bytes > mostBytes || (!isLast && this.partialBytes > Math.max(mostBytes, mostPartialBytes))) {
-      this.cancel(id, "failed", "its answer is too long")
+      this.cancel(id, "failed", "its response is too long")
     } else if (isLast) open.complete(Buffer.concat(open.pieces))
   }
 

@@ -10,7 +10,7 @@ export interface ApiRequest {
   readonly path: string
   /** Empty without a body. */
   readonly contentType: string
-  /** The wanted type of the answer. Empty for JSON. */
+  /** The wanted type of the response. Empty for JSON. */
   readonly accept: string
   readonly body: Uint8Array
   /** The name of the principal, for the log. */
@@ -18,7 +18,7 @@ export interface ApiRequest {
   readonly role: string
 }
 
-export interface ApiAnswer {
+export interface ApiResponse {
   readonly status: number
   readonly headers: ReadonlyArray<readonly [name: string, value: string]>
   readonly body: Uint8Array

@@ -522,13 +522,13 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   publish(message: Message, storeFirst: boolean): ForwardResult {
     const { result } = this
-    const answer = this.routes.table.matchName(message.topicName)
-    const { groups, levels, nodes } = answer
+    const matches = this.routes.table.matchName(message.topicName)
+    const { groups, levels, nodes } = matches
     result.receivers = 0
     result.forward = null
     // Most messages with QoS 0 are for one node, and arrived directly after the previous message.
-    if (message.qos === 0 && answer.only >= 0 && this.pickedFor === undefined) {
-      if (this.streams[answer.only]?.follow(message) === true) {
+    if (message.qos === 0 && matches.only >= 0 && this.pickedFor === undefined) {
+      if (this.streams[matches.only]?.follow(message) === true) {
         result.receivers = 1
         return result
       }

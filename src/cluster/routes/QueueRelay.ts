@@ -38,11 +38,11 @@ export interface QueueRelayOptions {
 
 interface Grant {
   messages: number
-  /** When this node has asked last. -Infinity: the answer has come. */
+  /** When this node has asked last. -Infinity: the response has come. */
   askedAt: number
 }
 
-/** A question is repeated after this time, because a full link may have lost it or its answer. */
+/** A question is repeated after this time, because a full link may have lost it or its response. */
 const askAgainMillis = 900
 /** A node of an earlier release gets this many messages in that time. */
 const unaskedMessages = 100
@@ -176,7 +176,7 @@ export class QueueRelay implements BusPart, OtherMembers {
     if (taker === "accepting" && !this.peers.has(peer)) return false
     const grant = this.grantOf(key, peer)
     if (grant.messages > 0 || now() - grant.askedAt < askAgainMillis) return grant.messages > 0
-    // An overfull queue has not answered, but the messages cannot stay here.
+    // An overfull queue has not responded, but the messages cannot stay here.
     if (this.isLeaving && taker === "any" && grant.askedAt > -Infinity && this.peers.has(peer)) return true
     grant.askedAt = now()
     if (!this.peers.has(peer)) grant.messages = unaskedMessages

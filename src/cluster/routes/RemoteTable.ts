@@ -1,6 +1,6 @@
 // The routes of all peers. It finds the peers that need a message on a topic. Plain code, owned by RouteExchange and read on
 // the packet path. Filters without wildcards are in a hash table, filters with wildcards and shared groups are in
-// tries. Invariant: a cached answer is what `match` would compute now.
+// tries. Invariant: a cached result is what `match` would compute now.
 import { isSystemTopic } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
@@ -32,14 +32,14 @@ interface GroupsOfFilter {
   groups: ReadonlyArray<RemoteGroup>
 }
 
-export class RemoteAnswer {
+export class RemoteMatches {
   /** The numbers of the nodes, each once, and the highest level of their matching filters. The arrays never change. */
   readonly nodes: ReadonlyArray<number>
   readonly levels: ReadonlyArray<RouteLevel>
   readonly groups: ReadonlyArray<RemoteGroup>
   /** The number of the node, if only one node and no shared group gets the message. Otherwise -1. */
   readonly only: number
-  /** The table that made this answer. Undefined: the answer is not valid any more. */
+  /** The table that made this result. Undefined: the result is not valid any more. */
   table: RemoteTable | undefined
 
   constructor(
@@ -73,7 +73,7 @@ export class RemoteTable {
   private readonly wildcards = new TopicTrie<WildcardRoute>()
   private readonly groupsByFilter = new TopicTrie<GroupsOfFilter>()
   private readonly groupsByKey = new Map<string, RemoteGroup>()
-  private readonly answers = new Map<string, RemoteAnswer>()
+  private readonly cache = new Map<string, RemoteMatches>()
   private readonly topicCache: number
   private oldest: IterableIterator<string> | undefined = undefined
   private wildcardRoutes = 0
@@ -195,23 +195,23 @@ export class RemoteTable {
     if (gone > 0) this.forgetAll()
   }
 
-  /** Like `match`, but takes only two reads if the topic still has a valid answer. */
-  matchName(topicName: TopicName): RemoteAnswer {
+  /** Like `match`, but takes only two reads if the topic still has a valid result. */
+  matchName(topicName: TopicName): RemoteMatches {
     const memo = topicName.remote
-    // Only answers that this class has made refer to this table.
-    if (memo !== undefined && memo.table === this) return memo as RemoteAnswer
-    const answer = this.match(topicName.text)
-    topicName.remote = answer
-    return answer
+    // Only results that this class has made refer to this table.
+    if (memo !== undefined && memo.table === this) return memo as RemoteMatches
+    const result = this.match(topicName.text)
+    topicName.remote = result
+    return result
   }
 
-  match(topic: string): RemoteAnswer {
-    const known = this.answers.get(topic)
+  match(topic: string): RemoteMatches {
+    const known = this.cache.get(topic)
     if (known !== undefined) return known
-    const answer = this.answer(topic)
-    if (this.answers.size >= this.topicCache) this.forgetOldest()
-    this.answers.set(topic, answer)
-    return answer
+    const result = this.compute(topic)
+    if (this.cache.size >= this.topicCache) this.forgetOldest()
+    this.cache.set(topic, result)
+    return result
   }
 
   /** Returns the level of a node's filter, or 0 if the node does not have it. */
@@ -320,27 +320,27 @@ export class RemoteTable {
   }
 
   private forget(topic: string): void {
-    const answer = this.answers.get(topic)
-    if (answer === undefined) return
-    answer.table = undefined
-    this.answers.delete(topic)
+    const result = this.cache.get(topic)
+    if (result === undefined) return
+    result.table = undefined
+    this.cache.delete(topic)
   }
 
   private forgetAll(): void {
-    if (this.answers.size === 0) return
-    for (const answer of this.answers.values()) answer.table = undefined
-    this.answers.clear()
+    if (this.cache.size === 0) return
+    for (const result of this.cache.values()) result.table = undefined
+    this.cache.clear()
     this.oldest = undefined
   }
 
   /** A Map keeps the order of insertion, so the iterator continues where it stopped. */
   private forgetOldest(): void {
-    let next = (this.oldest ??= this.answers.keys()).next()
-    if (next.done === true) next = (this.oldest = this.answers.keys()).next()
+    let next = (this.oldest ??= this.cache.keys()).next()
+    if (next.done === true) next = (this.oldest = this.cache.keys()).next()
     if (next.done !== true) this.forget(next.value)
   }
 
-  private answer(topic: string): RemoteAnswer {
+  private compute(topic: string): RemoteMatches {
     const nodes: Array<number> = []
     const levels: Array<RouteLevel> = []
     this.eachRow(topic, (node, level, filter) => {
@@ -360,8 +360,8 @@ export class RemoteTable {
       foundGroups.length = 0
     }
     return nodes.length === 0
-      ? new RemoteAnswer(this, noNumbers, noLevels, groups)
-      : new RemoteAnswer(this, this.interned(nodes), levels, groups)
+      ? new RemoteMatches(this, noNumbers, noLevels, groups)
+      : new RemoteMatches(this, this.interned(nodes), levels, groups)
   }
 
   /**

@@ -1,6 +1,6 @@
 // Sessions that move to this node. It turns frames and time-outs into events for `step`, and has the actions of the
 // receiving side. A complete session is installed for the client that waits for it, merged into a present session, or
-// adopted without a client. Owned by Takeover. Invariants: each claim is answered once. The former holder gets a
+// adopted without a client. Owned by Takeover. Invariants: each claim gets one response. The former holder gets a
 // confirmation only for data that is on disk here.
 import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
 import { invariant } from "../../otp/invariant.ts"
@@ -32,7 +32,7 @@ interface Arrival extends Move {
   /** True if this node had a session of the client already. Undefined until the registry gets the first part. */
   merges: boolean | undefined
   /** Null: no claim waits for the session. */
-  answer: OnArrival | null
+  onArrival: OnArrival | null
 }
 
 /** The id under which the registry has the session. It differs only if a node of an earlier version sends it. */
@@ -73,27 +73,27 @@ export class Arrivals {
 
   /** True if a claim waits for this move. */
   isAwaited(name: MoveName): boolean {
-    return this.of(name).some(({ answer }) => answer !== null)
+    return this.of(name).some(({ onArrival }) => onArrival !== null)
   }
 
   // --- events ------------------------------------------------------------------------------------------------------
 
   /**
-   * A claim was answered. The node `from` will send the session. If `from` is "", the responsible member knows of no
-   * session.
+   * A claim has got its response. The node `from` will send the session. If `from` is "", the responsible member knows
+   * of no session.
    */
-  granted(clientId: string, token: number, from: string, answer: OnArrival): void {
-    if (from === "" && this.afterOffer(clientId, () => answer("none", token))) return
-    // The session may arrive before the answer, because the answer comes from another node. Or the answer was lost when
-    // a member died, and the new responsible member does not know the session.
-    const unclaimed = this.moves.of(clientId).filter((move) => move.phase === "receiving" && move.answer === null)
+  granted(clientId: string, token: number, from: string, onArrival: OnArrival): void {
+    if (from === "" && this.afterOffer(clientId, () => onArrival("none", token))) return
+    // The session may arrive before the response, because the response comes from another node. Or the response was
+    // lost when a member died, and the new responsible member does not know the session.
+    const unclaimed = this.moves.of(clientId).filter((move) => move.phase === "receiving" && move.onArrival === null)
     const move = from === ""
       ? unclaimed.find(({ head }) => head !== null)
       : unclaimed.find((one) => one.peer === from && one.token === token) ??
         this.expect({ clientId, token, peer: from })
-    if (move !== undefined) move.answer = answer
+    if (move !== undefined) move.onArrival = onArrival
     for (const early of unclaimed) this.checkComplete(early)
-    if (move === undefined) answer("none", token)
+    if (move === undefined) onArrival("none", token)
     // The former holder has just died, and the responsible member did not know it yet.
     else if (!this.options.bus.peers.has(move.peer)) this.moves.fire(move, "failed")
   }
@@ -104,10 +104,10 @@ export class Arrivals {
    */
   private afterOffer(clientId: string, run: () => void): boolean {
     for (const move of this.moves.of(clientId)) {
-      const { answer } = move
-      if (answer === null) continue
-      move.answer = (...arrived) => {
-        answer(...arrived)
+      const { onArrival } = move
+      if (onArrival === null) continue
+      move.onArrival = (...arrived) => {
+        onArrival(...arrived)
         run()
       }
       return true
@@ -145,11 +145,11 @@ export class Arrivals {
    * that the others count it as dead.
    */
   private passEarlyParts(move: Arrival): void {
-    const { answer, clientId, deliveries, head, peer, session, subscriptions } = move
+    const { onArrival, clientId, deliveries, head, peer, session, subscriptions } = move
     if (head?.received === undefined || kindOf(sessionIdOfRow(head.row)) !== "bridge") return
     const { sessions } = this.options
     const isHere = sessions.get(clientId) !== undefined
-    while (deliveries.length >= 2 * earlyPart && (isHere || answer !== null)) {
+    while (deliveries.length >= 2 * earlyPart && (isHere || onArrival !== null)) {
       move.merges ??= isHere
       const part = { ...head, subscriptions, deliveries: deliveries.slice(0, earlyPart), from: { node: peer, session } }
       if (!sessions.transfers.takeEarly(part)) return
@@ -233,15 +233,15 @@ export class Arrivals {
       isComplete: false,
       completeAt: 0,
       merges: undefined,
-      answer: null
+      onArrival: null
     })
   }
 
   private checkComplete(move: Arrival): void {
     const { now, ownership } = this.options
-    const { answer, clientId, completeAt, head, isComplete, peer, phase, token } = move
+    const { onArrival, clientId, completeAt, head, isComplete, peer, phase, token } = move
     if (phase !== "receiving" || !isComplete) return
-    const session = { clientId, token, peer, head, isAwaited: answer !== null, waitedMillis: now() - completeAt }
+    const session = { clientId, token, peer, head, isAwaited: onArrival !== null, waitedMillis: now() - completeAt }
     const event = ownership().decideArrival(session)
     if (event === "wait") return
     this.moves.fire(
@@ -300,7 +300,7 @@ export class Arrivals {
   private askBarriers(move: Arrival): void {
     const { afterMessages, bus, flushRoutes, gaps, listAgain, sessions, signal } = this.options
     const { clientId, merges = false, peer: from, token } = move
-    invariant(move.answer === null, "a claim is answered before its session is confirmed")
+    invariant(move.onArrival === null, "a claim gets a response before its session is confirmed")
     const routes = flushRoutes()
     const session = sessions.get(clientId)
     if (merges) listAgain?.(session?.subscriptions?.topicFilters() ?? [])
@@ -322,23 +322,23 @@ export class Arrivals {
     const { now, ownership, sessions } = this.options
     return {
       install: (move) => {
-        const { answer, clientId, deliveries, head, peer, session, subscriptions, token } = move
+        const { onArrival, clientId, deliveries, head, peer, session, subscriptions, token } = move
         invariant(head !== null && move.isComplete, "only a complete session is installed")
         this.arrived++
-        move.answer = null
+        move.onArrival = null
         move.deliveries = []
         move.merges ??= sessions.get(sessionIdIn(move)) !== undefined
         const state: SessionState = { ...head, subscriptions, deliveries, from: { node: peer, session } }
-        if (answer !== null && sessionIdIn(move) === clientId) return answer(state, token)
+        if (onArrival !== null && sessionIdIn(move) === clientId) return onArrival(state, token)
         // A bridge that has claimed this id must not get the session of a client.
-        answer?.("none", token)
+        onArrival?.("none", token)
         this.adopt(state, token)
       },
       refuse: (move) => this.refuse(move),
       giveUp: (move) => {
-        const { answer, token } = move
-        move.answer = null
-        answer?.("failed", token)
+        const { onArrival, token } = move
+        move.onArrival = null
+        onArrival?.("failed", token)
       },
       askBarriers: (move) => this.askBarriers(move),
       awaitBarriers: (move) => {
@@ -352,7 +352,7 @@ export class Arrivals {
       },
       settle: (move) => {
         // The registry has to open the session before the next claim can take it away.
-        move.answer?.("none", move.token)
+        move.onArrival?.("none", move.token)
         ownership().arrivalDone?.(move)
       }
     }

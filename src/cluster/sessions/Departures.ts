@@ -145,8 +145,8 @@ export class Departures {
     return this.moves.of(clientId).filter(({ phase }) => phase === "asking")
   }
 
-  answered(order: Order): void {
-    for (const move of this.moves.of(order.clientId)) if (move === order) this.moves.fire(move, "answered")
+  onResponse(order: Order): void {
+    for (const move of this.moves.of(order.clientId)) if (move === order) this.moves.fire(move, "responded")
   }
 
   /** The other node does not take the session or its late messages. */
@@ -154,7 +154,7 @@ export class Departures {
     for (const move of this.of(clientId, token)) this.moves.fire(move, "failed")
   }
 
-  /** The other node has written all sent data to disk. Its answer to late messages has no routes. */
+  /** The other node has written all sent data to disk. Its response to late messages has no routes. */
   taken(clientId: string, token: number, routes: SetVersion): void {
     for (const move of this.of(clientId, token)) {
       if (move.sender?.isDone !== true) continue

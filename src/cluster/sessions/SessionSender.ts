@@ -9,7 +9,7 @@ import { forProtocol1, sessionFrame, type SessionPart } from "./sessionFrames.ts
 import type { Move } from "./step.ts"
 import type { MovesOptions } from "./Moves.ts"
 
-/** The answer of a node that has no session to move. */
+/** The response of a node that has no session to move. */
 export const noSession = ({ clientId, token }: Move): SessionPart => (
   { clientId, token, session: 0, none: true, late: false, last: true, head: null, subscriptions: [], deliveries: [] }
 )
@@ -86,7 +86,7 @@ export class SessionSender {
     } else this.read(part.late)
   }
 
-  /** Call this at each tick, because a node whose store has no room does not answer. */
+  /** Call this at each tick, because a node whose store has no room does not respond. */
   askForRoom(): void {
     const { move: { peer }, options: { bus, now }, pause } = this
     if (pause === null || this.isStopped || now() >= pause.until) return

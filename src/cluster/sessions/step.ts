@@ -8,7 +8,7 @@ const departure = [
   ["ordered", "no link", "unreachable", ["suspend", "report"]],
   ["ordered", "doubtful", "asking", []],
   ["ordered", "ready", "detaching", ["detach"]],
-  ["asking", "answered", "ordered", ["consider"]],
+  ["asking", "responded", "ordered", ["consider"]],
   ["asking", "failed", "ordered", ["consider"]],
   ["waiting", "ready", "ordered", ["consider"]],
   ["waiting", "served", "done", ["sendNone", "report"]],

@@ -12,7 +12,7 @@ export const access = section({
       On a network that you do not control, "anywhere" lets everybody use the broker.`,
     refusedSubscriptions: setting("refused_subscriptions", textList("topic filters", isTopicFilter), [], "uniform")`
       Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The
-      answer is SUBACK 0x80 in all versions.`
+      response is SUBACK 0x80 in all versions.`
   }
 })
 

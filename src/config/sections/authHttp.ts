@@ -34,7 +34,7 @@ export const authHttp = section({
   fields: {
     authReq: setting("auth_req", url, "")`
       The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next
-      authenticator. The answer may also be JSON with a "result": {"result": "allow", "deny" or "ignore",
+      authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore",
       "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}.`,
     authReqMethod: setting("auth_req_method", method, "post")`
       "post" (as a form), "get" (in the URL) or "json" (as a JSON body).`,
@@ -61,19 +61,19 @@ export const authHttp = section({
       they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that
       ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service.`,
     timeoutMillis: setting("timeout", duration("100ms", "1m"), "3s")`
-      Time limit for one answer, {range}.`,
+      Time limit for one response, {range}.`,
     poolSize: setting("pool_size", integer(1, 1_000), 32)`
       Requests at the same time, {range}. The authenticator and the rule source have this number each.`,
     maxWaiting: setting("max_waiting", integer(0, 1_000_000), 10_000)`
       Requests that may wait, {range}. A further request fails.`,
     maxAnswerBytes: setting("max_answer", size("1KiB", "1MiB"), "64KiB")`
-      Largest answer, {range}.`,
+      Largest response, {range}.`,
     breakerFailures: setting("breaker_failures", integer(0, 1_000), 5)`
       After this number of failures in a row, the broker sends no requests for breaker_rest. {range}; 0 = never.`,
     breakerRestMillis: setting("breaker_rest", duration("100ms", "10m"), "10s")`
       Length of that pause, {range}.`,
     aclOnFailure: setting("acl_on_failure", choice(["deny", "ignore"]), "deny")`
-      If the rule source gets no answer: "deny" or "ignore" (the next source is asked).`
+      If the rule source gets no response: "deny" or "ignore" (the next source is asked).`
   }
 })
 

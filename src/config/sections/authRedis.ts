@@ -13,7 +13,7 @@ export const authRedis = section({
       "redis://user@host:6379/0", "rediss://…" with TLS, or "…?socket=/run/redis.sock" for a socket file.`,
     ...backendFields,
     authCmd: setting("auth_cmd", template, "HMGET mqtt_user:%u password")`
-      Returns the password, or a list with password and salt. If the answer is empty, the next authenticator is asked.`,
+      Returns the password, or a list with password and salt. If the response is empty, the next authenticator is asked.`,
     passwordHash: setting("password_hash", passwordForm, "plain")`
       As in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt".`,
     superCmd: setting("super_cmd", template, "HGET mqtt_user:%u is_superuser")`

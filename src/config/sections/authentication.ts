@@ -31,7 +31,7 @@ export const authentication = section({
       "anonymous" follows access.anonymous; together with other authenticators it admits only clients without a user
       name.`,
     onFailure: setting("on_failure", choice(["deny", "ignore"]), "deny", "uniform")`
-      If an authenticator fails or does not answer in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore"
+      If an authenticator fails or does not respond in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore"
       (the next authenticator is asked; if none allows the client, it is rejected).`,
     whenRevoked: setting("when_revoked", choice(["disconnect", "keep"]), "disconnect")`
       For connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not
@@ -39,10 +39,10 @@ export const authentication = section({
       no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address
       their listener no longer allows.`,
     timeoutMillis: setting("timeout", duration("100ms", "5m"), "5s")`
-      Time limit for the answer of one authenticator, {range}. listeners.*.connect_timeout limits all authenticators
+      Time limit for the response of one authenticator, {range}. listeners.*.connect_timeout limits all authenticators
       together.`,
     maxWaiting: setting("max_waiting", integer(1, 1_000_000), 10_000)`
-      Clients that may wait for an answer at the same time, {range}. A further client gets CONNACK 0x89 Server busy
+      Clients that may wait for a response at the same time, {range}. A further client gets CONNACK 0x89 Server busy
       (3.x: 3).`,
     hashesAtATime: setting("hashes_at_a_time", integer(1, 64), 2)`
       Passwords checked at the same time, {range}, each on its own thread. Password hashes are slow by design, so this

@@ -77,7 +77,7 @@ export const authorization = section({
       "acl_config" (the original's acl.config), "inline" (lines of such a file, in the list "rules"),
       "mosquitto" (its acl_file), "dynamic_security" (the roles in its
       dynamic-security.json), "toml" (docs/authorization.md), "built_in" (the rules of \`emqttd ctl acl\` in the store),
-      "jwt" (rules from a token or from the answer of an HTTP service; asked first if it is not in the list), "http",
+      "jwt" (rules from a token or from the response of an HTTP service; asked first if it is not in the list), "http",
       "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file with the default
       rules as a start:
         sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }]
@@ -105,7 +105,7 @@ export const authorization = section({
     cacheSize: setting("cache_size", integer(0, 65_536), 32)`
       Topics for which a connection remembers the decision, {range}. About 100 bytes each.`,
     cacheTtlMillis: setting("cache_ttl", duration("0s", "1d"), "1m")`
-      How long a connection keeps an answer of the source "http", {range}. A reload deletes these answers.`
+      How long a connection keeps a response of the source "http", {range}. A reload deletes these responses.`
   }
 })
 

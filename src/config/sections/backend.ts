@@ -32,7 +32,7 @@ export const backendFields = {
   key: setting("key", pemFile, "")`
     As above.`,
   timeoutMillis: setting("timeout", duration("100ms", "1m"), "5s")`
-    Time limit from a request to its answer, including waiting and connecting, {range}.`,
+    Time limit from a request to its response, including waiting and connecting, {range}.`,
   poolSize: setting("pool_size", integer(1, 256), 8)`
     Number of connections, {range}. The authenticator and the rule source have this number each.`,
   maxWaiting: setting("max_waiting", integer(0, 1_000_000), 1_000)`

@@ -58,9 +58,9 @@ const fields = {
   addresses: setting("addresses", addressList("addresses, as in mqtts://broker.example:8883"), [])`
     Where the remote broker is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883),
     ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If
-    there are several, the bridge prefers the first one and uses the next when it does not answer.`,
+    there are several, the bridge prefers the first one and uses the next when it does not respond.`,
   roundRobin: setting("round_robin", trueOrFalse, false)`
-    false: while the bridge uses another address, it returns to the first one as soon as that answers. true: it stays
+    false: while the bridge uses another address, it returns to the first one as soon as that responds. true: it stays
     where it is until the connection ends.`,
   peer: setting("peer", choice(presetNames), "")`
     A cloud service: "aws" (AWS IoT Core), "azure-iot-hub", "event-grid" (Azure Event Grid) or "hivemq-cloud". The
@@ -96,10 +96,10 @@ const fields = {
   verifyName: setting("verify_name", trueOrFalse, true, "trust")`
     false: accepts a certificate for another name. Its CA is still checked.`,
   keepAliveMillis: setting("keep_alive", duration("5s", "18h"), "1m")`
-    The bridge sends something at least this often, {range}. If the remote broker does not answer, the bridge connects
+    The bridge sends something at least this often, {range}. If the remote broker does not respond, the bridge connects
     again.`,
   connectTimeoutMillis: setting("connect_timeout", duration("100ms", "10m"), "10s")`
-    Time limit for each step of connecting: name, TCP, TLS, answer to CONNECT. {range}.`,
+    Time limit for each step of connecting: name, TCP, TLS, response to CONNECT. {range}.`,
   answerTimeoutMillis: setting("answer_timeout", duration("1s", "1h"), "30s")`
     The remote broker has this time to acknowledge a message, {range}. After it, the bridge connects again and repeats
     the message.`,

@@ -94,9 +94,9 @@ export const cluster = section({
     probeIntervalMillis: setting("probe_interval", duration("100ms", "1m"), "1s")`
       Time between two probes: each time the node checks whether one other member is alive. {range}.`,
     probeTimeoutMillis: setting("probe_timeout", duration("50ms", "1m"), "500ms")`
-      If a probe has no answer after this time, other members probe the same member. {range}.`,
+      If a probe has no response after this time, other members probe the same member. {range}.`,
     suspicionTimeoutMillis: setting("suspicion_timeout", duration("500ms", "10m"), "5s", "uniform")`
-      If no member gets an answer, the probed member is suspected. It counts as dead if it does not answer within this
+      If no member gets a response, the probed member is suspected. It counts as dead if it does not respond within this
       time, {range}. In large clusters the time is longer automatically.`,
     heartbeatIntervalMillis: setting("heartbeat_interval", duration("500ms", "1m"), "2s")`
       Time between two heartbeats on a link without other traffic, {range}. A link that is silent for five times as long
@@ -110,7 +110,7 @@ export const cluster = section({
       The longest pause between two attempts to reach a member. {range}.`,
     claimTimeoutMillis: setting("claim_timeout", duration("100ms", "1m"), "5s")`
       When a client connects, the node first asks the other nodes, because one of them may have its session. If there is
-      no answer within this time, the node serves the client without it. {range}.`,
+      no response within this time, the node serves the client without it. {range}.`,
     takeoverTimeoutMillis: setting("takeover_timeout", duration("1s", "10m"), "10s", "uniform")`
       A session moves to the node to which its client connects. If a step of this move takes longer than this time, the
       client continues without the old session and gets the messages from it later. {range}.`,
@@ -141,7 +141,7 @@ export const cluster = section({
       Blocks of deduplication windows, which record the messages that sessions of this node have received.
       Above this number the node drops old blocks, and a merge of two sessions can repeat messages. {range}.`,
     outboxMessages: setting("outbox_messages", integer(1, 10_000_000), 100_000)`
-      Messages stored for one node that does not answer, {range}. They also need memory.`,
+      Messages stored for one node that does not respond, {range}. They also need memory.`,
     outboxBytes: setting("outbox_size", size("1MiB", "64GiB"), "128MiB")`
       Bytes of these messages, {range}.`,
     outboxWhenFull: setting("outbox_when_full", choice(["drop_oldest", "drop_newest"]), "drop_oldest")`

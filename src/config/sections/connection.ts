@@ -30,7 +30,7 @@ export const connection = section({
       Levels of a topic name or filter, {range}; "a/b/c" has three. A deeper one gets DISCONNECT 0x90 Topic Name invalid
       for a PUBLISH, or SUBACK 0x8F Topic Filter invalid (3.1.1: 0x80) for a subscription.`,
     maxTopicLength: setting("max_topic_length", integer(1, 65_535), 65_535, "uniform")`
-      Length of a topic name or filter in bytes, {range} (MQTT's own limit). A longer one gets the same answers as with
+      Length of a topic name or filter in bytes, {range} (MQTT's own limit). A longer one gets the same responses as with
       max_topic_levels.`,
     refusesControl: setting("refuse_control_characters", trueOrFalse, false)`
       true: refuse control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and

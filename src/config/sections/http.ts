@@ -92,7 +92,7 @@ export const http = section({
       {range}. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most
       an eighth of the files that the process may open (ulimit -n).`,
     maxRequests: setting("max_requests", integer(1, 100_000), 400)`
-      Requests that are answered at the same time, {range}. Others get status 503.`,
+      Requests that are served at the same time, {range}. Others get status 503.`,
     maxHeader: setting("max_header", size("1KiB", "1MiB"), "16KiB")`
       Size of the head of a request, {range}. A larger one gets 431.`,
     maxBody: setting("max_body", size("1KiB", "256MiB"), "1MiB")`

@@ -88,8 +88,8 @@ const fields = {
     Connections that the kernel holds until the broker accepts them, {range}, but at most net.core.somaxconn. Further
     clients have to wait.`,
   tcpKeepAliveMillis: setting("tcp_keep_alive", duration("10s", "2h", "0s"), "10m")`
-    TCP keep alive. After this time without traffic the kernel checks whether the client's host still answers. If there
-    is no answer for the same time again, the connection is closed. {range}; "0s" = never. This finds clients that have
+    TCP keep alive. After this time without traffic the kernel checks whether the client's host still responds. If there
+    is no response for the same time again, the connection is closed. {range}; "0s" = never. This finds clients that have
     vanished and use a long MQTT keep alive or none. Raise it for devices that sleep longer and keep their connection.`,
   enabled: setting("enabled", trueOrFalse, true)`
     false: this listener stays closed.`,

@@ -14,7 +14,7 @@ export const overload = section({
       Connections of all listeners together, {range}; 0 = only the listeners' own limits. A further client gets CONNACK
       0x97 Quota exceeded (3.x: 3).`,
     maxHandshakes: setting("max_handshakes", integer(1, 1_000_000), 20_000)`
-      Connections whose CONNECT has no answer yet, {range}, including TLS handshakes. A further client gets CONNACK 0x97
+      Connections whose CONNECT has no response yet, {range}, including TLS handshakes. A further client gets CONNACK 0x97
       Quota exceeded (3.x: 3), or is disconnected if its TLS handshake has not begun. Raise it if many distant clients
       reconnect at once.`,
     maxHandshakesPerAddress: setting("max_handshakes_per_address", integer(0, 1_000_000), 5_000)`

@@ -6,7 +6,7 @@ import { isTree, type Tree } from "../SettingsSource.ts"
 import { hidden, shownAddress } from "../shownAddress.ts"
 
 const policies = ["pass", "drop", "refuse"] as const
-/** Decides about a message, a client or a subscription if a plugin gives no answer. */
+/** Decides about a message, a client or a subscription if a plugin gives no response. */
 export type PluginPolicy = (typeof policies)[number]
 
 export const plugins = section({

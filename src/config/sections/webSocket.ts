@@ -26,7 +26,7 @@ const wsAllowedOrigins = textList(
 export const webSocketFields = {
   path: setting("path", paths, ["/mqtt", "/"])`
     The path of the URL, as in ws://host:8083/mqtt, or a list of paths. MQTT.js asks for "/" if its URL has no path. A
-    request for another path gets HTTP 404, and a request without WebSocket gets 426. Both answers explain what this
+    request for another path gets HTTP 404, and a request without WebSocket gets 426. Both responses explain what this
     port is.`,
   wsRequireSubprotocol: setting("ws_require_subprotocol", trueOrFalse, true)`
     true: clients must offer the subprotocol "mqtt" ("mqttv3.1.1" and "mqttv3.1" also count), as MQTT requires. Others

@@ -41,13 +41,13 @@ export interface Connecting {
 type Allowed = Extract<Verdict, { readonly _tag: "Allow" }>
 
 /**
- * `Awaited` and `Send` say that the answer comes later: from an authenticator, or from the client in an AUTH packet.
+ * `Awaited` and `Send` say that the result comes later: from an authenticator, or from the client in an AUTH packet.
  */
-type Answer = Verdict | EnhancedStep | Awaited
+type AuthStep = Verdict | EnhancedStep | Awaited
 
 interface AskedPlugins {
   waits: boolean
-  isAnswered: boolean
+  hasResult: boolean
   refusal: Refusal | undefined
 }
 
@@ -78,11 +78,11 @@ export class ConnectAttempt {
   passed = 0
   /** Set for a client that names an authentication method. The connection keeps it after CONNACK. */
   enhanced: EnhancedAuth | null = null
-  /** An answer that has come later. */
-  private answer: Verdict | EnhancedStep | undefined = undefined
+  /** A result that has come later. */
+  private result: Verdict | EnhancedStep | undefined = undefined
   private chain: Authentication | undefined = undefined
   private awaited: Awaited | undefined = undefined
-  /** Set once the plugins have been asked. `waits` is true if the checks continue when their answer arrives. */
+  /** Set once the plugins have been asked. `waits` is true if the checks continue when their result arrives. */
   private asked: AskedPlugins | undefined = undefined
 
   constructor(packet: Connect, listener: ListenerSettings, connection: Connecting) {
@@ -93,44 +93,44 @@ export class ConnectAttempt {
     this.connection = connection
   }
 
-  /** Asks who the client is. The check calls this again when a later answer is there. */
-  authenticate(): Answer {
-    if (this.answer === undefined) return this.ask()
+  /** Asks who the client is. The check calls this again when a later result is there. */
+  authenticate(): AuthStep {
+    if (this.result === undefined) return this.ask()
     this.awaited = undefined
-    return this.asOfNow(this.answer)
+    return this.asOfNow(this.result)
   }
 
-  /** Asks the plugins whether the client may connect. The check calls this again when a later answer is there. */
+  /** Asks the plugins whether the client may connect. The check calls this again when a later result is there. */
   askPlugins(): Refusal | Awaited | undefined {
     const { clientHooks } = this.connection.services
     if (this.asked === undefined) {
       if (clientHooks.connecting === null) return undefined
-      const asked: AskedPlugins = this.asked = { waits: false, isAnswered: false, refusal: undefined }
+      const asked: AskedPlugins = this.asked = { waits: false, hasResult: false, refusal: undefined }
       clientHooks.connecting(this.subject, (refusal) => {
         asked.refusal = refusal
-        asked.isAnswered = true
+        asked.hasResult = true
         if (asked.waits) this.connection.wake()
       })
     }
-    this.asked.waits = !this.asked.isAnswered
+    this.asked.waits = !this.asked.hasResult
     return this.asked.waits ? { _tag: "Awaited", cancel: () => {} } : this.asked.refusal
   }
 
-  /** The client has answered in an exchange of AUTH packets. Throws ProtocolError. */
+  /** The client has responded in an exchange of AUTH packets. Throws ProtocolError. */
   onAuth(packet: Auth): void {
-    this.answer = this.enhanced?.onAuth(packet)
+    this.result = this.enhanced?.onAuth(packet)
   }
 
-  /** An authenticator or a plugin has not answered yet. */
+  /** An authenticator or a plugin has not responded yet. */
   get isAwaited(): boolean {
-    if (this.asked !== undefined) return this.asked.waits && !this.asked.isAnswered
-    return this.awaited !== undefined && this.answer === undefined
+    if (this.asked !== undefined) return this.asked.waits && !this.asked.hasResult
+    return this.awaited !== undefined && this.result === undefined
   }
 
-  /** An authenticator or a plugin has answered, and the checks have not continued yet. */
-  get isAnswered(): boolean {
-    if (this.asked !== undefined) return this.asked.waits && this.asked.isAnswered
-    return this.awaited !== undefined && this.answer !== undefined
+  /** An authenticator or a plugin has responded, and the checks have not continued yet. */
+  get hasResult(): boolean {
+    if (this.asked !== undefined) return this.asked.waits && this.asked.hasResult
+    return this.awaited !== undefined && this.result !== undefined
   }
 
   /** The client id that the client or its certificate gives. "": the broker has made one. */
@@ -161,7 +161,7 @@ export class ConnectAttempt {
     return this.isNameCertified && subject.by === "anonymous" ? { ...subject, owner: `user ${userName}` } : subject
   }
 
-  private ask(): Answer {
+  private ask(): AuthStep {
     const { connect, connection: { services }, credentials } = this
     this.names = credentials
     if (connect.authenticationMethod !== undefined) {
@@ -169,15 +169,15 @@ export class ConnectAttempt {
       return this.enhanced.begin()
     }
     const chain = chainFor(services.authentication, this.listener.name)
-    const answer = chain.ask(credentials, (verdict) => {
-      this.answer = verdict
+    const result = chain.ask(credentials, (verdict) => {
+      this.result = verdict
       this.connection.wake()
     })
-    if (answer._tag === "Awaited") {
+    if (result._tag === "Awaited") {
       this.chain = chain
-      this.awaited = answer
+      this.awaited = result
     }
-    return answer
+    return result
   }
 
   private get credentials(): Credentials {
@@ -197,15 +197,15 @@ export class ConnectAttempt {
     }
   }
 
-  /** A reload may have replaced the chain while it was answering. Then the new chain has to agree. */
-  private asOfNow(answer: Verdict | EnhancedStep): Verdict | EnhancedStep {
+  /** A reload may have replaced the chain while it was responding. Then the new chain has to agree. */
+  private asOfNow(result: Verdict | EnhancedStep): Verdict | EnhancedStep {
     const chain = chainFor(this.connection.services.authentication, this.listener.name)
-    if (answer._tag !== "Allow" || this.chain === undefined || chain === this.chain) return answer
+    if (result._tag !== "Allow" || this.chain === undefined || chain === this.chain) return result
     const { credentials } = this
-    const { by, superuser } = answer
-    const clientId = answer.clientId ?? credentials.clientId
-    const userName = checkedUserName(credentials, answer)
-    if (chain.stillAllows(by, { ...credentials, clientId, userName, superuser })) return answer
+    const { by, superuser } = result
+    const clientId = result.clientId ?? credentials.clientId
+    const userName = checkedUserName(credentials, result)
+    if (chain.stillAllows(by, { ...credentials, clientId, userName, superuser })) return result
     return { _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason: `${by} does not allow it any more`, by: "" }
   }
 }

@@ -14,7 +14,7 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import type { Refusal } from "../Refusal.ts"
 
-/** The client gets this AUTH packet, and has to answer it unless the exchange is over. */
+/** The client gets this AUTH packet, and has to respond to it unless the exchange is over. */
 export interface AuthToSend {
   readonly _tag: "Send"
   readonly bytes: Uint8Array
@@ -31,7 +31,7 @@ interface Claims {
   readonly credentials: Credentials
 }
 
-/** The client gets the same answer for every error. The log has the reason. */
+/** The client gets the same response for every error. The log has the reason. */
 const failed: EnhancedStep = { _tag: "Refused", reasonCode: ReasonCode.NotAuthorized, reason: "not authenticated" }
 
 export class EnhancedAuth {

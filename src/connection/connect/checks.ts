@@ -9,14 +9,14 @@ import { controlCharacter, hasControl, haveControl } from "../../mqtt/controlCha
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels } from "../../mqtt/Topic.ts"
 import { mountedConnect, mountpointFor } from "../../session/mountpoint.ts"
-import { acceptance, fittingConnack } from "../answers.ts"
 import type { Refusal } from "../Refusal.ts"
+import { acceptance, fittingConnack } from "../responses.ts"
 import { expiryOfInterval } from "../sessionExpiry.ts"
 import { checkOwnBridge } from "./checkOwnBridge.ts"
 import type { ConnectAttempt } from "./ConnectAttempt.ts"
 import type { AuthToSend } from "./EnhancedAuth.ts"
 
-/** `Awaited` and `Send` stop the list until authentication has an answer. Then the same check runs again. */
+/** `Awaited` and `Send` stop the list until authentication has a result. Then the same check runs again. */
 export type CheckResult = Refusal | Awaited | AuthToSend | undefined
 
 type Check = (attempt: ConnectAttempt) => CheckResult
@@ -153,15 +153,15 @@ function checkBans({ clientId, connection: { services, socket }, userName }: Con
 
 /** [MQTT-3.1.4-2] [MQTT5-3.1.4-2] The client gets only the reason code and its name. The log has the details. */
 function authenticate(attempt: ConnectAttempt): CheckResult {
-  const answer = attempt.authenticate()
-  if (answer._tag === "Deny") return { ...answer, reasonForClient: reasonName(answer.reasonCode) }
-  if (answer._tag !== "Allow") return answer
-  attempt.allowed = answer
+  const result = attempt.authenticate()
+  if (result._tag === "Deny") return { ...result, reasonForClient: reasonName(result.reasonCode) }
+  if (result._tag !== "Allow") return result
+  attempt.allowed = result
   attempt.userName = checkedUserName(
     { userName: attempt.connect.username, isNameCertified: attempt.isNameCertified },
-    answer
+    result
   )
-  attempt.clientId = answer.clientId ?? attempt.clientId
+  attempt.clientId = result.clientId ?? attempt.clientId
   return undefined
 }
 

@@ -1,5 +1,5 @@
 // Leads a client from its CONNECT to the request for its session. It runs the checks, and sends AUTH packets if the
-// client has to prove its identity. The connection calls this with the CONNECT, and again when an answer is there.
+// client has to prove its identity. The connection calls this with the CONNECT, and again when a result is there.
 // Invariant: the session is requested once, and only after all checks have passed.
 import type { Subject } from "../../access/rules/Rule.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"

@@ -1,7 +1,7 @@
 // The receiving half of a connection. It decodes each PUBLISH, checks it against the limits of the connection,
 // publishes it and acknowledges it. It also makes sure that a QoS 2 message is published once. Plain code, owned by one
 // Connection or by the RemoteConnection of a bridge, and called inside its turn.
-// Invariant: acknowledgements leave in the order of the packets that they answer [MQTT-4.6.0-2] [MQTT-4.6.0-3].
+// Invariant: acknowledgements leave in the order of the packets that they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision, Subject } from "../../access/rules/Rule.ts"
 import { unmountedTopic } from "../../access/rules/Rule.ts"
@@ -18,16 +18,16 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { HookResult, Hooks } from "../../publish/MessageHooks.ts"
 import { originOf } from "../../publish/originOf.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
-import { Answer } from "../../publish/Source.ts"
+import { AckMode } from "../../publish/Source.ts"
 import type { SessionHandle } from "../../session/ClientConnection.ts"
 import type { Outlet } from "../../session/outgoing/Outlet.ts"
 import type { Translation } from "../../session/Translation.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
-import { AnswerGate, type AnswerType, type WaitingAnswer } from "./AnswerGate.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
+import type { FrameSource } from "../takeFrames.ts"
+import { AckGate, type AckType, type WaitingAck } from "./AckGate.ts"
 import { rateQuota } from "./OwnerRates.ts"
 import { PublishRate, type RateOwner, sameRates } from "./PublishRate.ts"
-import type { FrameSource } from "../takeFrames.ts"
 import { type PublishHandler, type Received, WaitingPublishes } from "./WaitingPublishes.ts"
 
 /** The connection that an Incoming belongs to. */
@@ -50,10 +50,10 @@ const aboveRate = refusedWith(ReasonCode.QuotaExceeded)
 export class Incoming implements PublishHandler, RateOwner {
   readonly permissions: Permissions
   readonly mountpoint: string
-  readonly answer: Answer
+  readonly ackMode: AckMode
   readonly isLocal = false
-  /** Exists only while answers wait. */
-  private gate: AnswerGate | null = null
+  /** Exists only while acks wait. */
+  private gate: AckGate | null = null
   private readonly owner: Publisher & Waiter
   private readonly journal: Journal
   /**
@@ -62,7 +62,7 @@ export class Incoming implements PublishHandler, RateOwner {
    */
   private refused = false
   private awaitsRoom = false
-  /** The gate was full when the last answer was put into it. */
+  /** The gate was full when the last ack was put into it. */
   private heldUp = false
   private readonly hooks: Hooks
   private readonly times: PublishTimes
@@ -80,7 +80,7 @@ export class Incoming implements PublishHandler, RateOwner {
   /** Null: the client may publish as fast as it can. */
   private rate: PublishRate | null
 
-  /** `connection` is woken when held answers may go: it calls `release`. */
+  /** `connection` is woken when held acks may go: it calls `release`. */
   constructor(
     services: ConnectionServices,
     session: SessionHandle,
@@ -96,7 +96,7 @@ export class Incoming implements PublishHandler, RateOwner {
     this.session = session
     this.outlet = connection.outlet
     this.version = connection.version
-    this.answer = connection.version === 5 ? Answer.ReasonCode : Answer.Acknowledgement
+    this.ackMode = connection.version === 5 ? AckMode.ReasonCode : AckMode.Acknowledgement
     this.origin = originOf(connection.subject, connection.sessionId)
     this.mountpoint = connection.mountpoint
     this.decoder = new PublishDecoder(services.topics, services.publishLimits)
@@ -209,7 +209,7 @@ export class Incoming implements PublishHandler, RateOwner {
     return tooFast
   }
 
-  /** Publishes and acknowledges a message. Returns false if access rules or plugins have not answered yet. */
+  /** Publishes and acknowledges a message. Returns false if access rules or plugins have not responded yet. */
   private handle(
     message: Message,
     packetIdentifier: number,
@@ -217,7 +217,7 @@ export class Incoming implements PublishHandler, RateOwner {
     hookResult: HookResult | undefined
   ): boolean {
     const qos = message.qos
-    // [MQTT-3.3.4-1] [MQTT5-3.3.4-1] QoS 0 gets no answer, QoS 1 gets PUBACK, QoS 2 gets PUBREC.
+    // [MQTT-3.3.4-1] [MQTT5-3.3.4-1] QoS 0 gets no ack, QoS 1 gets PUBACK, QoS 2 gets PUBREC.
     if (qos === 2 && !this.beginsExchange(packetIdentifier)) return true
     // [MQTT-4.3.2-2] [MQTT5-4.3.2-4] [MQTT5-4.3.2-5] With QoS 1, each PUBLISH is a new message, even with the DUP flag.
     const result = tooFast ? aboveRate : this.publish(message, hookResult)
@@ -236,7 +236,7 @@ export class Incoming implements PublishHandler, RateOwner {
     const known = awaitingPubrel.release(packetIdentifier)
     if (!known) this.services.counters.acknowledgementMissed(PacketType.Pubrel)
     // [MQTT-4.3.3-2] [MQTT5-4.3.3-11] [MQTT5-4.3.3-12] [MQTT5-4.3.3-13] Every PUBREL gets a PUBCOMP with success. A
-    // client repeats PUBREL if PUBCOMP was lost. With the answer 0x92 it would report the publish as failed.
+    // client repeats PUBREL if PUBCOMP was lost. With the reason code 0x92 it would report the publish as failed.
     // From here on the client may use the identifier for a new message. The release has to be on disk before PUBCOMP
     // leaves: otherwise the new message would count as a duplicate after a crash.
     this.confirm(PacketType.Pubcomp, packetIdentifier, known ? awaitingPubrel.changedIn : 0)
@@ -247,7 +247,7 @@ export class Incoming implements PublishHandler, RateOwner {
     return this.owner.reasonAsClient !== undefined
   }
 
-  get holdsAnswers(): boolean {
+  get holdsAcks(): boolean {
     return this.gate !== null
   }
 
@@ -260,7 +260,7 @@ export class Incoming implements PublishHandler, RateOwner {
 
   /**
    * A QoS 2 message is published at its first PUBLISH. Until PUBREL arrives, another PUBLISH with the same identifier is
-   * a duplicate: this function answers it and returns false.
+   * a duplicate: this function acknowledges it and returns false.
    */
   private beginsExchange(packetIdentifier: number): boolean {
     const { awaitingPubrel } = this.session
@@ -367,7 +367,7 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /**
-   * True while the broker reads nothing from the client: too many answers wait, the store has no room, or the client
+   * True while the broker reads nothing from the client: too many acks wait, the store has no room, or the client
    * publishes too fast.
    */
   get isFull(): boolean {
@@ -380,7 +380,7 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /**
-   * Sends the answers whose batches are committed. Returns false if the client has to be disconnected, because an MQTT
+   * Sends the acks whose batches are committed. Returns false if the client has to be disconnected, because an MQTT
    * 3 client cannot be told that the store refuses its message.
    */
   release(): boolean {
@@ -391,7 +391,7 @@ export class Incoming implements PublishHandler, RateOwner {
     if (this.journal.failing !== null && !this.refuseHeld(gate)) return false
     gate.release((type, packetIdentifier, reasonCode, arrivedAt) => {
       this.write(type, packetIdentifier, reasonCode)
-      if (arrivedAt !== 0) this.times.answered(arrivedAt)
+      if (arrivedAt !== 0) this.times.onAck(arrivedAt)
     }, this.awaitsLease)
     if (gate.isEmpty) this.gate = null
     return true
@@ -409,7 +409,7 @@ export class Incoming implements PublishHandler, RateOwner {
     if (waits) this.journal.wait(this.owner)
   }
 
-  private refuseHeld(gate: AnswerGate): boolean {
+  private refuseHeld(gate: AckGate): boolean {
     if (this.version !== 5 || this.isOfBridge) return !gate.waitsForStore
     for (const packetIdentifier of gate.refuse(ReasonCode.QuotaExceeded, this.isDurable)) {
       // [MQTT5-4.3.3-9] The identifier of a refused message is free again.
@@ -418,7 +418,7 @@ export class Incoming implements PublishHandler, RateOwner {
     return true
   }
 
-  /** Sends PUBACK or PUBREC, at once or when the store has committed `batch` and the other nodes have answered. */
+  /** Sends PUBACK or PUBREC, at once or when the store has committed `batch` and the other nodes have responded. */
   private acknowledge(message: Message, packetIdentifier: number, result: PublishResult, batch: number): void {
     const { forward, reasonCode, recorded } = result
     const type = message.qos === 1 ? PacketType.Puback : PacketType.Pubrec
@@ -428,20 +428,20 @@ export class Incoming implements PublishHandler, RateOwner {
     }
     const { arrivedAt } = this
     if (forward === null && this.isFree(batch)) {
-      if (arrivedAt !== 0) this.times.answered(arrivedAt)
+      if (arrivedAt !== 0) this.times.onAck(arrivedAt)
       return this.write(type, packetIdentifier, reasonCode)
     }
     this.hold({ type, packetIdentifier, reasonCode, batch, recorded, forward, arrivedAt })
   }
 
   /** Sends an acknowledgement with success, at once or when the store has committed `batch`. */
-  private confirm(type: AnswerType, packetIdentifier: number, batch: number): void {
+  private confirm(type: AckType, packetIdentifier: number, batch: number): void {
     const reasonCode = ReasonCode.Success
     if (this.isFree(batch)) return this.write(type, packetIdentifier, reasonCode)
     this.hold({ type, packetIdentifier, reasonCode, batch, recorded: undefined, forward: null, arrivedAt: 0 })
   }
 
-  /** True if an answer may leave at once: its batch is committed, and no earlier answer waits. */
+  /** True if an ack may leave at once: its batch is committed, and no earlier ack waits. */
   private isFree(batch: number): boolean {
     return this.gate === null && batch <= this.journal.committed && !this.awaitsLease
   }
@@ -455,15 +455,15 @@ export class Incoming implements PublishHandler, RateOwner {
     return this.journal.failing !== null || this.journal.isOverQuota
   }
 
-  private hold(answer: WaitingAnswer): void {
-    this.gate ??= new AnswerGate(this.journal, this.owner, this.services.settings.store.maxHeldAnswers)
-    this.gate.hold(answer)
+  private hold(ack: WaitingAck): void {
+    this.gate ??= new AckGate(this.journal, this.owner, this.services.settings.store.maxHeldAnswers)
+    this.gate.hold(ack)
     if (this.awaitsLease) this.owner.wake()
     if (!this.heldUp && this.gate.isFull) this.services.counters.connections_held_total++
     this.heldUp = this.gate.isFull
   }
 
-  private write(type: AnswerType, packetIdentifier: number, reasonCode: number): void {
+  private write(type: AckType, packetIdentifier: number, reasonCode: number): void {
     this.services.counters.packetSent(type)
     const output = this.outlet.arena.output
     output.reserve(8)

@@ -6,7 +6,7 @@ import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
-import { type HookResult, type MessageHooks, whenHookAnswers } from "../../publish/MessageHooks.ts"
+import { type HookResult, type MessageHooks, whenHookDecides } from "../../publish/MessageHooks.ts"
 import { isAllowed } from "../../publish/publish.ts"
 import type { Source } from "../../publish/Source.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
@@ -42,7 +42,7 @@ export class WaitingPublishes {
   private readonly handler: PublishHandler
   private readonly connection: FrameSource
   private readonly packets: Array<Received>
-  /** The answers of the plugins, by the position of the packet. The last packet may have none. */
+  /** The results of the plugins, by the position of the packet. The last packet may have none. */
   private results: ReadonlyArray<HookResult> = []
   private handled = 0
   /** Deals with the packet or the error that has ended the batch. */
@@ -58,7 +58,7 @@ export class WaitingPublishes {
   /** Waits for the step of `publish` that has returned `later`, and then publishes the message again. */
   wait(): void {
     const { hooks } = this.services.publish
-    this.connection.awaitAnswers(() => this.goOn(), (done) => whenHookAnswers(hooks, this.handler, done))
+    this.connection.awaitResults(() => this.goOn(), (done) => whenHookDecides(hooks, this.handler, done))
   }
 
   /** Reads the PUBLISH packets that follow the first one, and gives their messages to the plugins together. */
@@ -72,7 +72,7 @@ export class WaitingPublishes {
       wake?.()
     })
     if (isDone) return this.goOn()
-    this.connection.awaitAnswers(() => this.goOn(), (done) => {
+    this.connection.awaitResults(() => this.goOn(), (done) => {
       wake = done
       return () => {
         wake = undefined
@@ -125,9 +125,9 @@ export class WaitingPublishes {
     const { handler, packets } = this
     for (let next = packets[this.handled]; next !== undefined; next = packets[this.handled]) {
       if (!handler.handleReceived(next, this.results[this.handled])) return this.wait()
-      // An answer that was fetched for this message does not hold for the next one.
+      // A result that was fetched for this message does not hold for the next one.
       handler.permissions?.settle()
-      // If no answer is missing, `wait` only lets other clients have their turn.
+      // If no result is missing, `wait` only lets other clients have their turn.
       if (++this.handled < packets.length && this.services.scheduler.spend(stepsPerPacket)) return this.wait()
     }
     this.afterwards?.()

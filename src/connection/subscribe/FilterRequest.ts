@@ -1,7 +1,7 @@
-// One SUBSCRIBE or UNSUBSCRIBE until its answer. The packet is read, checked by the access rules and given to the
+// One SUBSCRIBE or UNSUBSCRIBE until its ack. The packet is read, checked by the access rules and given to the
 // session in portions, so that a packet with 100,000 filters does not hold up other clients. The specification allows
 // it: a packet counts as one packet for each filter [MQTT-3.8.4-4] [MQTT-3.10.4-6]. The connection reads no other
-// packet meanwhile. Invariants: the session gets nothing before the whole packet was read; the client gets one answer,
+// packet meanwhile. Invariants: the session gets nothing before the whole packet was read; the client gets one ack,
 // after the last portion.
 import type { ProtocolVersion, Subscribe, Unsubscribe } from "../../mqtt/Packet.ts"
 import type { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
@@ -10,14 +10,14 @@ import type { SubscribingHook } from "../../session/access/SubscribingHook.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../../session/ClientConnection.ts"
 import { mountUnsubscribe } from "../../session/mountpoint.ts"
 import { withStreamRequests } from "../../session/streams/streamRequests.ts"
-import { requestAnswer } from "../answers.ts"
+import { isForBridge } from "../../session/subscriptions/isForBridge.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import type { Incoming } from "../publish/Incoming.ts"
-import { isForBridge } from "../../session/subscriptions/isForBridge.ts"
-import { withoutAnswer } from "./autoSubscribe.ts"
+import { requestAck } from "../responses.ts"
+import type { RuleAsking } from "../RuleAsking.ts"
+import { withoutAck } from "./autoSubscribe.ts"
 import { permitted } from "./permitted.ts"
 import { rewritten } from "./rewritten.ts"
-import type { RuleAsking } from "../RuleAsking.ts"
 
 /** How many filters are read at a time, and how many the session gets at a time. */
 const filtersRead = 1_024
@@ -36,7 +36,7 @@ type Decoder = Pick<RequestDecoder, "packet" | "read">
 
 const noBytes = new Uint8Array(0)
 
-type Answer = Extract<ConnectionEvent, { readonly _tag: "Subscribed" | "Unsubscribed" }>
+type Ack = Extract<ConnectionEvent, { readonly _tag: "Subscribed" | "Unsubscribed" }>
 
 export class FilterRequest {
   private readonly connection: Requester
@@ -54,7 +54,7 @@ export class FilterRequest {
   private portion: Subscribe | Unsubscribe | undefined = undefined
   /** The same portion as the client wrote it. */
   private written: Subscribe | Unsubscribe | undefined = undefined
-  /** The number of filters that the session has answered. */
+  /** The number of filters that the session has acknowledged. */
   private done = 0
   private readonly reasonCodes: Array<number> = []
 
@@ -84,14 +84,14 @@ export class FilterRequest {
     else this.connection.wake()
   }
 
-  /** The session has answered a portion. Returns the bytes for the client after the last one. */
-  take(answer: Answer): Uint8Array | undefined {
+  /** The session has acknowledged a portion. Returns the bytes for the client after the last one. */
+  take(ack: Ack): Uint8Array | undefined {
     if (!this.asksMore) {
-      if (answer.packetIdentifier === withoutAnswer) return noBytes
-      const whole = this.done === 0 ? answer : { ...answer, reasonCodes: [...this.reasonCodes, ...answer.reasonCodes] }
-      return requestAnswer(whole, this.connection.version)
+      if (ack.packetIdentifier === withoutAck) return noBytes
+      const whole = this.done === 0 ? ack : { ...ack, reasonCodes: [...this.reasonCodes, ...ack.reasonCodes] }
+      return requestAck(whole, this.connection.version)
     }
-    this.reasonCodes.push(...answer.reasonCodes)
+    this.reasonCodes.push(...ack.reasonCodes)
     this.done += filtersAsked
     this.portion = this.written = undefined
     this.ask()
@@ -123,8 +123,8 @@ export class FilterRequest {
     const { connection } = this
     let refused: ReadonlySet<number> | undefined
     let wake: (() => void) | undefined
-    subscribing(connection.subject, allowed.subscriptions, (answer) => {
-      refused = answer
+    subscribing(connection.subject, allowed.subscriptions, (result) => {
+      refused = result
       wake?.()
     })
     const goOn = (): void => this.subscribe(without(allowed, refused))

@@ -5,7 +5,7 @@ import type { Subscribe } from "../../mqtt/Packet.ts"
 import { logUnfit } from "./rewritten.ts"
 
 /** No client can send this packet identifier [MQTT-2.3.1-1]. */
-export const withoutAnswer = 0
+export const withoutAck = 0
 
 const templates = new WeakMap<object, TopicTemplate>()
 
@@ -33,7 +33,7 @@ export const autoSubscribe = (client: Parameters<typeof logUnfit>[0]): Subscribe
   })
   return subscriptions.length === 0 ? undefined : {
     _tag: "Subscribe",
-    packetIdentifier: withoutAnswer,
+    packetIdentifier: withoutAck,
     subscriptions,
     subscriptionIdentifier: 0,
     userProperties: [],

@@ -1,6 +1,6 @@
 // Makes the permissions of a connection, and asks them about the filters of a SUBSCRIBE. Plain functions. The access
 // rules see topics as the client writes them, without the mount point, as in the original. Invariant: a denied filter
-// is marked and answered with 0x87 (3.1.1: 0x80). The other filters are not changed.
+// is marked and gets 0x87 (3.1.1: 0x80). The other filters are not changed.
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
@@ -14,7 +14,7 @@ interface Asking {
   readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
   readonly sessionId: string
   readonly mountpoint: string
-  /** The connection owns this object and uses it to wait for answers of the rules. */
+  /** The connection owns this object and uses it to wait for results of the rules. */
   readonly asking: { readonly permissions: Permissions }
 }
 
@@ -42,7 +42,7 @@ export const permitted = (
     () => packet.subscriptions,
     (one) => decisionOn(one, permissions)
   )
-  // All filters are checked first, so that their answers are fetched together.
+  // All filters are checked first, so that their results are fetched together.
   if (decisions === undefined || decisions.includes(awaited)) return undefined
   const asked = subject.isBridge === true ? { ...packet, subscriptions: packet.subscriptions.map(ofBridge) } : packet
   const isPlain = decisions.every(isPlainlyAllowed)

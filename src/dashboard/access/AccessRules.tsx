@@ -36,8 +36,8 @@ const add = (field: Fields) => {
 
 export const AccessRules = () => {
   const pages = usePages()
-  const answer = useLive<RulesPage>(withQuery("rules/page", { skip: pages.after }))
-  const { rules, total } = answer.value ?? {}
+  const response = useLive<RulesPage>(withQuery("rules/page", { skip: pages.after }))
+  const { rules, total } = response.value ?? {}
   const end = Number(pages.after ?? 0) + (rules?.length ?? 0)
   const adding = (
     <Action words={t.add} run={add}>
@@ -54,7 +54,7 @@ export const AccessRules = () => {
     <Card title={t.title} count={total} command={ctl("acl", "list")} tools={adding}>
       {Boolean(total) && <InactiveNote subject="rules" />}
       <Table
-        answer={answer}
+        response={response}
         rows={rules}
         keyOf={(row) => String(row.number)}
         empty={t.none}

@@ -1,6 +1,6 @@
 // Asks the broker whether a client may publish or subscribe, and shows the access rule that decides.
 import { useState } from "preact/hooks"
-import type { AccessAnswer } from "../../manage/accessRules/api.ts"
+import type { AccessResult } from "../../manage/accessRules/api.ts"
 import { ask, withQuery } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -13,15 +13,15 @@ const c = texts.columns
 const names = ["user_name", "action", "topic", "client_id", "address", "listener"]
 
 export const AccessTest = () => {
-  const [answer, setAnswer] = useState<AccessAnswer>()
+  const [response, setResponse] = useState<AccessResult>()
   const run = async (field: Fields) => {
-    setAnswer(undefined)
+    setResponse(undefined)
     const query = Object.fromEntries(names.map((name) => [name, field(name) || undefined]))
-    setAnswer(await ask<AccessAnswer>(withQuery("rules/test", query)))
+    setResponse(await ask<AccessResult>(withQuery("rules/test", query)))
   }
   return (
     <Card title={t.title}>
-      <div onInput={() => setAnswer(undefined)}>
+      <div onInput={() => setResponse(undefined)}>
         <Form verb={t.check} run={run}>
           <Field label={c.user} name="user_name" placeholder={texts.testClient.anonymous} />
           <Field label={c.action} name="action" options={["publish", "subscribe"]} />
@@ -30,10 +30,10 @@ export const AccessTest = () => {
           <Field label={c.address} name="address" placeholder="127.0.0.1" />
           <Field label={c.listener} name="listener" placeholder="tcp" />
           <p class="hint" role="status">
-            {answer && (
+            {response && (
               <>
-                <Badge tone={answer.allowed ? "good" : "bad"}>{answer.allowed ? t.allowed : t.denied}</Badge>{" "}
-                <Text of={t.by(answer.by)} />
+                <Badge tone={response.allowed ? "good" : "bad"}>{response.allowed ? t.allowed : t.denied}</Badge>{" "}
+                <Text of={t.by(response.by)} />
               </>
             )}
           </p>

@@ -34,8 +34,8 @@ export const addBan = async (kind: string, value: string, field: Fields): Promis
 }
 
 export const Bans = () => {
-  const answer = useLive<BansPage>(withQuery("bans", { limit }))
-  const { bans, total } = answer.value ?? {}
+  const response = useLive<BansPage>(withQuery("bans", { limit }))
+  const { bans, total } = response.value ?? {}
   const adding = (
     <Action words={t.add} isDangerous run={(field) => addBan(field("kind"), field("value"), field)}>
       <Field label={t.kind} name="kind" options={t.kinds} />
@@ -46,7 +46,7 @@ export const Bans = () => {
   return (
     <Card title={t.title} count={total} command={ctl("bans", "list")} tools={adding}>
       <Table
-        answer={answer}
+        response={response}
         rows={bans}
         keyOf={(row) => `${row.kind} ${row.value}`}
         empty={t.none}

@@ -17,7 +17,7 @@ const perPage = 20
 
 export const Keys = () => {
   const pages = usePages()
-  const answer = useLive<KeysPage>(withQuery("keys", { limit: perPage, after: pages.after }))
+  const response = useLive<KeysPage>(withQuery("keys", { limit: perPage, after: pages.after }))
   const [added, setAdded] = useState<AddedKey>()
   const add = async (field: Fields) => {
     const key = { name: field("name"), role: field("role"), milliseconds: Number(field("days")) * 86_400_000 || null }
@@ -31,7 +31,7 @@ export const Keys = () => {
     </Action>
   )
   return (
-    <Card title={t.title} count={answer.value?.total} command={ctl("keys", "list")} tools={adding}>
+    <Card title={t.title} count={response.value?.total} command={ctl("keys", "list")} tools={adding}>
       {added && (
         <div class="note good">
           {t.once}
@@ -39,8 +39,8 @@ export const Keys = () => {
         </div>
       )}
       <Table
-        answer={answer}
-        rows={answer.value?.keys}
+        response={response}
+        rows={response.value?.keys}
         keyOf={(row) => row.name}
         empty={t.none}
         columns={[
@@ -66,7 +66,7 @@ export const Keys = () => {
           }
         ]}
       />
-      <Pager pages={pages} next={answer.value?.next} />
+      <Pager pages={pages} next={response.value?.next} />
     </Card>
   )
 }

@@ -33,13 +33,13 @@ export const AddUser = () => (
 
 export const Users = () => {
   const pages = usePages()
-  const answer = useLive<UsersPage>(withQuery("users", { limit: perPage + 1, after: pages.after }))
-  const users = answer.value?.users
+  const response = useLive<UsersPage>(withQuery("users", { limit: perPage + 1, after: pages.after }))
+  const users = response.value?.users
   return (
-    <Card title={t.title} count={answer.value?.total} command={ctl("users", "list")} tools={<AddUser />}>
-      {Boolean(answer.value?.total) && <InactiveNote subject="users" />}
+    <Card title={t.title} count={response.value?.total} command={ctl("users", "list")} tools={<AddUser />}>
+      {Boolean(response.value?.total) && <InactiveNote subject="users" />}
       <Table
-        answer={answer}
+        response={response}
         rows={users?.slice(0, perPage)}
         keyOf={(row) => row.name}
         empty={t.none}

@@ -26,18 +26,18 @@ export const Bridges = () => (
 )
 
 const List = () => {
-  const answer = useLive<BridgesList>("bridges")
+  const response = useLive<BridgesList>("bridges")
   return (
     <Card
       title={texts.parts.bridges}
-      count={answer.value?.bridges.length}
+      count={response.value?.bridges.length}
       command={ctl("bridges", "list")}
       tools={<AddButton verb={t.add} />}
     >
       <Table
         stacks
-        answer={answer}
-        rows={answer.value?.bridges}
+        response={response}
+        rows={response.value?.bridges}
         keyOf={(row) => row.name}
         empty={t.none}
         columns={[

@@ -34,8 +34,8 @@ export const Clients = () => {
     ? withQuery("sessions", { connected: "false", sort: "owed", order: "desc", prefix: find, limit })
     : withQuery("clients", { ...sorting, find: find || undefined, rates: "true", limit })
   const pages = usePages(list)
-  const answer = useLive<Partial<ClientsPage & SessionsPage>>(pages.after ? `${list}&after=${pages.after}` : list)
-  const { clients, next, sessions, total } = answer.value ?? {}
+  const response = useLive<Partial<ClientsPage & SessionsPage>>(pages.after ? `${list}&after=${pages.after}` : list)
+  const { clients, next, sessions, total } = response.value ?? {}
   const history = (
     <>
       {t.noMatch}{" "}
@@ -62,7 +62,7 @@ export const Clients = () => {
           ? (
             <Table
               key="away"
-              answer={answer}
+              response={response}
               rows={sessions}
               keyOf={(row) => row.client_id}
               current={subject}
@@ -82,7 +82,7 @@ export const Clients = () => {
           : (
             <Table
               key="connected"
-              answer={answer}
+              response={response}
               rows={clients}
               keyOf={(row) => row.client_id}
               current={subject}

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks"
 import type { TraceLine } from "../../trace/TraceQueue.ts"
 import { login, withQuery } from "../state/api.ts"
-import { useAnswers } from "../state/live.ts"
+import { useResponses } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "../widgets/notices.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
@@ -13,7 +13,7 @@ export const Trace = ({ of }: { readonly of: { readonly client: string } | { rea
   const [lines, setLines] = useState<ReadonlyArray<TraceLine>>([])
   const [error, setError] = useState<string>()
   const path = withQuery("trace", { ...of, payload: login.value?.payloads ? "text" : "size" })
-  useAnswers<ReadonlyArray<TraceLine>>(path, ({ error, value = [] }) => {
+  useResponses<ReadonlyArray<TraceLine>>(path, ({ error, value = [] }) => {
     setError(error)
     setLines((before) => [...[...value].reverse(), ...before].slice(0, kept))
   })

@@ -12,7 +12,7 @@ import { changeOf, type Draft } from "./draft.ts"
 
 const t = texts.tester
 
-interface Props<Answer> {
+interface Props<A> {
   readonly words: { readonly title: string; readonly hint: string }
   readonly path: string
   readonly of: Draft
@@ -20,21 +20,21 @@ interface Props<Answer> {
   readonly more?: object
   /** True if a field that the request leaves out has an error. Then the test cannot pass. */
   readonly hasError?: boolean | undefined
-  readonly children: (answer: Answer) => ComponentChildren
+  readonly children: (response: A) => ComponentChildren
 }
 
-export const Tester = <Answer extends { readonly ok: boolean }>(
-  { children, hasError, more, of, path, words }: Props<Answer>
+export const Tester = <A extends { readonly ok: boolean }>(
+  { children, hasError, more, of, path, words }: Props<A>
 ) => {
   const body = { name: of.name, ...changeOf(useBasis(), [of]), ...more }
   const asked = JSON.stringify([body, hasError])
-  const [last, setLast] = useState<{ readonly asked: string; readonly answer?: Answer; readonly error?: string }>()
+  const [last, setLast] = useState<{ readonly asked: string; readonly response?: A; readonly error?: string }>()
   const [isBusy, setBusy] = useState(false)
   const run = async () => {
     setBusy(true)
     setLast(undefined)
-    const result = await send<Answer>("POST", path, body).then(
-      (answer) => ({ answer }),
+    const result = await send<A>("POST", path, body).then(
+      (response) => ({ response }),
       (thrown) => ({ error: messageOf(thrown) })
     )
     setLast({ asked, ...result })
@@ -44,7 +44,7 @@ export const Tester = <Answer extends { readonly ok: boolean }>(
     if (isBusy) return <Badge tone="idle">{t.running}</Badge>
     if (last === undefined) return null
     if (last.asked !== asked) return <Badge tone="idle">{t.outdated}</Badge>
-    return last.answer?.ok && !hasError ? <Badge tone="good">{t.passed}</Badge> : <Badge tone="bad">{t.failed}</Badge>
+    return last.response?.ok && !hasError ? <Badge tone="good">{t.passed}</Badge> : <Badge tone="bad">{t.failed}</Badge>
   }
   const tools = (
     <>
@@ -56,8 +56,8 @@ export const Tester = <Answer extends { readonly ok: boolean }>(
     <Card title={words.title} tools={tools}>
       {last === undefined && <p class="inset quiet small">{words.hint}</p>}
       <Alert of={last?.error} />
-      {last?.answer && hasError && <Alert of={t.invalidForm} />}
-      {last?.answer && children(last.answer)}
+      {last?.response && hasError && <Alert of={t.invalidForm} />}
+      {last?.response && children(last.response)}
     </Card>
   )
 }

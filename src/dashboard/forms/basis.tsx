@@ -3,7 +3,7 @@ import { type ComponentChildren, createContext } from "preact"
 import { useContext, useEffect, useState } from "preact/hooks"
 import type { Config, ConfigSchema } from "../../manage/config/api.ts"
 import { ask, mayChange, messageOf } from "../state/api.ts"
-import type { Answer } from "../state/live.ts"
+import type { Fetched } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "../widgets/notices.tsx"
 import { type Basis, type Draft, freeName, textIn } from "./draft.ts"
@@ -30,9 +30,9 @@ const load = async (): Promise<Basis> => {
 }
 
 export const WithBasis = ({ children }: { readonly children: ComponentChildren }) => {
-  const [{ error, value }, setAnswer] = useState<Answer<Basis>>({})
-  const renew = async () => setAnswer({ value: await load() })
-  useEffect(() => void renew().catch((thrown) => setAnswer({ error: messageOf(thrown) })), [])
+  const [{ error, value }, setResponse] = useState<Fetched<Basis>>({})
+  const renew = async () => setResponse({ value: await load() })
+  useEffect(() => void renew().catch((thrown) => setResponse({ error: messageOf(thrown) })), [])
   if (error !== undefined) return <Alert of={error} />
   if (value === undefined) return <p class="empty" aria-busy>{texts.page.loading}</p>
   const isWritable = mayChange() && value.config.writable

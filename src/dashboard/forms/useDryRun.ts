@@ -5,7 +5,7 @@ import { send } from "../state/api.ts"
 export interface DryRun<A> {
   readonly value?: A
   readonly error?: unknown
-  /** True if the answer is for earlier entries. */
+  /** True if the response is for earlier entries. */
   readonly isStale: boolean
 }
 
@@ -19,7 +19,7 @@ export const useDryRun = <A>(
   repeatMillis?: number
 ): DryRun<A> => {
   const asked = JSON.stringify(body)
-  const [answer, setAnswer] = useState<{ readonly asked?: string; readonly value?: A; readonly error?: unknown }>({})
+  const [last, setLast] = useState<{ readonly asked?: string; readonly value?: A; readonly error?: unknown }>({})
   useEffect(() => {
     if (body === undefined) return
     let isWanted = true
@@ -27,7 +27,7 @@ export const useDryRun = <A>(
       if (!document.hidden || repeatMillis === undefined) {
         const result = await send<A>(method, path, body).then((value) => ({ value }), (error: unknown) => ({ error }))
         if (!isWanted) return
-        setAnswer({ asked, ...result })
+        setLast({ asked, ...result })
       }
       if (repeatMillis !== undefined) timer = setTimeout(run, repeatMillis)
     }
@@ -37,5 +37,5 @@ export const useDryRun = <A>(
       clearTimeout(timer)
     }
   }, [asked])
-  return body === undefined ? { isStale: false } : { ...answer, isStale: answer.asked !== asked }
+  return body === undefined ? { isStale: false } : { ...last, isStale: last.asked !== asked }
 }

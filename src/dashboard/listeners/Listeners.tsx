@@ -21,18 +21,18 @@ export const Listeners = () => (
 )
 
 const List = () => {
-  const answer = useLive<ReadonlyArray<ListenerStatus>>("listeners")
+  const response = useLive<ReadonlyArray<ListenerStatus>>("listeners")
   return (
     <Card
       title={texts.parts.listeners}
-      count={answer.value?.length}
+      count={response.value?.length}
       command={ctl("listeners", "list")}
       tools={<AddButton verb={t.add} />}
     >
       <Table
         stacks
-        answer={answer}
-        rows={answer.value}
+        response={response}
+        rows={response.value}
         keyOf={(row) => row.name}
         columns={[
           { title: c.name, cell: (row) => <FormLink name={row.name} /> },

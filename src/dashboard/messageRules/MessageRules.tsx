@@ -40,8 +40,8 @@ const actionFor = ({ name, set_aside }: ListedMessageRule) =>
   )
 
 const Lists = () => {
-  const answer = useLive<MessageRulesList>("message-rules")
-  const rules = answer.value?.rules
+  const response = useLive<MessageRulesList>("message-rules")
+  const rules = response.value?.rules
   const { error, value: config } = useLive<Config>("config")
   const values = new Map(config && [...config.stored, ...config.fixed].map(({ key, value }) => [key, value]))
   const textAt = (key: string) => String(values.get(key) ?? "")
@@ -57,7 +57,7 @@ const Lists = () => {
       >
         <Table
           stacks
-          answer={answer}
+          response={response}
           rows={rules}
           keyOf={(row) => row.name}
           empty={t.none}
@@ -91,7 +91,7 @@ const Lists = () => {
       >
         <Table
           stacks
-          answer={error === undefined ? {} : { error }}
+          response={error === undefined ? {} : { error }}
           rows={sinks}
           keyOf={(row) => row.name}
           empty={texts.sinks.none}

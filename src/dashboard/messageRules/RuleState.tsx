@@ -1,4 +1,4 @@
-// The state of a message rule, with the answer of its sink and the time until the next attempt.
+// The state of a message rule, with the response of its sink and the time until the next attempt.
 import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
 import { spanText } from "../format/numbers.ts"
 import { State } from "../system/State.tsx"

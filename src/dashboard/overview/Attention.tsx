@@ -1,6 +1,6 @@
 // Lists what needs attention. Each line links to a row with the details. The list is hidden if it is empty.
 import { useState } from "preact/hooks"
-import type { Attention as Answer, Concern } from "../../manage/overview/api.ts"
+import type { Attention as AttentionResponse, Concern } from "../../manage/overview/api.ts"
 import { useLive } from "../state/live.ts"
 import { go, type PartName } from "../state/route.ts"
 import { texts } from "../texts.ts"
@@ -35,7 +35,7 @@ export const openConcern = ({ client_id, kind, subject }: Concern): void =>
   go(partOfKind[kind], partOfKind[kind] === "log" ? kind : client_id ?? subject)
 
 export const Attention = () => {
-  const concerns = useLive<Answer>("attention").value?.concerns
+  const concerns = useLive<AttentionResponse>("attention").value?.concerns
   const [showsAll, setShowsAll] = useState(false)
   if (concerns === undefined || concerns.length === 0) return null
   const more = concerns.length > shownAtFirst && (

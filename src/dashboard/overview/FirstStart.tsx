@@ -5,7 +5,7 @@ import type { CurrentLoad } from "../../manage/overview/api.ts"
 import { commandText } from "../format/names.ts"
 import { type Entrance, useEntrance } from "../listeners/useEntrance.ts"
 import { loadLogin } from "../state/api.ts"
-import { useAnswers, useLive } from "../state/live.ts"
+import { useLive, useResponses } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { Badge } from "../widgets/notices.tsx"
@@ -27,7 +27,7 @@ export const FirstStart = () => {
   // A change of the settings may have changed who needs a password.
   const revision = useLive<Config>("config").value?.revision
   useEffect(() => void (revision && loadLogin()), [revision])
-  useAnswers<CurrentLoad>("load", ({ value }) =>
+  useResponses<CurrentLoad>("load", ({ value }) =>
     setPhase((before) => {
       if (value === undefined) return before
       if (before === "unknown") return value.connects === 0 ? "waiting" : "closed"

@@ -21,9 +21,9 @@ const restore = ({ id, revision }: RevisionEntry) =>
   saveChange({ restore: id }, { asks: { words: t.restore, subject: t.revision(revision) } }).catch(showError)
 
 export const Changes = () => {
-  const answer = useLive<Config>("config")
+  const response = useLive<Config>("config")
   const { error, value } = useLive<ConfigHistory>("config/history")
-  const config = answer.value
+  const config = response.value
   return (
     <>
       <Card title={t.nodes}>
@@ -34,7 +34,7 @@ export const Changes = () => {
         )}
         <Table
           stacks
-          answer={answer}
+          response={response}
           rows={config?.nodes}
           keyOf={(row) => row.node}
           columns={[

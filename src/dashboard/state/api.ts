@@ -6,7 +6,7 @@ import { toBase64 } from "../format/payload.ts"
 import { texts } from "../texts.ts"
 import { Shared } from "./Shared.ts"
 
-/** Undefined until the broker has answered. Null if nobody is logged in. */
+/** Undefined until the broker has responded. Null if nobody is logged in. */
 export const login = new Shared<Login | null | undefined>(undefined)
 
 /** Only hides buttons. The broker checks each request itself. */
@@ -17,7 +17,7 @@ export const messageOf = (error: unknown): string =>
 
 type RefusalBody = Partial<Pick<Refused, "code" | "faults" | "message">>
 
-/** An answer of the broker that is no success. */
+/** A response of the broker that is no success. */
 export class Refusal extends Error {
   readonly code: Refused["code"]
   /** The refusal of a change of settings names their keys. */

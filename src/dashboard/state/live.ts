@@ -1,21 +1,21 @@
-// Keeps the answers on the page up to date. Components name GET requests, and one event stream brings the answers to
-// all of them (web/dashboard/liveAnswers.ts).
+// Keeps the responses on the page up to date. Components name GET requests, and one event stream brings the responses
+// to all of them (web/dashboard/liveResponses.ts).
 // Invariant: there is at most one stream, and none while the page is hidden.
 import { useLayoutEffect, useState } from "preact/hooks"
-import type { LiveEvent } from "../../web/dashboard/liveAnswers.ts"
+import type { LiveEvent } from "../../web/dashboard/liveResponses.ts"
 import { texts } from "../texts.ts"
 import { messageOf, request, withQuery } from "./api.ts"
 import { Shared } from "./Shared.ts"
 
-export interface Answer<A> {
+export interface Fetched<A> {
   readonly value?: A
   readonly error?: string
   readonly status?: number
-  /** The number of the stream that brought this answer. Each action of the user begins a new stream. */
+  /** The number of the stream that brought this response. Each action of the user begins a new stream. */
   readonly edition?: number
 }
 
-type Listener = (answer: Answer<unknown>) => void
+type Listener = (response: Fetched<unknown>) => void
 
 /** The age of the data in seconds, and the reason. Undefined while the stream works. */
 export const outage = new Shared<{ readonly reason: string; readonly seconds: number } | undefined>(undefined)
@@ -63,8 +63,8 @@ const connect = async (): Promise<void> => {
       lastEventAt = performance.now()
       outage.set(undefined)
       expectEvent()
-      const answer = status === 200 ? { value: body, status, edition } : { error: messageOf(body), status, edition }
-      for (const [listener, path] of listeners) if (path === paths[question]) listener(answer)
+      const response = status === 200 ? { value: body, status, edition } : { error: messageOf(body), status, edition }
+      for (const [listener, path] of listeners) if (path === paths[question]) listener(response)
     }
   } catch (error) {
     if (!(error instanceof TypeError)) reason = messageOf(error)
@@ -81,11 +81,11 @@ async function* eventsOf({ body }: Response): AsyncIterable<LiveEvent> {
   }
 }
 
-/** Calls the function for each new answer. `path` is below /api/v1/. */
-export const useAnswers = <A>(path: string, onAnswer: (answer: Answer<A>) => void): void =>
+/** Calls the function for each new response. `path` is below /api/v1/. */
+export const useResponses = <A>(path: string, onResponse: (response: Fetched<A>) => void): void =>
   useLayoutEffect(() => {
-    if (path.length > longestPath) return onAnswer({ error: texts.page.noPath })
-    const listener: Listener = (answer) => onAnswer(answer as Answer<A>)
+    if (path.length > longestPath) return onResponse({ error: texts.page.noPath })
+    const listener: Listener = (response) => onResponse(response as Fetched<A>)
     listeners.set(listener, path)
     restart()
     return () => {
@@ -94,11 +94,11 @@ export const useAnswers = <A>(path: string, onAnswer: (answer: Answer<A>) => voi
     }
   }, [path])
 
-/** Returns the latest answer. After a change of the path the former answer stays until the new one is there. */
-export const useLive = <A>(path: string): Answer<A> => {
-  const [answer, setAnswer] = useState<Answer<A>>({})
-  useAnswers<A>(path, setAnswer)
-  return answer
+/** Returns the latest response. After a change of the path the former response stays until the new one is there. */
+export const useLive = <A>(path: string): Fetched<A> => {
+  const [response, setResponse] = useState<Fetched<A>>({})
+  useResponses<A>(path, setResponse)
+  return response
 }
 
 /** Changes something in the broker. The page shows the effect at once. */

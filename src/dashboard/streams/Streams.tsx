@@ -44,8 +44,8 @@ const exportLinks = ({ name }: ListedStream) =>
   ))
 
 const List = () => {
-  const answer = useLive<StreamsList>("streams")
-  const streams = answer.value?.streams
+  const response = useLive<StreamsList>("streams")
+  const streams = response.value?.streams
   return (
     <Card
       title={texts.parts.streams}
@@ -55,7 +55,7 @@ const List = () => {
     >
       <Table
         stacks
-        answer={answer}
+        response={response}
         rows={streams}
         keyOf={(row) => row.name}
         empty={t.none}

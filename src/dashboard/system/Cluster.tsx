@@ -15,9 +15,9 @@ const t = texts.cluster
 const c = texts.columns
 
 export const Cluster = () => {
-  const answer = useLive<JointStatus>("status")
+  const response = useLive<JointStatus>("status")
   const { status: code, value: cluster } = useLive<ClusterStatus>("cluster")
-  const nodes = answer.value && (answer.value.nodes ?? [answer.value])
+  const nodes = response.value && (response.value.nodes ?? [response.value])
   const rows = (cluster?.members.map(({ name }) => name) ?? nodes?.map(({ node }) => node))?.map((name) => ({
     name,
     member: cluster?.members.find((one) => one.name === name),
@@ -33,7 +33,7 @@ export const Cluster = () => {
       ))}
       <Table
         stacks
-        answer={answer}
+        response={response}
         rows={rows}
         keyOf={(row) => row.name}
         current={route.value.subject}

@@ -20,13 +20,13 @@ const actionFor = ({ name, state }: ListedPlugin) => {
 }
 
 export const Plugins = () => {
-  const answer = useLive<PluginsList>("plugins")
+  const response = useLive<PluginsList>("plugins")
   return (
-    <Card title={texts.parts.plugins} count={answer.value?.plugins.length} command={ctl("plugins", "list")}>
+    <Card title={texts.parts.plugins} count={response.value?.plugins.length} command={ctl("plugins", "list")}>
       <Table
         stacks
-        answer={answer}
-        rows={answer.value?.plugins}
+        response={response}
+        rows={response.value?.plugins}
         keyOf={(row) => row.name}
         current={route.value.subject}
         empty={t.none}

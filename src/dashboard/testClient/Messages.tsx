@@ -1,4 +1,4 @@
-// The messages and answers that the test client has got, one a line and the latest first. A message opens on a click.
+// The messages and responses that the test client has got, one a line and the latest first. A message opens on a click.
 import { useMemo, useState } from "preact/hooks"
 import { contentOf } from "../format/payload.ts"
 import { useShared } from "../state/Shared.ts"

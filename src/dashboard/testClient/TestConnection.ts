@@ -77,8 +77,8 @@ export class TestConnection {
   /** Resolves with CONNACK. Fails with the reason in words. */
   readonly accepted: Promise<void>
   private readonly socket: WebSocket
-  /** The callbacks that wait for an answer, by packet identifier. CONNACK has 0. */
-  private readonly awaited = new Map<number, (answer: Received) => void>()
+  /** The callbacks that wait for a response, by packet identifier. CONNACK has 0. */
+  private readonly awaited = new Map<number, (ack: Received) => void>()
   private identifier = 0
   private rest = new Uint8Array(0)
   private second = { end: 0, messages: 0 }
@@ -124,12 +124,12 @@ export class TestConnection {
   /** With `everySeconds` above 0 the message is repeated until the user stops it. */
   publish(message: Outgoing, everySeconds = 0): void {
     const { qos, topic } = message
-    const answered = (answer: Received) =>
-      isRefusal(answer)
-        ? note("bad", t.notPublished(topic, reasonOf(answer)))
-        : note("good", t.published(topic, reasonOf(answer)))
+    const onAck = (ack: Received) =>
+      isRefusal(ack)
+        ? note("bad", t.notPublished(topic, reasonOf(ack)))
+        : note("good", t.published(topic, reasonOf(ack)))
     const once = () => {
-      this.send(Packets.publishPacket(qos === 0 ? 0 : this.expect(answered), message))
+      this.send(Packets.publishPacket(qos === 0 ? 0 : this.expect(onAck), message))
       if (qos === 0) note("idle", t.sentOnly(topic))
     }
     once()
@@ -162,9 +162,9 @@ export class TestConnection {
     note(tone, reason)
   }
 
-  private expect(onAnswer: (answer: Received) => void): number {
+  private expect(onAck: (ack: Received) => void): number {
     this.identifier = this.identifier % 0xffff + 1
-    this.awaited.set(this.identifier, onAnswer)
+    this.awaited.set(this.identifier, onAck)
     return this.identifier
   }
 
@@ -183,17 +183,17 @@ export class TestConnection {
 
   private handle(packet: Received): void {
     const { identifier, qos, type } = packet
-    const answer = (type: number) => this.send(Packets.acknowledgement(type, identifier))
+    const sendAck = (type: number) => this.send(Packets.acknowledgement(type, identifier))
     if (type === Type.Publish) {
       const now = performance.now()
       if (now > this.second.end) this.second = { end: now + 1000, messages: 0 }
       if (++this.second.messages > mostPerSecond) return this.disconnect("warn", t.flooded(mostPerSecond))
-      if (qos > 0) answer(qos === 1 ? Type.Puback : Type.Pubrec)
+      if (qos > 0) sendAck(qos === 1 ? Type.Puback : Type.Pubrec)
       return note("idle", packet.topic, packet)
     }
-    if (type === Type.Pubrel) return answer(Type.Pubcomp)
+    if (type === Type.Pubrel) return sendAck(Type.Pubcomp)
     if (type === Type.Disconnect) return this.end("bad", t.closed(reasonOf(packet)))
-    if (type === Type.Pubrec && !isRefusal(packet)) answer(Type.Pubrel)
+    if (type === Type.Pubrec && !isRefusal(packet)) sendAck(Type.Pubrel)
     this.awaited.get(identifier)?.(packet)
     this.awaited.delete(identifier)
   }

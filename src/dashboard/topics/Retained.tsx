@@ -26,10 +26,10 @@ const askToDelete = async (filter: string): Promise<void> => {
 export const Retained = ({ current, filter }: { readonly filter: string; readonly current: string | undefined }) => {
   const [sorting, setSorting] = useState<Sorting>({ sort: "topic", order: "asc" })
   const pages = usePages(JSON.stringify([filter, sorting]))
-  const answer = useLive<RetainedPage>(withQuery("retained", { filter, ...sorting, limit: 50, after: pages.after }))
+  const response = useLive<RetainedPage>(withQuery("retained", { filter, ...sorting, limit: 50, after: pages.after }))
   // The ages grow even if the list stays the same.
   useLive("status")
-  const { next, retained, total = 0 } = answer.value ?? {}
+  const { next, retained, total = 0 } = response.value ?? {}
   return (
     <>
       {total > 0 && (
@@ -39,7 +39,7 @@ export const Retained = ({ current, filter }: { readonly filter: string; readonl
         </div>
       )}
       <Table
-        answer={answer}
+        response={response}
         rows={retained}
         keyOf={(row) => row.topic}
         current={current}

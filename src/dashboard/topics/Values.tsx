@@ -36,12 +36,12 @@ interface Props {
   readonly stream: string | undefined
 }
 
-export const Values = ({ followed: { answer, values }, stream, topic }: Props) => {
+export const Values = ({ followed: { response, values }, stream, topic }: Props) => {
   /** The chosen value and those before it. Undefined means that the page shows the latest value. */
   const [held, setHeld] = useState<ReadonlyArray<Value>>()
   const [value, before] = held ?? values
-  if (answer.error !== undefined) return <Alert of={answer.error} />
-  if (value === undefined) return <p class="empty">{answer.value ? t.none : texts.page.loading}</p>
+  if (response.error !== undefined) return <Alert of={response.error} />
+  if (value === undefined) return <p class="empty">{response.value ? t.none : texts.page.loading}</p>
   const loadAll = async () => {
     const whole = await loadPayload(topic, value.id)
     await unpack(topic, whole)
@@ -82,7 +82,7 @@ export const Values = ({ followed: { answer, values }, stream, topic }: Props) =
       <div class="row bar">
         <h3>
           {t.history}{" "}
-          <span class="count">{t.shown(values.length, Math.max(values.length, answer.value?.messages ?? 0))}</span>
+          <span class="count">{t.shown(values.length, Math.max(values.length, response.value?.messages ?? 0))}</span>
         </h3>
         <button aria-pressed={held !== undefined} onClick={() => setHeld(held ? undefined : values)}>{t.hold}</button>
         <button onClick={() => save("messages.jsonl", values.map((one) => lineOf(topic, one)).reverse().join(""))}>
@@ -91,7 +91,7 @@ export const Values = ({ followed: { answer, values }, stream, topic }: Props) =
       </div>
       <div class="scroll">
         <Table
-          answer={answer}
+          response={response}
           rows={values}
           keyOf={(row) => row.id}
           current={held?.[0]?.id}

@@ -1,11 +1,11 @@
 // Follows the values of one topic, and keeps the last hundred. For Sparkplug B it asks the broker for the birth.
-// Invariant: answers are taken in their order, and a value keeps the names that it was first read with.
+// Invariant: responses are taken in their order, and a value keeps the names that it was first read with.
 import { useMemo, useState } from "preact/hooks"
 import type { KnownBirth, TopicValue, TopicValues } from "../../manage/topicTree/api.ts"
 import { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { type Content, fromBase64 } from "../format/payload.ts"
 import { ask, messageOf, request, withQuery } from "../state/api.ts"
-import { type Answer, useAnswers } from "../state/live.ts"
+import { type Fetched, useResponses } from "../state/live.ts"
 import { readerOf, type ReadPayload, unpack } from "./sparkplugContent.ts"
 
 export interface Value extends TopicValue {
@@ -16,7 +16,7 @@ export interface Value extends TopicValue {
 }
 
 export interface FollowedValues {
-  readonly answer: Answer<TopicValues>
+  readonly response: Fetched<TopicValues>
   /** The latest value comes first. */
   readonly values: ReadonlyArray<Value>
   readonly birth?: { readonly at: number; readonly names: MetricNames } | undefined
@@ -30,18 +30,18 @@ const birthLeewayMillis = 1_000
 export const loadPayload = async (topic: string, id: string): Promise<Uint8Array<ArrayBuffer>> =>
   new Uint8Array(await (await request("GET", withQuery("api/v1/topics/payload", { topic, id }))).arrayBuffer())
 
-/** Undefined if the node with the birth has not answered. The next value then asks again. */
+/** Undefined if the node with the birth has not responded. The next value then asks again. */
 const loadBirth = async (topic: string): Promise<FollowedValues["birth"]> => {
   const { at, metrics } = await ask<KnownBirth>(withQuery("topics/birth", { topic }))
   return at === null ? undefined : { at, names: MetricNames.ofList(metrics) }
 }
 
-const withAnswer = async (
+const withResponse = async (
   known: FollowedValues,
-  answer: Answer<TopicValues>,
+  response: Fetched<TopicValues>,
   { topic, wantsWhole }: { readonly topic: string; readonly wantsWhole: boolean }
 ): Promise<FollowedValues> => {
-  const { birth_at: birthAt, values: arrived = [] } = answer.value ?? {}
+  const { birth_at: birthAt, values: arrived = [] } = response.value ?? {}
   const birth = birthAt === undefined || birthAt === known.birth?.at ? known.birth : await loadBirth(topic)
   const valueOf = async (value: TopicValue): Promise<Value> => {
     const { at, id, payload, payload_bytes: size } = value
@@ -55,17 +55,17 @@ const withAnswer = async (
   }
   const fresh = await Promise.all(arrived.filter(({ id }) => !known.values.some((one) => one.id === id)).map(valueOf))
   const values = [...fresh.reverse(), ...known.values].sort((one, other) => other.at - one.at).slice(0, kept)
-  return { answer, birth, values }
+  return { response, birth, values }
 }
 
 /** `wantsWhole` loads the rest of a payload that the broker has cut. The arguments must stay the same. */
 export const useValues = (topic: string, wantsWhole: boolean): FollowedValues => {
-  const [followed, setFollowed] = useState<FollowedValues>({ answer: {}, values: [] })
+  const [followed, setFollowed] = useState<FollowedValues>({ response: {}, values: [] })
   const queue = useMemo(() => ({ last: Promise.resolve(followed) }), [])
-  useAnswers<TopicValues>(withQuery("topics/values", { topic }), (answer) => {
+  useResponses<TopicValues>(withQuery("topics/values", { topic }), (response) => {
     queue.last = queue.last.then((known) =>
-      withAnswer(known, answer, { topic, wantsWhole })
-        .catch((error) => ({ ...known, answer: { error: messageOf(error) } }))
+      withResponse(known, response, { topic, wantsWhole })
+        .catch((error) => ({ ...known, response: { error: messageOf(error) } }))
     )
     void queue.last.then(setFollowed)
   })

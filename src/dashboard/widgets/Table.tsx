@@ -5,7 +5,7 @@ import type { ComponentChildren } from "preact"
 import { useRef, useState } from "preact/hooks"
 import type { Missing } from "../../manage/combining.ts"
 import { numberText } from "../format/numbers.ts"
-import type { Answer } from "../state/live.ts"
+import type { Fetched } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "./notices.tsx"
 import { Text } from "./Text.tsx"
@@ -25,8 +25,8 @@ export interface Sorting {
 }
 
 interface Props<Row> {
-  readonly answer?: Answer<object & { readonly missing?: ReadonlyArray<Missing> | undefined }>
-  /** Undefined until the answer is there. */
+  readonly response?: Fetched<object & { readonly missing?: ReadonlyArray<Missing> | undefined }>
+  /** Undefined until the response is there. */
   readonly rows: ReadonlyArray<Row> | undefined
   readonly columns: ReadonlyArray<Column<Row> | false>
   readonly keyOf: (row: Row, index: number) => string
@@ -50,18 +50,18 @@ const shown = (value: ComponentChildren) =>
     : value
 
 export const Table = <Row extends object | number>(
-  { answer, current, empty, keyOf, onSort, rows, sorting, ...props }: Props<Row>
+  { response, current, empty, keyOf, onSort, rows, sorting, ...props }: Props<Row>
 ) => {
   const body = useRef<HTMLTableSectionElement>(null)
   const [, render] = useState({})
-  const last = useRef({ rows: new Map<string, Row>(), edition: answer?.edition })
+  const last = useRef({ rows: new Map<string, Row>(), edition: response?.edition })
   const present = new Map(rows?.map((row, index) => [keyOf(row, index), row]))
-  const isHeld = answer?.edition !== undefined && answer.edition === last.current.edition &&
+  const isHeld = response?.edition !== undefined && response.edition === last.current.edition &&
     Boolean(body.current?.querySelector(":hover, :focus-visible"))
   const listed = isHeld ? [...new Map([...last.current.rows, ...present])].slice(0, mostHeld) : [...present]
-  last.current = { rows: new Map(listed), edition: answer?.edition }
+  last.current = { rows: new Map(listed), edition: response?.edition }
 
-  if (answer?.error !== undefined) return <Alert of={answer.error} />
+  if (response?.error !== undefined) return <Alert of={response.error} />
   if (rows === undefined) return <p class="empty" aria-busy>{texts.page.loading}</p>
   const columns = props.columns.filter((column) => column !== false)
   const heading = ({ kind, sort, title }: Column<Row>) => {
@@ -77,7 +77,7 @@ export const Table = <Row extends object | number>(
   }
   return (
     <>
-      <MissingNodes of={answer?.value?.missing} />
+      <MissingNodes of={response?.value?.missing} />
       {listed.length === 0 ? <p class="empty">{empty}</p> : (
         <table class={props.stacks ? "stacks" : undefined}>
           <thead>

@@ -14,7 +14,7 @@ import {
 import { CloseCode, FrameDecoder } from "../../platform/websocket/FrameDecoder.ts"
 import { endOfHead } from "../../platform/httpHead.ts"
 import { WrappedSocket } from "../../platform/WrappedSocket.ts"
-import { answerUpgrade, headTooLarge, notHttp, type Refused, unfinished, type UpgradeRules } from "./upgrade.ts"
+import { checkUpgrade, headTooLarge, notHttp, type Refused, unfinished, type UpgradeRules } from "./upgrade.ts"
 
 export interface WebSocketOptions {
   readonly rules: UpgradeRules
@@ -42,14 +42,14 @@ interface Shared<S> {
   readonly options: WebSocketOptions
   readonly inner: TcpHandlers<S>
   /**
-   * Number of sockets that have got their last answer and wait for their client to close. Above `lingeringAtATime`,
+   * Number of sockets that have got their last response and wait for their client to close. Above `lingeringAtATime`,
    * sockets are closed at once.
    */
   lingering: number
 }
 
 export const lingeringAtATime = 64
-/** A client that does not close its socket after the last answer is disconnected after this time, in ms. */
+/** A client that does not close its socket after the last response is disconnected after this time, in ms. */
 const lingerMillis = 5_000
 
 /**
@@ -173,13 +173,13 @@ export class WebSocketSocket<S> extends WrappedSocket {
   private onRequest(head: Buffer, rest: Buffer): void {
     const { options } = this.shared
     const { peerCertificate, remoteAddress } = this.raw
-    const answer = answerUpgrade(head, options.rules, { remoteAddress, hasCertificate: peerCertificate !== undefined })
-    if (answer._tag === "Refused") return this.refuse(answer)
+    const result = checkUpgrade(head, options.rules, { remoteAddress, hasCertificate: peerCertificate !== undefined })
+    if (result._tag === "Refused") return this.refuse(result)
     this.head = undefined
     this.frames = new FrameDecoder(options.maxMessageSize)
-    this.clientAddress = answer.address
-    if (answer.address === unknownAddress) options.onUntrustedProxy()
-    this.raw.write(answer.response, 0, answer.response.length)
+    this.clientAddress = result.address
+    if (result.address === unknownAddress) options.onUntrustedProxy()
+    this.raw.write(result.response, 0, result.response.length)
     this.awaitSilence()
     if (rest.length > 0) this.onFrames(this.frames, rest)
   }
@@ -197,8 +197,8 @@ export class WebSocketSocket<S> extends WrappedSocket {
     // [MQTT-6.0.0-2] [MQTT5-6.0.0-2] A frame may have several packets or parts of them.
     if (payload.length > 0) this.shared.inner.data(this.state, payload)
     if (this.ending) return
-    // Only the last Ping is answered (RFC 6455 section 5.5.3), and only while the client reads. So Pongs cannot pile
-    // up.
+    // Only the last Ping gets a response (RFC 6455 section 5.5.3), and only while the client reads. So Pongs cannot
+    // pile up.
     if (frames.ping !== undefined && this.raw.bufferedBytes === 0) this.pong(frames)
     const { end } = frames
     if (end === undefined) return

@@ -1,7 +1,7 @@
-// Checks and answers the HTTP request that opens a WebSocket (RFC 6455 section 4). Pure: it turns the head of a request
-// into the bytes of an answer. A rejected client gets a text that explains the port, and the operator gets one line in
-// the log.
-// Invariant: an answer contains nothing that the client sent, except the subprotocol, which must be a known one.
+// Checks and responds to the HTTP request that opens a WebSocket (RFC 6455 section 4). Pure: it turns the head of a
+// request into the bytes of a response. A rejected client gets a text that explains the port, and the operator gets one
+// line in the log.
+// Invariant: a response contains nothing that the client sent, except the subprotocol, which must be a known one.
 import { isLoopback } from "../../platform/addresses.ts"
 import { unknownAddress } from "../../platform/Tcp.ts"
 import { comesFromElsewhere, forwardedFor } from "../../http/forwardedClient.ts"
@@ -34,7 +34,7 @@ export interface UpgradeClient {
   readonly hasCertificate: boolean
 }
 
-export type UpgradeAnswer =
+export type UpgradeResult =
   | {
     readonly _tag: "Accepted"
     readonly response: Buffer
@@ -108,7 +108,7 @@ const has = (value: string | undefined, token: string): boolean =>
   listOf(value).some((one) => one.toLowerCase() === token)
 
 /** `head` is a request up to its empty line. */
-export const answerUpgrade = (head: Buffer, rules: UpgradeRules, client: UpgradeClient): UpgradeAnswer => {
+export const checkUpgrade = (head: Buffer, rules: UpgradeRules, client: UpgradeClient): UpgradeResult => {
   const request = parseRequest(head)
   if (request?.version !== "1.1") return refused(400, "not an HTTP/1.1 request", whatThisIs(rules.paths))
   const key = request.header("sec-websocket-key") ?? ""

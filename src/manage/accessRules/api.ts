@@ -29,10 +29,10 @@ export const AccessQuestion = Schema.Struct({
   retain: Schema.optional(Schema.Literals(["true", "false"]))
 })
 /** `by` names the rule or the setting that decides. */
-export const AccessAnswer = Schema.Struct({ allowed: Schema.Boolean, by: Schema.String })
+export const AccessResult = Schema.Struct({ allowed: Schema.Boolean, by: Schema.String })
 
 export type AccessQuestion = typeof AccessQuestion.Type
-export type AccessAnswer = typeof AccessAnswer.Type
+export type AccessResult = typeof AccessResult.Type
 export type KeptRule = typeof KeptRule.Type
 export type RulesPage = typeof RulesPage.Type
 export type RuleAdded = typeof RuleAdded.Type
@@ -55,12 +55,12 @@ export const RulesApi = group("rules", {
     }),
     {
       summary: "List 100 access rules",
-      description: "skip is the number of rules before the first one of the answer.",
+      description: "skip is the number of rules before the first one of the response.",
       combining: alone
     }
   ),
   endpoint(
-    HttpApiEndpoint.get("test", "/test", { query: AccessQuestion.fields, success: AccessAnswer, error: Invalid }),
+    HttpApiEndpoint.get("test", "/test", { query: AccessQuestion.fields, success: AccessResult, error: Invalid }),
     {
       summary: "Ask whether a client may publish or subscribe",
       description:

@@ -1,4 +1,4 @@
-// Answers with the change of settings that makes the stored users or access rules take effect.
+// Returns the change of settings that makes the stored users or access rules take effect.
 import { Effect } from "effect"
 import { treeToToml } from "../../config/renderSettings.ts"
 import { fixedAt, storedSource, valuesInEffect } from "../../config/stored/withStored.ts"

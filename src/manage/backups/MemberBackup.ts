@@ -14,7 +14,7 @@ import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { BackupPiece, BackupStep, StepTaken } from "./api.ts"
 
 const idleMillis = 30_000
-/** Another member that passes the request on waits 2 s for the answer. */
+/** Another member that passes the request on waits 2 s for the response. */
 const readMillis = 500
 
 const refused = ({ message }: StoreFailure) => new Refused({ message })

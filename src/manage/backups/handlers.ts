@@ -98,15 +98,15 @@ const ask = Effect.fnUntraced(
       ? { method: "GET", contentType: "", body: new Uint8Array(0) }
       : { method: "POST", contentType: "application/json", body: Buffer.from(JSON.stringify(payload)) }
     const principal = yield* Author
-    const answer = yield* Effect.promise(() =>
+    const response = yield* Effect.promise(() =>
       nodes.ask(member, { ...request, path, accept: "", principal, role: "administrator" })
     )
-    if ("reason" in answer) return yield* Effect.fail(answer.reason)
-    if (answer.status === 404 && payload !== undefined) {
+    if ("reason" in response) return yield* Effect.fail(response.reason)
+    if (response.status === 404 && payload !== undefined) {
       return yield* Effect.fail("its release has no backups of clusters, or it has just restarted")
     }
-    if (answer.status !== 200) return yield* Effect.fail(whyRefused(answer))
-    return yield* Effect.mapError(Schema.decodeUnknownEffect(success)(jsonOf(answer)), ({ message }) => message)
+    if (response.status !== 200) return yield* Effect.fail(whyRefused(response))
+    return yield* Effect.mapError(Schema.decodeUnknownEffect(success)(jsonOf(response)), ({ message }) => message)
   },
-  (answer, _, member) => Effect.mapError(answer, (reason) => `${member}: ${reason}`)
+  (response, _, member) => Effect.mapError(response, (reason) => `${member}: ${reason}`)
 )

@@ -7,20 +7,20 @@ import { Author } from "../Principal.ts"
 import { awaitDisk, changedOrNotFound, type Handlers } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { answerPage } from "../server/pageAnswer.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import { requireWritable } from "../server/requireWritable.ts"
-import type { Ban as BanAnswer, BansApi, NewBan } from "./api.ts"
+import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
 
 export const handlers: Handlers<typeof BansApi> = (node) => ({
   list: ({ query }) => {
     const { list } = node.services.bans
-    return answerPage(node, "bans", query, () => ({
+    return pageResponse(node, "bans", query, () => ({
       entries: atMost(list.size, list.values()),
       nameOf: banKey,
       searchedOf: ({ value }) => value,
       keyOf: (ban) => query.sort === "value" ? ban.value : ban.since,
       matches: isInForce,
-      rowOf: asAnswer
+      rowOf: asListed
     }))
   },
   add: ({ payload }) => addBan(node, payload),
@@ -29,8 +29,8 @@ export const handlers: Handlers<typeof BansApi> = (node) => ({
 
 const isInForce = ({ until }: Ban): boolean => Date.now() < until
 
-export const bansInForce = ({ services }: ManagedNode): ReadonlyArray<BanAnswer> =>
-  [...services.bans.list.values()].filter(isInForce).map(asAnswer)
+export const bansInForce = ({ services }: ManagedNode): ReadonlyArray<ListedBan> =>
+  [...services.bans.list.values()].filter(isInForce).map(asListed)
 
 /** A ban with fixed times, in ms since 1970. */
 interface DatedBan extends Omit<NewBan, "milliseconds"> {
@@ -64,7 +64,7 @@ export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: Ne
   const ban: Ban = { kind, value, reason, by, since, until }
   if (!bans.add(ban, author)) return yield* refused("there are as many bans as bans.max_bans allows")
   yield* awaitDisk(node, bans.changedIn)
-  return asAnswer(ban)
+  return asListed(ban)
 })
 
 /** Returns false if the ban does not exist. */
@@ -81,4 +81,4 @@ const longestReason = 10_000
 
 const kindNames = { client_id: "client id", user_name: "user name", address: "address or network" } as const
 
-const asAnswer = (ban: Ban): BanAnswer => ({ ...ban, until: ban.until === Infinity ? null : ban.until })
+const asListed = (ban: Ban): ListedBan => ({ ...ban, until: ban.until === Infinity ? null : ban.until })

@@ -1,7 +1,7 @@
 // The endpoints for bridges to other brokers.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { type All, alone, merged, missing, type NodeAnswer } from "../combining.ts"
+import { type All, alone, merged, missing, type NodeResponse } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 
@@ -32,7 +32,7 @@ const connectionFields = {
   queued_bytes: Schema.Finite,
   /** The age of the oldest waiting message. Null if there is none, or if it is not known. */
   oldest_seconds: Schema.NullOr(Schema.Finite),
-  /** The time that the remote broker needs for an answer. */
+  /** The time that the remote broker needs for a response. */
   round_trip_ms: Schema.NullOr(Schema.Finite)
 }
 
@@ -57,7 +57,7 @@ export const ListedBridge = Schema.Struct({
 })
 
 export const BridgesList = Schema.Struct({
-  /** The node that answers. */
+  /** The node that responds. */
   node: Schema.String,
   bridges: Schema.Array(ListedBridge),
   missing
@@ -106,9 +106,9 @@ export const combinedBridges = (all: All<BridgesList>): BridgesList => {
   }
 }
 
-/** The answer of the node that runs the bridge. */
-export const bridgeWhereItRuns = (all: All<NodeAnswer<ListedBridge>>): ListedBridge =>
-  (all.find(({ answer, node }) => answer.node === node) ?? all[0]).answer
+/** The response of the node that runs the bridge. */
+export const bridgeWhereItRuns = (all: All<NodeResponse<ListedBridge>>): ListedBridge =>
+  (all.find(({ response, node }) => response.node === node) ?? all[0]).response
 
 export const BridgesApi = group("bridges", {
   prefix: "/api/v1/bridges",
@@ -117,12 +117,12 @@ export const BridgesApi = group("bridges", {
 }, [
   endpoint(HttpApiEndpoint.get("list", "/", { success: BridgesList }), {
     summary: "List the bridges",
-    description: "Answers with state, address, rates, waiting and dropped messages of each bridge.",
+    description: "Returns state, address, rates, waiting and dropped messages of each bridge.",
     combining: merged("members", combinedBridges)
   }),
   endpoint(HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedBridge, error: NotFound }), {
     summary: "Show a bridge",
-    description: "Answers with the same fields as the list.",
+    description: "Returns the same fields as the list.",
     combining: merged<ListedBridge>("members", (_, byNode) => bridgeWhereItRuns(byNode), { addsMissing: false })
   }),
   endpoint(HttpApiEndpoint.post("add", "/", { payload: NewBridge, success: AddedBridge, error: Refused }), {

@@ -51,7 +51,7 @@ export const bridgeFamilies = (bridges: ReadonlyArray<BridgeStatus>): ReadonlyAr
     histogramFamily(
       "bridge_publish_seconds",
       "Samples of the time from a PUBLISH to its first acknowledgement by the remote broker.",
-      bridges.map(({ answers, name }) => [{ bridge: name }, answers])
+      bridges.map(({ ackTimes, name }) => [{ bridge: name }, ackTimes])
     )
   ]
 }

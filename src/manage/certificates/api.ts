@@ -1,6 +1,6 @@
 // The endpoints that make certificates for TLS listeners. All nodes of a cluster share one CA, so a client that
 // trusts it also trusts later certificates.
-// Invariant: no answer contains a private key.
+// Invariant: no response contains a private key.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, merged, missing } from "../combining.ts"
@@ -38,7 +38,7 @@ export const CertificatesApi = group("certificates", {
 }, [
   endpoint(HttpApiEndpoint.get("show", "/", { success: Certificates }), {
     summary: "Show the CA",
-    description: "Answers with the certificate that clients have to trust, and proposes hosts for a new certificate.",
+    description: "Returns the certificate that clients have to trust, and proposes hosts for a new certificate.",
     combining: merged<Certificates>("members", (all) => ({
       ...all[0],
       hosts: [...new Set(all.flatMap(({ hosts }) => hosts))]

@@ -1,5 +1,5 @@
 // The endpoints for connected clients, and for what the node knows about one client id.
-// Invariant: no answer contains the payload of a message.
+// Invariant: no response contains the payload of a message.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { holder, mergedPages } from "../combining.ts"
@@ -13,7 +13,7 @@ const traffic = { messages_in: Schema.optional(Schema.Int), messages_out: Schema
 
 export const Client = Schema.Struct({
   client_id: Schema.String,
-  /** The node of the client, if several nodes answer. */
+  /** The node of the client, if several nodes respond. */
   node: Schema.optional(Schema.String),
   /** Null for a client without a user name. */
   user_name: Schema.NullOr(Schema.String),
@@ -167,7 +167,7 @@ export const ClientsApi = group("clients", {
   endpoint(HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }), {
     summary: "Show a client",
     description:
-      "Answers for connected clients, and for sessions of clients that are away: connection, session, subscriptions, waiting messages and will.",
+      "Describes connected clients, and sessions of clients that are away: connection, session, subscriptions, waiting messages and will.",
     combining: holder
   }),
   endpoint(

@@ -20,7 +20,7 @@ import { FirstRows } from "../server/FirstRows.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { atMost, makePage } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { answerPage } from "../server/pageAnswer.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
 import type {
   Client,
@@ -44,7 +44,7 @@ export const handlers: Handlers<typeof ClientsApi> = (node) => ({
     const watch = trafficWatchOf(node)
     const traffic = sort === "rate" || query.rates === "true" ? watch.look() : undefined
     const rateOf = ({ session }: Connected) => watch.rateOf(traffic?.publishers.get(session.clientId))
-    return yield* answerPage(node, "clients", query, () => ({
+    return yield* pageResponse(node, "clients", query, () => ({
       entries: connectedOf(node.sessions),
       nameOf: ({ session }) => shownId(session.clientId),
       keyOf: sort === "owed"

@@ -14,7 +14,7 @@ export const ClusterMember = Schema.Struct({
   since: Schema.Finite,
   /** The start of the member, in milliseconds since 1970 by its own clock. */
   started: Schema.Finite,
-  /** "self" marks the node that answers. */
+  /** "self" marks the node that responds. */
   link: Schema.Literals(["self", "up", "down"]),
   /** The time at which the link went up or down. Null if there was no link yet, and for "self". */
   link_since: Schema.NullOr(Schema.Finite),
@@ -92,7 +92,7 @@ export const KeptMessages = Schema.Struct({ ...keptFields, is_done: Schema.Boole
 const Removal = Schema.Struct({
   /** True: the sessions that match now get the messages first. */
   deliver: Schema.optionalKey(Schema.Boolean),
-  /** True: the answer only counts the messages, and nothing changes. */
+  /** True: the response only counts the messages, and nothing changes. */
   dry_run: Schema.optionalKey(Schema.Boolean)
 })
 
@@ -126,7 +126,7 @@ const MembersRemoved = Schema.Struct({
   ...keptFields,
   /** The share of each living member. */
   nodes: Schema.Array(Schema.Struct({ node: Schema.String, ...keptFields })),
-  /** Living members that have not answered. Their messages are not counted. */
+  /** Living members that have not responded. Their messages are not counted. */
   missing: Schema.Array(Missing),
   /** Earlier releases lack this. */
   kinds: Schema.optionalKey(Schema.Array(KindOutcome))
@@ -184,7 +184,7 @@ export const ClusterApi = group("cluster", {
 }, [
   endpoint(HttpApiEndpoint.get("status", "/", { success: ClusterStatus, error: Refused }), {
     summary: "Show the members of the cluster",
-    description: "Answers with the state of each member as this node sees it.",
+    description: "Returns the state of each member as this node sees it.",
     combining: merged("workers", combinedCluster)
   }),
   endpoint(
@@ -195,7 +195,7 @@ export const ClusterApi = group("cluster", {
     }),
     {
       summary: "Join a cluster",
-      description: "address is the host:port of any member. The answer comes when the link is up.",
+      description: "address is the host:port of any member. The response comes when the link is up.",
       combining: everyone("workers")
     }
   ),
@@ -217,7 +217,7 @@ export const ClusterApi = group("cluster", {
     HttpApiEndpoint.post("planLeave", "/leave/plan", {
       payload: Schema.Struct(leaveFields),
       success: LeavePlan,
-      // A node of an earlier release answers NotFound.
+      // A node of an earlier release responds with NotFound.
       error: [Refused, NotFound]
     }),
     {
@@ -243,13 +243,13 @@ export const ClusterApi = group("cluster", {
       params: { name: Schema.String },
       payload: Removal,
       success: MembersRemoved,
-      // A node of an earlier release answers NotFound.
+      // A node of an earlier release responds with NotFound.
       error: [Refused, NotFound]
     }),
     {
       summary: "Forget a dead member, and count or deliver its messages",
       description:
-        "The answer counts the messages that all living members keep for it. With deliver, the sessions that match now get them first. The name of a node stands for all its workers.",
+        "The response counts the messages that all living members keep for it. With deliver, the sessions that match now get them first. The name of a node stands for all its workers.",
       combining: alone
     }
   ),

@@ -23,7 +23,7 @@ const secretText = ["none: only nodes of this user on this machine can join", "s
 const protocolText = ({ highest, lowest }: ClusterStatus["protocol"]): string =>
   lowest === highest ? String(highest) : `${lowest} to ${highest}`
 
-/** `workers` are the answers of the node's workers, or only `status` if it has none. */
+/** `workers` are the responses of the node's workers, or only `status` if it has none. */
 const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus>): ReadonlyArray<string> => [
   ...aligned([
     ["cluster", plain(status.cluster)],
@@ -88,10 +88,10 @@ const differenceLines = ({ different_settings = [] }: ClusterStatus): ReadonlyAr
 const status = Command.make("status", {}, () =>
   Effect.gen(function* () {
     const node = yield* nodeClient
-    const answers = yield* node.askEachWorker((api) => api.cluster.status())
+    const responses = yield* node.askEachWorker((api) => api.cluster.status())
     const { combinedCluster } = yield* Effect.promise(() => import("./api.ts"))
-    const status = combinedCluster(Array.map(answers, ({ answer }) => answer))
-    const workers = answers.map(({ answer, worker }) => ({ worker, ...answer }))
+    const status = combinedCluster(Array.map(responses, ({ response }) => response))
+    const workers = responses.map(({ response, worker }) => ({ worker, ...response }))
     const details = node.hasWorkers ? { workers, missing: node.missingWorkers } : {}
     yield* print({ ...status, ...details }, () => statusLines(status, workers))
     if (!status.majority) return yield* exitWith(ExitCode.Refused, [])
@@ -145,7 +145,7 @@ const leave = Command.make(
   Effect.fnUntraced(function* ({ dryRun, force }) {
     const node = yield* nodeClient
     const askAll = <A, E>(call: ApiCall<A, E>) =>
-      Effect.map(node.askEachWorker(call, { needsAll: true }), Array.map(({ answer }) => answer))
+      Effect.map(node.askEachWorker(call, { needsAll: true }), Array.map(({ response }) => response))
     const statuses = askAll((api) => api.cluster.status())
     const not_to = (yield* statuses).map(({ node }) => node)
     const plans = askAll((api) =>
@@ -193,8 +193,8 @@ const leave = Command.make(
   Command.withShortDescription("Leave the cluster")
 )
 
-const removalLines = (answer: MembersRemoved, deliver: boolean, dryRun: boolean): ReadonlyArray<string> => {
-  const { bytes, delivered, members, messages, missing, nodes } = answer
+const removalLines = (response: MembersRemoved, deliver: boolean, dryRun: boolean): ReadonlyArray<string> => {
+  const { bytes, delivered, members, messages, missing, nodes } = response
   const outcome = dryRun ? [] : deliver
     ? [
       `delivered: ${delivered}; dropped, because no subscription matches now: ${Math.max(0, messages - delivered)}`,
@@ -208,7 +208,7 @@ const removalLines = (answer: MembersRemoved, deliver: boolean, dryRun: boolean)
     ...aligned(nodes.flatMap((one) => one.messages === 0 ? [] : [[`  on ${plain(one.node)}`, String(one.messages)]])),
     ...missing.map(({ node, reason }) => `  not counted: ${plain(node)} (${plain(reason)})`),
     ...(messages === 0 ? [] : outcome),
-    ...kindLines(dryRun ? answer.kinds ?? [] : [], "kept", "lost")
+    ...kindLines(dryRun ? response.kinds ?? [] : [], "kept", "lost")
   ]
 }
 
@@ -228,16 +228,16 @@ const remove = Command.make("remove", {
 }, ({ deliver, dryRun, name }) =>
   Effect.gen(function* () {
     const payload = { deliver, dry_run: dryRun }
-    const answer = yield* ask((api) =>
+    const response = yield* ask((api) =>
       api.cluster.removeAndReport({ params: { name }, payload }).pipe(
         Effect.catchTag("NotFound", () => Effect.undefined)
       )
     )
-    if (answer === undefined) {
+    if (response === undefined) {
       if (!deliver && !dryRun) return yield* removeUncounted(name)
       return yield* exitWith(ExitCode.Refused, ["emqttd: the release of this node has neither --deliver nor --dry-run"])
     }
-    yield* print({ removed: dryRun ? null : name, ...answer }, () => removalLines(answer, deliver, dryRun))
+    yield* print({ removed: dryRun ? null : name, ...response }, () => removalLines(response, deliver, dryRun))
   })).pipe(
     Command.withDescription(
       "Remove a dead member on all nodes, and count the messages that they keep for it. They are dropped without --deliver."

@@ -43,7 +43,7 @@ const requestInvitation = Effect.fnUntraced(
         }
       } else if (isFirst) {
         return yield* exitWith(ExitCode.Unavailable, [
-          `emqttd: no node answers: ${result.failure.message}. Start it, or name its data directory with --data.`
+          `emqttd: no node responds: ${result.failure.message}. Start it, or name its data directory with --data.`
         ])
       }
       yield* Effect.sleep(pollMillis)

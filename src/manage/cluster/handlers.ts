@@ -107,7 +107,7 @@ const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, all: Set
     if (target.failures > 0) return yield* new Refused({ message: `${text}: ${target.lastReason}` })
     yield* Effect.sleep(patienceMillis)
   }
-  return yield* new Refused({ message: `${text}: no answer in time, the node keeps trying` })
+  return yield* new Refused({ message: `${text}: no response in time, the node keeps trying` })
 })
 
 export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: ClusteredNode): ClusterStatus => {

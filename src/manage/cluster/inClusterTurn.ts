@@ -5,7 +5,7 @@ import { Refused } from "../errors.ts"
 
 /** The pause between two looks at a change that takes time. */
 export const patienceMillis = 50
-/** `emqttd ctl` waits at most ten seconds for an answer. */
+/** `emqttd ctl` waits at most ten seconds for a response. */
 export const longestMillis = 8_000
 
 /** Runs `act` in the turn of the cluster's actor and returns its result. */

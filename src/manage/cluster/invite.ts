@@ -98,7 +98,7 @@ const addInvitation = Effect.fnUntraced(
       )
     }
     actor.post(() => guard?.found())
-    log.answer("info", "cluster: invitation made", { expires_in: formatDuration(request.lifetime_millis) })
+    log.always("info", "cluster: invitation made", { expires_in: formatDuration(request.lifetime_millis) })
     const advertised = membership.table.get(membership.self)?.address ?? ""
     const others = isEverywhere(host) && port > 0 ? reachableAddresses(host).map((one) => hostPort(one, port)) : []
     const { given = [], kept } = node.nodeSettings.inForce.base.membership ?? {}
@@ -177,7 +177,7 @@ const openClusterPort = Effect.fnUntraced(function* (node: ManagedNode, request:
   const { secrets } = yield* readClusterFiles(cluster)
   yield* requireOneLine(secrets)
   yield* beginMembership(settings.node.dataDir, kept, secrets.length > 0 ? secrets : [newToken()])
-  node.services.log.answer("info", "cluster: the broker restarts to open its cluster port", {
+  node.services.log.always("info", "cluster: the broker restarts to open its cluster port", {
     address: kept.listen,
     node: kept.node
   })

@@ -19,7 +19,7 @@ interface Keeper extends KeptMessages {
   readonly canDeliver: boolean
 }
 
-interface Answers {
+interface Responses {
   readonly keepers: ReadonlyArray<Keeper>
   readonly missing: ReadonlyArray<Missing>
 }
@@ -102,8 +102,8 @@ const requireDead = Effect.fnUntraced(function* ({ membership }: ClusteredNode, 
 const deliverAll = Effect.fnUntraced(
   function* (clusteredNode: ClusteredNode, members: ReadonlyArray<string>, giveUpAt: number) {
     while (performance.now() < giveUpAt) {
-      const answers = yield* askKeepers(clusteredNode, members, true)
-      if (answers.missing.length === 0 && answers.keepers.every(({ is_done }) => is_done)) return answers
+      const responses = yield* askKeepers(clusteredNode, members, true)
+      if (responses.missing.length === 0 && responses.keepers.every(({ is_done }) => is_done)) return responses
       yield* Effect.sleep(patienceMillis)
     }
     return yield* new Refused({
@@ -116,16 +116,16 @@ const askKeepers = Effect.fnUntraced(function* (
   clusteredNode: ClusteredNode,
   members: ReadonlyArray<string>,
   deliver: boolean
-): Effect.fn.Return<Answers, Refused> {
+): Effect.fn.Return<Responses, Refused> {
   const { otherNodes } = clusteredNode
   const own = { node: otherNodes.self, canDeliver: true, ...yield* keptMessages(clusteredNode, members, deliver) }
   const others = otherNodes.members().filter((node) => !members.includes(node))
-  const answers = yield* Effect.promise(() =>
+  const responses = yield* Effect.promise(() =>
     Promise.all(others.map((node) => askKeeper(clusteredNode, node, { members, deliver })))
   )
-  const missing = answers.filter((answer) => "reason" in answer)
+  const missing = responses.filter((response) => "reason" in response)
   return {
-    keepers: [own, ...answers.filter((answer): answer is Keeper => !("reason" in answer))],
+    keepers: [own, ...responses.filter((response): response is Keeper => !("reason" in response))],
     missing: missing.filter(({ node }) => !otherNodes.isDead(node))
   }
 })
@@ -152,7 +152,7 @@ const askKeeper = async (
   return { node, canDeliver: false, is_done: false, messages, bytes, delivered: 0 }
 }
 
-const requireAble = ({ keepers, missing }: Answers): Effect.Effect<void, Refused> => {
+const requireAble = ({ keepers, missing }: Responses): Effect.Effect<void, Refused> => {
   const old = keepers.filter(({ canDeliver }) => !canDeliver).map(({ node }) => ({
     node,
     reason: "its release is too old"

@@ -1,6 +1,6 @@
 // The endpoints for the stored settings, which the store keeps and all nodes share. Keys and values are those of the
 // settings file, such as "listeners.tls.port" and "30s". A list of tables, such as "bridges.cloud.topics", is one value.
-// Invariant: no answer contains a secret. It has ******** in its place.
+// Invariant: no response contains a secret. It has ******** in its place.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, missing } from "../combining.ts"
@@ -104,7 +104,7 @@ export const ConfigSchema = Schema.Struct({ tables: Schema.Array(TableDeclaratio
 const RevisionName = Schema.Union([Schema.Int, Schema.String])
 
 export const ConfigChange = Schema.Struct({
-  /** The revision that the HTTP client has seen. If there is a later one, the answer is 409. */
+  /** The revision that the HTTP client has seen. If there is a later one, the response is 409. */
   revision: Schema.optional(RevisionName),
   /** Returns to the stored settings of this revision. It cannot go together with `set` or `unset`. */
   restore: Schema.optional(RevisionName),
@@ -125,7 +125,7 @@ export const Difference = Schema.Struct({
 
 export const NodeOutcome = Schema.Struct({
   node: Schema.String,
-  /** "pending": the node has not answered, and takes the revision when it can. "ignored": it uses no stored settings. */
+  /** "pending": the node has not responded, and takes the revision later. "ignored": it uses no stored settings. */
   state: Schema.Literals(["applied", "would_apply", "failed", "pending", "ignored"]),
   ...Foreseen.fields,
   /** The reasons for the states "failed", "pending" and "ignored". */
@@ -182,7 +182,7 @@ export const ConfigApi = group("config", {
   endpoint(HttpApiEndpoint.get("show", "/", { success: Config }), {
     summary: "Show the stored settings",
     description:
-      "Answers with the latest revision, its keys, the keys that file, environment and flags set, and the revision of each node.",
+      "Returns the latest revision, its keys, the keys that file, environment and flags set, and the revision of each node.",
     combining: alone
   }),
   endpoint(
@@ -194,19 +194,19 @@ export const ConfigApi = group("config", {
     {
       summary: "Change stored settings",
       description:
-        "Makes one revision, and answers with its effect on each node. A refused change changes nothing, and the field faults names its keys. The status is 409 for an outdated revision, and for a key that the file, the environment or a flag sets.",
+        "Makes one revision, and responds with its effect on each node. A refused change changes nothing, and the field faults names its keys. The status is 409 for an outdated revision, and for a key that the file, the environment or a flag sets.",
       combining: alone
     }
   ),
   endpoint(HttpApiEndpoint.get("schema", "/schema", { query: { table: optionalText }, success: ConfigSchema }), {
     summary: "Describe all settings",
     description:
-      "Answers with the type, range, default and explanation of each setting. table selects some tables, as in bridges,sinks.",
+      "Returns the type, range, default and explanation of each setting. table selects some tables, as in bridges,sinks.",
     combining: alone
   }),
   endpoint(HttpApiEndpoint.get("history", "/history", { success: ConfigHistory }), {
     summary: "List the revisions",
-    description: "Answers with author, time and difference of the last 100 revisions. The latest comes first.",
+    description: "Returns author, time and difference of the last 100 revisions. The latest comes first.",
     combining: alone
   }),
   endpoint(

@@ -1,6 +1,6 @@
 // Makes one revision from a request, and collects its effect on each node.
 // Invariant: a refused change leaves the store and all nodes as they were. A revision is stored only after this node has
-// applied it, and the answer comes when it is on disk.
+// applied it, and the response comes when it is on disk.
 import { Clock, Effect } from "effect"
 import { fileWarnings } from "../../app/settings/fileErrors.ts"
 import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
@@ -72,10 +72,10 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   )
   if (tooNew.length > 0) return yield* refused("cannot_apply", tooNew)
   const dry_run = change.dry_run === true
-  const answer = { revision: parent.number, dry_run, difference, warnings: yield* warningsOf(node, draft) }
+  const response = { revision: parent.number, dry_run, difference, warnings: yield* warningsOf(node, draft) }
   const settles = revisions.toSettle
-  if (dry_run) return { ...answer, nodes: yield* settingsPeers.previews(values) }
-  if (difference.length === 0 && (restored === undefined || settles.length === 0)) return { ...answer, nodes: [] }
+  if (dry_run) return { ...response, nodes: yield* settingsPeers.previews(values) }
+  if (difference.length === 0 && (restored === undefined || settles.length === 0)) return { ...response, nodes: [] }
   if (node.isClosing) return yield* new Refused({ message: "the node is shutting down", code: "cannot_apply" })
   if (journal.failing !== null) {
     return yield* new Refused({
@@ -104,7 +104,7 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   const batch = yield* Effect.uninterruptible(settingsPeers.withClaim(revision, commit))
   if (batch === undefined) return undefined
   yield* awaitDisk(node, batch)
-  return { ...answer, revision: revision.number, nodes: yield* settingsPeers.outcomes(revision) }
+  return { ...response, revision: revision.number, nodes: yield* settingsPeers.outcomes(revision) }
 })
 
 const outdated = (seen: number | string, { author, number }: Revision): Refused =>

@@ -25,7 +25,7 @@ const states: { readonly [State in NodeOutcome["state"]]: string } = {
   applied: "applied",
   would_apply: "would apply it",
   failed: "cannot apply it, and keeps its settings",
-  pending: "has not answered; it takes the stored settings when it can",
+  pending: "has not responded; it takes the stored settings when it can",
   ignored: "uses no stored settings"
 }
 

@@ -1,4 +1,4 @@
-// Turns the declarations of the settings into the answer from which the page makes its forms. Pure.
+// Turns the declarations of the settings into the response from which the page makes its forms. Pure.
 import { Record, Schema } from "effect"
 import { paragraphsOf } from "../../config/explanation.ts"
 import { sections } from "../../config/Settings.ts"

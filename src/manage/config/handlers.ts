@@ -19,7 +19,7 @@ export const handlers: Handlers<typeof ConfigApi> = (node) => {
   const { revisions } = nodeSettings
   return {
     change: ({ payload }) => changeSettings(node, payload),
-    // These two answers bypass their schema, which would write null for each missing field.
+    // These two responses bypass their schema, which would write null for each missing field.
     show: () =>
       Effect.map(node.settingsPeers.states, (all) => HttpServerResponse.jsonUnsafe({ ...configOf(node), ...all })),
     schema: ({ query }) =>

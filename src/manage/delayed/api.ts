@@ -63,7 +63,7 @@ export const DelayedApi = group("delayed", {
   }),
   endpoint(HttpApiEndpoint.get("show", "/:id", { params, success: ShownDelayed, error: [NotFound, Refused] }), {
     summary: "Show a delayed message",
-    description: "Answers with the payload as text, or in base64 if it is not valid UTF-8.",
+    description: "Returns the payload as text, or in base64 if it is not valid UTF-8.",
     showsPayloads: true,
     combining: holder
   }),

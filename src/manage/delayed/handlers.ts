@@ -10,7 +10,7 @@ import { shownPayload } from "../retained/shownPayload.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { answerPage } from "../server/pageAnswer.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
 
 export const handlers: Handlers<typeof DelayedApi> = (node) => {
@@ -19,7 +19,7 @@ export const handlers: Handlers<typeof DelayedApi> = (node) => {
   return {
     list: Effect.fnUntraced(function* ({ query }) {
       const matches = yield* matcherOf(query)
-      return yield* answerPage(node, "delayed", query, () => ({
+      return yield* pageResponse(node, "delayed", query, () => ({
         entries: atMost(delayed.size, delayed.values()),
         nameOf: ({ id }) => id,
         searchedOf: ({ topic }) => topic,

@@ -1,5 +1,5 @@
 // The endpoints for the latest events of clients. They say why a client was disconnected or refused.
-// Invariant: the answer has a limit, because the settings [history] limit the events of each client.
+// Invariant: the response has a limit, because the settings [history] limit the events of each client.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { eventNames } from "../../metrics/ClientEvents.ts"
@@ -7,7 +7,7 @@ import { type All, merged } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 
 export const ClientEvent = Schema.Struct({
-  /** The node of the event, if several nodes answer. */
+  /** The node of the event, if several nodes respond. */
   node: Schema.optional(Schema.String),
   /** The time of the first occurrence. */
   at: Schema.Finite,
@@ -29,7 +29,7 @@ export const ClientEvent = Schema.Struct({
 export type ClientEvent = typeof ClientEvent.Type
 
 export const Events = Schema.Struct({
-  /** The node that answers. It knows only its own events since its start. */
+  /** The node that responds. It knows only its own events since its start. */
   node: Schema.String,
   events: Schema.Array(ClientEvent)
 })
@@ -87,7 +87,7 @@ export const EventsApi = group("events", {
     {
       summary: "Show the latest events of a client",
       description:
-        "Answers with the reasons why the client was refused or disconnected, with its subscriptions, and with what was denied or dropped, oldest first. Also works for clients that are away or were never let in. The node keeps the events in memory, within the limits of [history].",
+        "Returns the reasons why the client was refused or disconnected, with its subscriptions, and with what was denied or dropped, oldest first. Also works for clients that are away or were never let in. The node keeps the events in memory, within the limits of [history].",
       combining: merged("members", combinedEvents)
     }
   ),
@@ -99,7 +99,7 @@ export const EventsApi = group("events", {
     {
       summary: "Show the latest events of an address",
       description:
-        "Answers with the connections from this address that ended before they had a client id: failed handshakes, bans, packets that are not MQTT.",
+        "Returns the connections from this address that ended before they had a client id: failed handshakes, bans, packets that are not MQTT.",
       combining: merged("members", combinedEvents)
     }
   )

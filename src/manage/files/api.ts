@@ -1,5 +1,5 @@
 // The endpoints for uploaded certificates, keys and revocation lists. All nodes of a cluster have the same ones.
-// Invariant: no answer contains a private key.
+// Invariant: no response contains a private key.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone } from "../combining.ts"
@@ -56,18 +56,18 @@ export const FilesApi = group("files", {
 }, [
   endpoint(HttpApiEndpoint.get("list", "/", { success: FilesList }), {
     summary: "List the uploaded files",
-    description: "Answers with the kind of each file, and with the settings that use it.",
+    description: "Returns the kind of each file, and with the settings that use it.",
     combining: alone
   }),
   endpoint(HttpApiEndpoint.post("add", "/", { payload: NewFile, success: ListedFile, error: [Invalid, Refused] }), {
     summary: "Upload a certificate, a key or a revocation list",
     description:
-      "Takes PEM, or a certificate in DER, of at most 128 KiB. The answer has the name for the settings. It ends with a digest of the content, so a renewed certificate gets a new name.",
+      "Takes PEM, or a certificate in DER, of at most 128 KiB. The response has the name for the settings. It ends with a digest of the content, so a renewed certificate gets a new name.",
     combining: alone
   }),
   endpoint(HttpApiEndpoint.get("show", "/:name", { ...name, success: FileContent, error: [NotFound, Refused] }), {
     summary: "Read an uploaded file",
-    description: "Answers with the PEM text. Nobody can read a file that has a private key.",
+    description: "Returns the PEM text. Nobody can read a file that has a private key.",
     combining: alone
   }),
   endpoint(

@@ -1,5 +1,5 @@
 // The endpoints for the keys of the HTTP API. All nodes of a cluster have the same ones.
-// Invariant: only the answer to `add` contains a secret.
+// Invariant: only the response to `add` contains a secret.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
@@ -46,13 +46,13 @@ export const KeysApi = group("keys", {
 }, [
   endpoint(HttpApiEndpoint.get("list", "/", { query: pageQuery, success: KeysPage, error: Invalid }), {
     summary: "List the API keys",
-    description: `No answer contains a secret. ${paging}`,
+    description: `No response contains a secret. ${paging}`,
     combining: alone
   }),
   endpoint(HttpApiEndpoint.post("add", "/", { payload: NewKey, success: AddedKey, error: Refused }), {
     summary: "Make an API key",
     description:
-      "Only this answer contains the secret. role is administrator by default. topics are the filters to which a publisher may publish; without them it may publish to all topics.",
+      "Only this response contains the secret. role is administrator by default. topics are the filters to which a publisher may publish; without them it may publish to all topics.",
     combining: alone
   }),
   endpoint(

@@ -8,7 +8,7 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
-import { answerPage } from "../server/pageAnswer.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import { requireWritable } from "../server/requireWritable.ts"
 import type { KeysApi, ListedKey, NewKey } from "./api.ts"
 
@@ -22,7 +22,7 @@ export const handlers: Handlers<typeof KeysApi> = (node) => {
   })
   return {
     list: ({ query }) =>
-      answerPage(node, "keys", query, () => ({
+      pageResponse(node, "keys", query, () => ({
         entries: keys.all(),
         nameOf: ({ name }) => name,
         rowOf: (key) => listed(key, !keys.isStored(key.name))

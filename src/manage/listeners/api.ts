@@ -37,7 +37,7 @@ export const ListenersApi = group("listeners", {
 }, [
   endpoint(HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListenerStatus) }), {
     summary: "List the MQTT listeners",
-    description: "Answers with address, state and number of clients of each listener.",
+    description: "Returns address, state and number of clients of each listener.",
     combining: merged("workers", combinedListeners, { addsMissing: false })
   }),
   endpoint(HttpApiEndpoint.post("start", "/:name/start", { params: { name: Schema.String }, ...change }), {

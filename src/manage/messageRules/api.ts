@@ -57,7 +57,7 @@ export const ListedMessageRule = Schema.Struct({
 })
 
 export const MessageRulesList = Schema.Struct({
-  /** The node that answers. */
+  /** The node that responds. */
   node: Schema.String,
   rules: Schema.Array(ListedMessageRule),
   missing
@@ -125,7 +125,7 @@ export const combinedMessageRules = (all: All<MessageRulesList>): MessageRulesLi
   return { node: all[0].node, rules: [...byName.values()] }
 }
 
-/** The numbers of `result` may have been rounded when the answer of its node was read. */
+/** The numbers of `result` may have been rounded when the response of its node was read. */
 const exact = (refused: DeadLetterList["results"][number]): DeadLetterList["results"][number] => {
   const result = refused.result_json === undefined ? undefined : readJson(refused.result_json)
   return result === undefined || result instanceof JsonError ? refused : { ...refused, result: forStringify(result) }
@@ -147,12 +147,12 @@ export const MessageRulesApi = group("messageRules", {
 }, [
   endpoint(HttpApiEndpoint.get("list", "/", { success: MessageRulesList }), {
     summary: "List the message rules",
-    description: "Answers with the state of each rule and what became of its results.",
+    description: "Returns the state of each rule and what became of its results.",
     combining: merged("members", combinedMessageRules)
   }),
   endpoint(HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedMessageRule, error: NotFound }), {
     summary: "Show a message rule",
-    description: "Answers with the same fields as the list.",
+    description: "Returns the same fields as the list.",
     combining: merged("members", combinedRule, { addsMissing: false })
   }),
   endpoint(
@@ -165,7 +165,7 @@ export const MessageRulesApi = group("messageRules", {
     {
       summary: "List the refused results of a rule",
       description:
-        "Answers with the results that the sink refuses for good, at most 1,000 of each node. skip leaves out this number of the oldest on each node.",
+        "Returns the results that the sink refuses for good, at most 1,000 of each node. skip leaves out this number of the oldest on each node.",
       showsPayloads: true,
       combining: merged("members", combinedDeadLetters, { addsMissing: false })
     }
@@ -174,7 +174,7 @@ export const MessageRulesApi = group("messageRules", {
     HttpApiEndpoint.post("retry", "/:name/set-aside/retry", { ...name, success: DeadLetterCount, error: NotFound }),
     {
       summary: "Try the refused results of a rule again",
-      description: "Use it after you have fixed the cause. Answers with their number.",
+      description: "Use it after you have fixed the cause. Returns their number.",
       combining: merged("members", combinedCount, { addsMissing: false })
     }
   ),
@@ -182,7 +182,7 @@ export const MessageRulesApi = group("messageRules", {
     HttpApiEndpoint.delete("discard", "/:name/set-aside", { ...name, success: DeadLetterCount, error: NotFound }),
     {
       summary: "Delete the refused results of a rule",
-      description: "They are lost. Answers with their number.",
+      description: "They are lost. Returns their number.",
       combining: merged("members", combinedCount, { addsMissing: false })
     }
   )

@@ -9,8 +9,8 @@ import type { DeadLetterList, ListedMessageRule, MessageRulesList } from "./api.
 
 const name = namedArgument("name", "The name of the rule, as in [message_rules.<name>]")
 
-const stateText = ({ reason, sink_answer: answer, state }: ListedMessageRule): string =>
-  [state, reason, answer ?? ""].filter((part) => part !== "").map((part) => plain(part)).join(": ")
+const stateText = ({ reason, sink_answer: response, state }: ListedMessageRule): string =>
+  [state, reason, response ?? ""].filter((part) => part !== "").map((part) => plain(part)).join(": ")
 
 const sinkText = ({ sink }: ListedMessageRule): string => sink === "" ? "(published again)" : plain(sink)
 
@@ -88,7 +88,7 @@ const refusedLines = ({ results, total }: DeadLetterList): ReadonlyArray<string>
     ...(total > results.length ? [`and ${total - results.length} more`] : [])
   ]
 
-/** Limit of refused results in one answer of a node. */
+/** Limit of refused results in one response of a node. */
 const refusedPage = 1_000
 
 const refused = Command.make("refused", { name }, ({ name }) =>
@@ -99,7 +99,7 @@ const refused = Command.make("refused", { name }, ({ name }) =>
     // An export has all refused results.
     const wanted = (yield* printsJson) ? first.total : 0
     for (let skip = refusedPage; skip < wanted; skip += refusedPage) further.push(yield* page(skip))
-    // The merge also restores the long numbers that reading the answers has rounded.
+    // The merge also restores the long numbers that reading the responses has rounded.
     const { combinedDeadLetters } = yield* Effect.promise(() => import("./api.ts"))
     yield* print({ ...combinedDeadLetters([first, ...further]), total: first.total }, refusedLines)
   })).pipe(

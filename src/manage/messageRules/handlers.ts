@@ -7,7 +7,7 @@ import { type Handlers, logChange, maySeePayloads, orNotFound } from "../server/
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedMessageRule, MessageRulesApi } from "./api.ts"
 
-/** The answer must not become too long. */
+/** The response must not become too long. */
 const mostListed = 1_000
 
 export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
@@ -64,7 +64,7 @@ const rowOf = (rule: RuleStatus): ListedMessageRule => ({
   name: rule.name,
   state: rule.state,
   reason: rule.reason,
-  ...(rule.sinkAnswer === undefined ? {} : { sink_answer: rule.sinkAnswer }),
+  ...(rule.sinkResponse === undefined ? {} : { sink_answer: rule.sinkResponse }),
   ...(rule.retryMillis === undefined ? {} : { retry_seconds: Math.ceil(rule.retryMillis / 1000) }),
   warnings: rule.warnings,
   sink: rule.sink,

@@ -139,7 +139,7 @@ export class MessageStream implements MemoryHolder, Subscriber {
         this.addGap(1)
       }
     }
-    this.options.account?.memory.answered(this)
+    this.options.account?.memory.responded(this)
   }
 
   private takeAll(): ReadonlyArray<Waiting | number> {

@@ -1,4 +1,4 @@
-// Keeps the permissions of principals of the HTTP API between their requests. Permissions hold answers of the access
+// Keeps the permissions of principals of the HTTP API between their requests. Permissions hold results of the access
 // rules, which would otherwise be fetched for every request.
 // Invariants: two requests at the same time never share permissions. The number of kept permissions is limited.
 import { Permissions } from "../../access/rules/Permissions.ts"

@@ -1,5 +1,5 @@
-// The endpoints that publish and receive messages. handlers.ts reads the requests and writes the answers itself, because
-// the general code would cost more than the publishing.
+// The endpoints that publish and receive messages. handlers.ts reads the requests and writes the responses itself,
+// because the general code would cost more than the publishing.
 // Invariant: a message over HTTP means the same as a PUBLISH of an MQTT client.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
@@ -46,7 +46,7 @@ export const PublishedMessage = Schema.Struct({
   receivers: Schema.Int
 })
 
-/** The result of a list. The answer also contains it if a part of the list was refused. */
+/** The result of a list. The response also contains it if a part of the list was refused. */
 export const PublishedList = Schema.Struct({ receivers: Schema.Int, results: Schema.Array(PublishedMessage) })
 
 const refusal = {
@@ -93,7 +93,7 @@ export const MessagesApi = group("messages", {
     {
       summary: "Publish one message or a list",
       description:
-        "The broker treats a message like a PUBLISH of an MQTT client with the rights of the principal. With QoS 1 and 2 the answer comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
+        "The broker treats a message like a PUBLISH of an MQTT client with the rights of the principal. With QoS 1 and 2 the response comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
       roles: publishers,
       combining: alone
     }

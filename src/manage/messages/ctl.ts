@@ -24,14 +24,14 @@ export const publishCommand = Command.make("publish", {
     const node = yield* nodeClient
     const bytes = message === undefined ? yield* standardInput : Buffer.from(message)
     const payload = { ...fields, payload: bytes.toString("base64"), payload_encoding: "base64" } as const
-    const answer = yield* node.ask((api) =>
+    const response = yield* node.ask((api) =>
       Effect.catchTag(
         api.messages.publish({ payload }),
         ["MessageInvalid", "MessageDenied", "NotStored", "TooFast"],
         ({ message }) => Effect.fail(new Refused({ message }))
       )
     )
-    yield* print(answer, ({ receivers }) => [`published; receivers: ${receivers}`])
+    yield* print(response, ({ receivers }) => [`published; receivers: ${receivers}`])
   })).pipe(
     Command.withDescription("Publish a message through the node, without a connection and without access rules"),
     Command.withShortDescription("Publish a message"),

@@ -1,4 +1,4 @@
-// Publishes one message or a list, and answers with a stream of the messages of a subscription.
+// Publishes one message or a list, and responds with a stream of the messages of a subscription.
 // Invariant: the status of a publish is 200 only if every message was accepted. If one is not valid, none is published.
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
@@ -14,12 +14,12 @@ import { maxPublishList, type MessageError, type PublishedResult, publishMessage
 import { FieldInvalid, readMessage, type RequestedMessage } from "./readMessages.ts"
 
 export const handlers: Handlers<typeof MessagesApi> = (node) => {
-  const handlerOf = (answer: typeof publishRequest) => ({
+  const handlerOf = (respond: typeof publishRequest) => ({
     raw: Effect.fnUntraced(function* () {
       const principal = yield* CurrentPrincipal
       // webHandler.ts gets web standard requests only.
       const request = (yield* HttpServerRequest.HttpServerRequest).source as Request
-      return HttpServerResponse.raw(yield* Effect.promise(() => answer(node, request, principal)))
+      return HttpServerResponse.raw(yield* Effect.promise(() => respond(node, request, principal)))
     })
   })
   return { publish: handlerOf(publishRequest), receive: handlerOf(streamRequest) }
@@ -56,15 +56,15 @@ export const publishRequest = async (node: ManagedNode, request: Request, princi
     if (!(error instanceof FieldInvalid)) throw error
     return refused(400, { reasonCode: ReasonCode.MalformedPacket, message: error.message })
   }
-  const answer = await publishMessages(node, read, principal)
-  if ("error" in answer) {
-    const { error, index } = answer
+  const result = await publishMessages(node, read, principal)
+  if ("error" in result) {
+    const { error, index } = result
     return refused(statusOf(error.reasonCode, error.retryAfterSeconds), {
       ...error,
       message: isList ? `messages[${index}]: ${error.message}` : error.message
     })
   }
-  const { results } = answer
+  const { results } = result
   const firstRefused = results.find(({ reasonCode }) => reasonCode >= 0x80)
   if (firstRefused !== undefined) {
     return refused(statusOf(firstRefused.reasonCode), firstRefused, isList ? results.map(resultOf) : undefined)

@@ -232,13 +232,13 @@ class StreamReader implements OpenStream {
   private async check(stream: MessageStream): Promise<void> {
     if (this.checkedRules === this.node.services.rules.authorization) return
     const decisions = await this.decisions()
-    // The subscription stays if a service does not answer.
-    const denied = decisions.findIndex(({ allowed, unanswered }) => !allowed && unanswered !== true)
+    // The subscription stays if a service does not respond.
+    const denied = decisions.findIndex(({ allowed, sourceFailed }) => !allowed && sourceFailed !== true)
     if (denied >= 0) return stream.endNow(`not allowed any more to read ${this.filters[denied]}`)
     stream.mayRead = this.authorizerOf(decisions)
   }
 
-  /** Asks the rules about all filters. If an answer has to come from a service, it waits and asks again. */
+  /** Asks the rules about all filters. If a response has to come from a service, it waits and asks again. */
   private async decisions(): Promise<ReadonlyArray<Decision>> {
     const { counters, rules } = this.node.services
     for (;;) {

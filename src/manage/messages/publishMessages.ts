@@ -20,7 +20,7 @@ import { originOf } from "../../publish/originOf.ts"
 import { type Acknowledgement, publishAcknowledged } from "../../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { renamedMessage } from "../../publish/renamedMessage.ts"
-import { Answer } from "../../publish/Source.ts"
+import { AckMode } from "../../publish/Source.ts"
 import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { PrincipalPermissions } from "./PrincipalPermissions.ts"
@@ -95,7 +95,7 @@ class Publishing implements Task {
   private readonly requested: ReadonlyArray<RequestedMessage>
   private readonly principal: Principal
   private readonly origin: Identity
-  private readonly resolve: (answer: Outcome) => void
+  private readonly resolve: (result: Outcome) => void
   private readonly reject: (defect: unknown) => void
   private readonly decoder: PublishDecoder
   private readonly messages: Array<Message> = []
@@ -110,7 +110,7 @@ class Publishing implements Task {
     settings: Settings,
     requested: ReadonlyArray<RequestedMessage>,
     principal: Principal,
-    resolve: (answer: Outcome) => void,
+    resolve: (result: Outcome) => void,
     reject: (defect: unknown) => void
   ) {
     this.parts = parts
@@ -133,7 +133,7 @@ class Publishing implements Task {
     if (this.waiting > 0) this.parts.services.scheduler.enqueue(this)
   }
 
-  /** Returns false if the next turn has to go on, or if the request is answered. */
+  /** Returns false if the next turn has to go on, or if the request is complete. */
   private readAll(): boolean {
     const { requested, messages } = this
     if (messages.length === requested.length) return true
@@ -169,7 +169,7 @@ class Publishing implements Task {
     this.permissions ??= permissions.take(subject)
     this.queue ??= new PublishQueue(
       services,
-      { permissions: this.permissions, mountpoint, answer: Answer.ReasonCode, isDurable: false, isLocal: false },
+      { permissions: this.permissions, mountpoint, ackMode: AckMode.ReasonCode, isDurable: false, isLocal: false },
       messages.length
     )
     while (this.published < messages.length) {
@@ -177,7 +177,7 @@ class Publishing implements Task {
       const message = messages[index]
       if (message === undefined) break
       this.count(message)
-      publishAcknowledged(services, this.queue, message, (answer) => this.acknowledged(index, message, answer))
+      publishAcknowledged(services, this.queue, message, (result) => this.acknowledged(index, message, result))
       if (services.scheduler.spend(stepsPerMessage) && this.published < messages.length) return false
     }
     return true
@@ -238,9 +238,9 @@ class Publishing implements Task {
     return this.parts.services.scheduler.now
   }
 
-  private end(answer: Outcome): false {
+  private end(result: Outcome): false {
     this.waiting = 0
-    this.resolve(answer)
+    this.resolve(result)
     return false
   }
 }

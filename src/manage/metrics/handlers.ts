@@ -1,4 +1,4 @@
-// Answers with the metrics that processMetrics.ts collects.
+// Returns the metrics that processMetrics.ts collects.
 import { Effect } from "effect"
 import type { Handlers } from "../server/Handlers.ts"
 import { recordersOf } from "../server/recorders.ts"

@@ -105,7 +105,7 @@ export const ReloadPreviews = Schema.Struct({
 })
 export type ReloadPreviews = typeof ReloadPreviews.Type
 
-/** The figures are added up. A value that is the same on all nodes comes from the first answer. */
+/** The figures are added up. A value that is the same on all nodes comes from the first response. */
 export const combinedStatus = (all: All<Status>): Status => ({
   ...all[0],
   health: {
@@ -157,16 +157,16 @@ export const NodeApi = group("node", {
   endpoint(HttpApiEndpoint.get("status", "/status", { success: JointStatus }), {
     summary: "Show the state of the node",
     description:
-      "Answers with version, health, clients, sessions, memory, reached limits and listeners. The status is 200 even if health.ok is false.",
+      "Returns version, health, clients, sessions, memory, reached limits and listeners. The status is 200 even if health.ok is false.",
     combining: merged<JointStatus>("members", (nodes) => ({ ...combinedStatus(nodes), nodes }))
   }),
   endpoint(HttpApiEndpoint.get("tree", "/tree", { query: { limit }, success: TreePart }), {
     summary: "Show the running parts of the node",
     description:
-      "Answers with the supervision tree and the number of restarts of each part. limit is the number of children of each part, 10 by default.",
+      "Returns the supervision tree and the number of restarts of each part. limit is the number of children of each part, 10 by default.",
     combining: merged<TreePart>(
       "workers",
-      (all, byNode) => all.length === 1 ? all[0] : combinedTree(byNode.map(({ answer, node }) => [node, answer])),
+      (all, byNode) => all.length === 1 ? all[0] : combinedTree(byNode.map(({ response, node }) => [node, response])),
       { addsMissing: false }
     )
   }),
@@ -185,7 +185,7 @@ export const NodeApi = group("node", {
   endpoint(HttpApiEndpoint.post("previewReload", "/reload/dry-run", { success: ReloadPreviews, error: Refused }), {
     summary: "Say what a reload would do",
     description:
-      "Reads the files and changes nothing. Answers with their errors, the listeners that would close, and the clients that would be disconnected.",
+      "Reads the files and changes nothing. Returns their errors, the listeners that would close, and the clients that would be disconnected.",
     combining: merged<ReloadPreviews>("workers", (all) => ({ nodes: all.flatMap(({ nodes }) => nodes) }))
   })
 ])

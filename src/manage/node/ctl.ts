@@ -50,7 +50,7 @@ const workerLines = (
   aligned([
     ["WORKER", "NODE", "PROCESS", ...figureHeadings],
     ...workers.map((one) => [String(one.worker), one.node, String(one.process), ...figures(one)]),
-    ...missing.map(({ worker }) => [String(worker), "does not answer", "-", "-", "-", "-", "-"])
+    ...missing.map(({ worker }) => [String(worker), "does not respond", "-", "-", "-", "-", "-"])
   ])
 
 const nodeLines = (nodes: ReadonlyArray<Status>): ReadonlyArray<string> =>
@@ -62,20 +62,20 @@ const nodeLines = (nodes: ReadonlyArray<Status>): ReadonlyArray<string> =>
 export const statusCommand = Command.make("status", {}, () =>
   Effect.gen(function* () {
     const node = yield* nodeClient
-    const answers = yield* node.askEachWorker((api) => api.node.status())
+    const all = yield* node.askEachWorker((api) => api.node.status())
     const { combinedStatus } = yield* Effect.promise(() => import("./api.ts"))
     // Over HTTP a member of a cluster has added up the figures already, and lists the nodes.
-    const { nodes } = answers[0].answer
-    const sum = nodes === undefined ? combinedStatus(Array.map(answers, ({ answer }) => answer)) : answers[0].answer
+    const { nodes } = all[0].response
+    const sum = nodes === undefined ? combinedStatus(Array.map(all, ({ response }) => response)) : all[0].response
     if (node.hasWorkers) {
-      const workers = answers.map(({ answer, worker }) => ({ worker, ...answer }))
+      const workers = all.map(({ response, worker }) => ({ worker, ...response }))
       const missing = node.missingWorkers
       yield* print({ ...sum, workers, missing }, () => [...statusLines(sum), "", ...workerLines(workers, missing)])
     } else yield* print(sum, () => [...statusLines(sum), ...(nodes === undefined ? [] : ["", ...nodeLines(nodes)])])
     if (!sum.health.ok) return yield* exitWith(ExitCode.Refused, [])
   })).pipe(
     Command.withDescription(
-      "Show the state of the node. Exit code 0 if it is healthy, 1 if it is not, 69 if it does not answer."
+      "Show the state of the node. Exit code 0 if it is healthy, 1 if it is not, 69 if it does not respond."
     ),
     Command.withShortDescription("Show the state of the node"),
     Command.withExamples([
@@ -109,7 +109,9 @@ export const treeCommand = Command.make("tree", {
     const node = yield* nodeClient
     const trees = yield* node.askEachWorker((api) => api.node.tree({ query }))
     const { combinedTree } = yield* Effect.promise(() => import("./api.ts"))
-    const tree = node.hasWorkers ? combinedTree(trees.map(({ answer, worker }) => [worker, answer])) : trees[0].answer
+    const tree = node.hasWorkers
+      ? combinedTree(trees.map(({ response, worker }) => [worker, response]))
+      : trees[0].response
     yield* print(tree, treeLines)
   })).pipe(
     Command.withDescription("Show the supervision tree: the running parts and how often each was restarted"),

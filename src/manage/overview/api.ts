@@ -104,18 +104,18 @@ export const OverviewApi = group("overview", {
 }, [
   endpoint(HttpApiEndpoint.get("load", "/load", { success: CurrentLoad }), {
     summary: "Show the load",
-    description: "Answers with the number of clients, and the rates of messages in the last five seconds.",
+    description: "Returns the number of clients, and the rates of messages in the last five seconds.",
     combining: merged("members", combinedLoad)
   }),
   endpoint(HttpApiEndpoint.get("history", "/load/history", { success: LoadHistory }), {
     summary: "Show the load of the last hour",
-    description: "Answers with a value for every ten seconds, the oldest first.",
+    description: "Returns a value for every ten seconds, the oldest first.",
     combining: merged("members", combinedHistory)
   }),
   endpoint(HttpApiEndpoint.get("attention", "/attention", { success: Attention }), {
     summary: "List what needs attention",
     description:
-      "Answers with reached limits, errors of the store, members, stored settings, bridges, rules and plugins, certificates that expire within 30 days, dropped messages, long queues, clients that keep reconnecting, and refused addresses. Each node names at most five of a kind.",
+      "Returns reached limits, errors of the store, members, stored settings, bridges, rules and plugins, certificates that expire within 30 days, dropped messages, long queues, clients that keep reconnecting, and refused addresses. Each node names at most five of a kind.",
     combining: merged("members", combinedAttention)
   })
 ])

@@ -24,7 +24,7 @@ export const ListedPlugin = Schema.Struct({
 })
 
 export const PluginsList = Schema.Struct({
-  /** The node that answers. */
+  /** The node that responds. */
   node: Schema.String,
   plugins: Schema.Array(ListedPlugin),
   missing
@@ -69,7 +69,7 @@ export const PluginsApi = group("plugins", {
 }, [
   endpoint(HttpApiEndpoint.get("list", "/", { success: PluginsList }), {
     summary: "List the plugins",
-    description: "Answers with state, topics and number of calls of each plugin.",
+    description: "Returns state, topics and number of calls of each plugin.",
     combining: merged("members", combinedPlugins)
   }),
   endpoint(HttpApiEndpoint.post("load", "/:name/load", change), {

@@ -69,7 +69,7 @@ export const RetainedApi = group("retained", {
   }),
   endpoint(HttpApiEndpoint.get("show", "/:topic", { params, success: RetainedMessage, error: NotFound }), {
     summary: "Show a retained message",
-    description: "Answers with the payload as text, or in base64 if it is not valid UTF-8.",
+    description: "Returns the payload as text, or in base64 if it is not valid UTF-8.",
     showsPayloads: true,
     combining: alone
   }),

@@ -8,13 +8,13 @@ import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { publishAcknowledged } from "../../publish/publishAcknowledged.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
-import { Answer, brokerSource } from "../../publish/Source.ts"
+import { AckMode, brokerSource } from "../../publish/Source.ts"
 import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type Listing, makePage } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { answerPage } from "../server/pageAnswer.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import type { ListedRetained, RetainedApi, RetainedFilter, RetainedMessage, RetainedQuery } from "./api.ts"
 import { shownPayload } from "./shownPayload.ts"
 
@@ -26,7 +26,7 @@ const nodesPerStep = 10
 export const handlers: Handlers<typeof RetainedApi> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const filter = yield* checkFilter(query.filter)
-    return yield* answerPage(node, "retained", query, () => listing(node, filter, query))
+    return yield* pageResponse(node, "retained", query, () => listing(node, filter, query))
   }),
   show: ({ params: { topic } }) => orNotFound(showRetained(node, topic), noMessage(topic)),
   remove: ({ params: { topic } }) => changedOrNotFound(removeRetained(node, topic), noMessage(topic)),
@@ -120,7 +120,7 @@ const matching = ({ services: { scheduler } }: ManagedNode, filter: RetainedFilt
 /** Completes when the deletions are on disk. */
 const publishEmpty = ({ services }: ManagedNode, topics: ReadonlyArray<string>): Effect.Effect<void, Refused> =>
   Effect.callback<void, Refused>((resume) => {
-    const queue = new PublishQueue(services, { ...brokerSource, answer: Answer.ReasonCode }, topics.length)
+    const queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, topics.length)
     let waiting = topics.length
     let refused = 0
     for (const topic of topics) {
@@ -145,7 +145,7 @@ const publishEmpty = ({ services }: ManagedNode, topics: ReadonlyArray<string>):
         )
       })
     }
-    // The answer comes inside another turn. The caller must continue in its own.
+    // The response comes inside another turn. The caller must continue in its own.
   }).pipe(Effect.ensuring(Effect.yieldNow))
 
 const checkFilter = (filter = "#"): Effect.Effect<string, Invalid> =>

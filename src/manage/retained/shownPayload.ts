@@ -1,4 +1,4 @@
-// Turns the payload of a stored message into fields of an answer.
+// Turns the payload of a stored message into fields of a response.
 import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
 import type { RetainedMessage } from "./api.ts"
 

@@ -1,5 +1,5 @@
 // The type of the file handlers.ts of each resource, and the steps that many handlers take.
-// Invariant: each change has its own line in the log, which names its author. Its answer comes when it is on disk.
+// Invariant: each change has its own line in the log, which names its author. Its response comes when it is on disk.
 import { Effect, type Scope } from "effect"
 import type { HttpServerRequest } from "effect/http"
 import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
@@ -9,7 +9,7 @@ import { NotFound, Refused } from "../errors.ts"
 import { Author, CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 
-/** The scope ends when the answer is sent. */
+/** The scope ends when the response is sent. */
 type Services = CurrentPrincipal | HttpServerRequest.HttpServerRequest | Scope.Scope
 
 /** A `raw` handler reads the body of its request itself. */
@@ -38,7 +38,7 @@ export const maySeePayloads = (node: ManagedNode): Effect.Effect<boolean, never,
 
 /** The limit of equal lines does not apply. */
 export const logChange = ({ services }: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
-  Author.useSync((by) => services.log.answer("info", message, { ...fields, by }))
+  Author.useSync((by) => services.log.always("info", message, { ...fields, by }))
 
 /** If this fails, the change is still in force, but a crash now would lose it. The administrator is told so. */
 export const awaitDisk = (

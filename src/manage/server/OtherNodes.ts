@@ -1,12 +1,12 @@
 // The other nodes of the cluster, as the management API sees them. Workers of one node are members too.
 // requestsBetweenNodes.ts implements the interface.
 import { Buffer } from "node:buffer"
-import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
+import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
 import type { Missing } from "../combining.ts"
 
-/** An answer of this node or of another one. */
-export interface JointNodeAnswer extends ApiAnswer {
-  /** The events of a streamed answer. Then `body` is empty. */
+/** A response of this node or of another one. */
+export interface JointNodeResponse extends ApiResponse {
+  /** The events of a streamed response. Then `body` is empty. */
   readonly stream?: ReadableStream<Uint8Array>
 }
 
@@ -18,21 +18,21 @@ export interface OtherNodes {
   readonly workers: ReadonlyArray<string>
   /** True if the cluster counts this member as dead. */
   readonly isDead: (node: string) => boolean
-  /** Answers within about two seconds. */
-  readonly ask: (node: string, request: ApiRequest) => Promise<JointNodeAnswer | Missing>
+  /** Responds within about two seconds. */
+  readonly ask: (node: string, request: ApiRequest) => Promise<JointNodeResponse | Missing>
 }
 
-export interface WorkerAnswers<A> {
-  readonly answers: ReadonlyArray<{ readonly node: string; readonly answer: A }>
+export interface WorkerResponses<A> {
+  readonly responses: ReadonlyArray<{ readonly node: string; readonly response: A }>
   readonly missing: ReadonlyArray<Missing>
 }
 
 /**
- * Sends a GET request to the other workers of this node and returns their JSON answers. This worker is not included.
+ * Sends a GET request to the other workers of this node and returns their JSON responses. This worker is not included.
  * `path` is that of an endpoint, such as "/api/v1/counters". Without workers
- * there are no answers, and nothing is missing.
+ * there are no responses, and nothing is missing.
  */
-export const askWorkers = <A>(nodes: OtherNodes | undefined, path: string): Promise<WorkerAnswers<A>> =>
+export const askWorkers = <A>(nodes: OtherNodes | undefined, path: string): Promise<WorkerResponses<A>> =>
   askMembers(nodes, nodes?.workers ?? [], path)
 
 /** Does the same for these members of the cluster. */
@@ -40,10 +40,10 @@ export const askMembers = async <A>(
   nodes: OtherNodes | undefined,
   names: ReadonlyArray<string>,
   path: string
-): Promise<WorkerAnswers<A>> => {
-  const answers: Array<{ readonly node: string; readonly answer: A }> = []
+): Promise<WorkerResponses<A>> => {
+  const responses: Array<{ readonly node: string; readonly response: A }> = []
   const missing: Array<Missing> = []
-  if (nodes === undefined) return { answers, missing }
+  if (nodes === undefined) return { responses, missing }
   const request = {
     method: "GET",
     path,
@@ -54,24 +54,24 @@ export const askMembers = async <A>(
     role: "viewer"
   }
   const all = await Promise.all(names.map(async (node) => [node, await nodes.ask(node, request)] as const))
-  for (const [node, answer] of all) {
-    if ("reason" in answer) missing.push(answer)
-    else if (answer.status === 200) answers.push({ node, answer: jsonOf(answer) as A })
-    else missing.push({ node, reason: whyRefused(answer) })
+  for (const [node, response] of all) {
+    if ("reason" in response) missing.push(response)
+    else if (response.status === 200) responses.push({ node, response: jsonOf(response) as A })
+    else missing.push({ node, reason: whyRefused(response) })
   }
-  return { answers, missing }
+  return { responses, missing }
 }
 
 const noBytes = new Uint8Array(0)
 
 /** Returns undefined for an empty body. */
-export const jsonOf = ({ body }: ApiAnswer): unknown =>
+export const jsonOf = ({ body }: ApiResponse): unknown =>
   body.length === 0 ? undefined : JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.length).toString())
 
-/** Says why a node did not answer as expected, with the text of its error. */
-export const whyRefused = (answer: ApiAnswer): string => {
-  const isJson = answer.headers.some(([name, value]) => name === "content-type" && value.includes("json"))
-  const error = isJson ? jsonOf(answer) : undefined
+/** Says why a node did not respond as expected, with the text of its error. */
+export const whyRefused = (response: ApiResponse): string => {
+  const isJson = response.headers.some(([name, value]) => name === "content-type" && value.includes("json"))
+  const error = isJson ? jsonOf(response) : undefined
   const message = typeof error === "object" && error !== null && "message" in error ? String(error.message) : ""
-  return message === "" ? `it answered with the status ${answer.status}` : message
+  return message === "" ? `it responded with the status ${response.status}` : message
 }

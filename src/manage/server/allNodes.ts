@@ -1,29 +1,29 @@
-// Lets one node answer the HTTP API for the whole cluster. It passes a request on to the nodes concerned, and combines
-// their answers as the endpoint declares. `?node=NAME` asks one node.
+// Lets one node serve the HTTP API for the whole cluster. It passes a request on to the nodes concerned, and combines
+// their responses as the endpoint declares. `?node=NAME` asks one node.
 // Invariant: a request never leaves the node if its principal is an MQTT user or has the role publisher. Other nodes
 // only know the role of a principal, and not its access rules.
 import { Effect } from "effect"
-import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
+import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { combiningAt } from "../Api.ts"
 import type { Among, Missing } from "../combining.ts"
 import { linesType } from "../pages.ts"
 import type { ApiHandler, Principal } from "../Principal.ts"
 import {
-  answerOf,
   asciiJson,
-  jointAnswer,
-  jsonAnswer,
+  jointResponse,
+  jsonResponse,
   leftOutHeader,
   type Question,
+  readResponse,
   responseOf,
   workersHeader
-} from "./jointAnswer.ts"
+} from "./jointResponse.ts"
 import { type ManagedNode, nodeName, runInSlices } from "./ManagedNode.ts"
-import type { JointNodeAnswer, OtherNodes } from "./OtherNodes.ts"
+import type { JointNodeResponse, OtherNodes } from "./OtherNodes.ts"
 import { jsonOfBody } from "./readJsonBody.ts"
 
-/** `own` answers for this node alone. */
+/** `own` responds for this node alone. */
 export const allNodes = (
   own: ApiHandler,
   node: ManagedNode,
@@ -63,19 +63,22 @@ export const allNodes = (
       query: url.searchParams,
       body: () => jsonOfBody(body),
       ask: async (one) =>
-        one === nodes.self ? answerOf(await own(ownRequest(accept), principal)) : nodes.ask(one, passed),
+        one === nodes.self ? readResponse(await own(ownRequest(accept), principal)) : nodes.ask(one, passed),
       isDead: nodes.isDead,
       inSlices: (work) => Effect.runPromise(runInSlices(node, work))
     }
     if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(question))) {
       const [first = nodes.self] = "isNeverPassedOn" in combining ? [] : named ?? []
-      // The answer may be an endless stream, so this node passes its own answer on unchanged.
+      // The response may be an endless stream, so this node passes its own response on unchanged.
       return first === nodes.self ? own(ownRequest(), principal) : responseOf(relayed(await nodes.ask(first, passed)))
     }
     const among = "among" in combining ? combining.among : "members"
-    const { answer, missing } = await jointAnswer(combining, { ...question, nodes: named ?? concerned(nodes, among) })
+    const { response, missing } = await jointResponse(combining, {
+      ...question,
+      nodes: named ?? concerned(nodes, among)
+    })
     const isPartial = named === undefined && among === "workers" && isChangeOfEachNode(request)
-    return responseOf(isPartial ? leavingOut(answer, ofOtherNodes(nodes)) : answer, missing)
+    return responseOf(isPartial ? leavingOut(response, ofOtherNodes(nodes)) : response, missing)
   }
 }
 
@@ -91,7 +94,7 @@ export const withOtherNodes =
     const response = await own(request, principal)
     const isComplete = combiningAt(request.method, new URL(request.url).pathname)._tag === "Holder" &&
       response.status !== 404
-    return isComplete ? response : responseOf(leavingOut(await answerOf(response), others))
+    return isComplete ? response : responseOf(leavingOut(await readResponse(response), others))
   }
 
 /** A join or a leave concerns only one node, so it leaves nobody out. */
@@ -100,8 +103,8 @@ const isChangeOfEachNode = ({ method, url }: Request): boolean =>
 
 const ofOtherNodes = ({ members, workers }: OtherNodes) => members().filter((name) => !workers.includes(name))
 
-const leavingOut = (answer: JointNodeAnswer, members: ReadonlyArray<string>): JointNodeAnswer =>
-  members.length === 0 ? answer : { ...answer, headers: [...answer.headers, [leftOutHeader, asciiJson(members)]] }
+const leavingOut = (response: JointNodeResponse, members: ReadonlyArray<string>): JointNodeResponse =>
+  members.length === 0 ? response : { ...response, headers: [...response.headers, [leftOutHeader, asciiJson(members)]] }
 
 const nobodyElse: Omit<OtherNodes, "self"> = {
   members: () => [],
@@ -124,22 +127,22 @@ const namedNodes = ({ members, self, workers }: OtherNodes, name: string): Reado
   return all.includes(name) ? [name] : all.filter((one) => nodeOfWorker(one) === name)
 }
 
-const forbidden = jsonAnswer(403, {
+const forbidden = jsonResponse(403, {
   _tag: "Forbidden",
   message: "Only administrators and viewers can ask another node. Leave out the parameter node."
 })
 
-const unknownNode = ({ members, self }: OtherNodes, name: string): ApiAnswer =>
-  jsonAnswer(404, {
+const unknownNode = ({ members, self }: OtherNodes, name: string): ApiResponse =>
+  jsonResponse(404, {
     _tag: "NotFound",
     message: `There is no node ${name}. The cluster has ${[self, ...members()].join(", ")}.`
   })
 
-const relayed = (answer: JointNodeAnswer | Missing): JointNodeAnswer =>
-  "reason" in answer
-    ? jsonAnswer(503, {
+const relayed = (response: JointNodeResponse | Missing): JointNodeResponse =>
+  "reason" in response
+    ? jsonResponse(503, {
       _tag: "NodesMissing",
-      message: `${answer.node} has not answered: ${answer.reason}`,
-      missing: [answer]
+      message: `${response.node} has not responded: ${response.reason}`,
+      missing: [response]
     })
-    : answer
+    : response

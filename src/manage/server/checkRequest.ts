@@ -1,5 +1,5 @@
-// Checks the role of the principal, and path, query and body of its request, before the endpoint runs. The answer names
-// the field and the value. If an error answer of Effect has no message, this file adds one.
+// Checks the role of the principal, and path, query and body of its request, before the endpoint runs. The response
+// names the field and the value. If an error response of Effect has no message, this file adds one.
 // Invariant: every error of the management API has the form {_tag, message}, and an invalid request changes nothing.
 import { Effect, Layer, Schema, SchemaIssue } from "effect"
 import { Headers, HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
@@ -14,7 +14,7 @@ import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 import { BodyError, readJsonBody } from "./readJsonBody.ts"
 
 /**
- * "refuse" answers unknown fields with an error, so that clients notice typing errors. "ignore" lets programs of
+ * "refuse" rejects unknown fields with an error, so that clients notice typing errors. "ignore" lets programs of
  * another version talk to this node.
  */
 export type UnknownFields = "refuse" | "ignore"
@@ -23,7 +23,7 @@ export type UnknownFields = "refuse" | "ignore"
 export const roleCheck = (principalOf: (request: object) => Principal | undefined, node: ManagedNode) =>
   Layer.succeed(
     RoleCheck,
-    RoleCheck.of((answer, { endpoint }) =>
+    RoleCheck.of((response, { endpoint }) =>
       Effect.gen(function* () {
         const { source } = yield* HttpServerRequest.HttpServerRequest
         const principal = principalOf(source)
@@ -31,7 +31,7 @@ export const roleCheck = (principalOf: (request: object) => Principal | undefine
           ? showsPayloads(node, principal.role) ? undefined : withoutPayloads
           : refusalOf(principal, rolesFor(endpoint))
         if (principal === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
-        return yield* answer.pipe(
+        return yield* response.pipe(
           Effect.provideService(CurrentPrincipal, principal),
           Effect.provideService(Author, principal.name)
         )
@@ -43,7 +43,7 @@ export const roleCheck = (principalOf: (request: object) => Principal | undefine
 export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: object, defect: unknown) => void) =>
   Layer.succeed(
     RequestCheck,
-    RequestCheck.of((answer, { endpoint }) =>
+    RequestCheck.of((response, { endpoint }) =>
       Effect.gen(function* () {
         const request = yield* HttpServerRequest.HttpServerRequest
         const { params } = yield* HttpRouter.RouteContext
@@ -62,7 +62,7 @@ export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: o
             yield* checkValue("field", Schema.Union(body.schemas), value, options)
           }
         }
-        return yield* answer.pipe(
+        return yield* response.pipe(
           Effect.provideService(
             HttpServerRequest.HttpServerRequest,
             request.modify({ headers: Headers.set(request.headers, "content-type", type) })
@@ -152,8 +152,8 @@ export const withMessage = (response: Response, request: Request): Response => {
   const path = shortened(pathname)
   if (response.status !== 404) {
     const message = response.status >= 500
-      ? "the broker failed to answer; its log says why"
-      : `the broker cannot answer ${request.method} ${path}`
+      ? "the broker failed to respond; its log says why"
+      : `the broker cannot respond to ${request.method} ${path}`
     return Response.json({ _tag: response.status >= 500 ? "Failed" : "Invalid", message }, {
       status: response.status
     })
@@ -164,6 +164,6 @@ export const withMessage = (response: Response, request: Request): Response => {
       status: 404
     })
   }
-  const message = `${path} does not answer ${request.method}, only ${methods.join(" and ")}`
+  const message = `${path} does not respond to ${request.method}, only ${methods.join(" and ")}`
   return Response.json({ _tag: "MethodNotAllowed", message }, { status: 405, headers: { allow: methods.join(", ") } })
 }

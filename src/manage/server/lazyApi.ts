@@ -4,7 +4,7 @@ import type { ApiHandler } from "../Principal.ts"
 import type { UnknownFields } from "./checkRequest.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 
-/** Pauses before and after `load`, so the broker can read its sockets and answer. */
+/** Pauses before and after `load`, so the broker can read its sockets and respond. */
 export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
   await sleep(2)
   const loaded = await load()

@@ -1,17 +1,17 @@
 // Makes one page of a long list from the pages of several nodes. Each node sends a page of its own entries as lines
-// (pageAnswer.ts). The first line describes the page. Each further line has a cursor and its row.
+// (pageResponse.ts). The first line describes the page. Each further line has a cursor and its row.
 // Invariant: if a node has further rows, the merged page ends at the last row that this node has sent, or earlier. So
 // the cursor of the page is right for all nodes.
 import { Buffer } from "node:buffer"
-import type { ApiAnswer } from "../../cluster/requests/requestFrames.ts"
+import type { ApiResponse } from "../../cluster/requests/requestFrames.ts"
 import type { Work } from "../../otp/inSlices.ts"
-import type { All, NodeAnswer } from "../combining.ts"
+import type { All, NodeResponse } from "../combining.ts"
 import { comparePositions, type PageHead, type Position, readCursor } from "../pages.ts"
 
 export interface WantedPage {
   readonly limit: number
   readonly order: "asc" | "desc"
-  /** Further fields of the answer. */
+  /** Further fields of the response. */
   readonly more: object
 }
 
@@ -26,7 +26,7 @@ class NodePage {
   private rowStart = 0
   private rowEnd: number
 
-  constructor({ answer: { body }, node }: NodeAnswer<ApiAnswer>) {
+  constructor({ response: { body }, node }: NodeResponse<ApiResponse>) {
     this.bytes = Buffer.from(body.buffer, body.byteOffset, body.length)
     this.rowEnd = this.bytes.indexOf("\n")
     this.head = JSON.parse(this.bytes.toString("utf8", 0, this.rowEnd))
@@ -64,19 +64,19 @@ const comma = 0x2c
 const cost = { row: 10, look: 1 }
 
 export function* mergePages(
-  answers: All<NodeAnswer<ApiAnswer>>,
+  responses: All<NodeResponse<ApiResponse>>,
   { limit, more: further, order }: WantedPage
 ): Work<Uint8Array> {
   const direction = order === "asc" ? 1 : -1
-  const all = answers.map((answer) => new NodePage(answer))
+  const all = responses.map((response) => new NodePage(response))
   const total = all.reduce((sum, { head }) => sum + head.total, 0)
   const more = JSON.stringify({ total, ...all[0]?.head.more, ...further }).slice(1)
   // The page uses one buffer, because joining thousands of rows at the end would block the event loop. The lines also
   // contain the cursors of all rows, so the buffer has room for the cursor of the page.
   const longestName = Math.max(...all.map(({ lengths }) => lengths.name))
   const lines = all.reduce((sum, { lengths }) => sum + lengths.lines, 0)
-  const answer = Buffer.allocUnsafe(lines + limit * (longestName + 1) + Buffer.byteLength(more) + 100)
-  let length = answer.write(`{${JSON.stringify(all[0]?.head.field)}:[`)
+  const merged = Buffer.allocUnsafe(lines + limit * (longestName + 1) + Buffer.byteLength(more) + 100)
+  let length = merged.write(`{${JSON.stringify(all[0]?.head.field)}:[`)
   let cursor: string | null = null
   let count = 0
   while (count < limit) {
@@ -88,14 +88,14 @@ export function* mergePages(
     }
     yield cost.row + cost.look * all.length
     if (first === undefined) break
-    if (count++ > 0) answer[length++] = comma
-    length = first.copyRow(answer, length)
+    if (count++ > 0) merged[length++] = comma
+    length = first.copyRow(merged, length)
     cursor = first.cursor
     first.next()
     // This node has more rows, which are not here.
     if (first.position === undefined && first.head.next !== null) break
   }
   const hasMore = all.some(({ head, position }) => position !== undefined || head.next !== null)
-  length += answer.write(`],"next":${hasMore ? JSON.stringify(cursor) : null},${more}`, length)
-  return answer.subarray(0, length)
+  length += merged.write(`],"next":${hasMore ? JSON.stringify(cursor) : null},${more}`, length)
+  return merged.subarray(0, length)
 }

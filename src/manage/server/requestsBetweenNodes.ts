@@ -1,10 +1,10 @@
-// Lets the management API ask the other nodes of the cluster. It also answers their requests, in the same way as
+// Lets the management API ask the other nodes of the cluster. It also responds to their requests, in the same way as
 // requests over HTTP.
-// Invariant: an answer to another node concerns this node alone, so requests cannot loop.
+// Invariant: a response to another node concerns this node alone, so requests cannot loop.
 import { nobodyKnown } from "../../access/rules/Rule.ts"
 import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
-import { type ApiRequests, mostAnswerBytes, mostForPeer } from "../../cluster/requests/ApiRequests.ts"
-import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
+import { type ApiRequests, mostForPeer, mostResponseBytes } from "../../cluster/requests/ApiRequests.ts"
+import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
 import { admitsWithin } from "../../http/principalLimits.ts"
@@ -13,7 +13,7 @@ import { type ApiHandler, type Principal, roles } from "../Principal.ts"
 import type { OtherNodes } from "./OtherNodes.ts"
 import { isEventStream, SentStreams, withStream } from "./streamsBetweenNodes.ts"
 
-/** The time limit for an answer of another node. */
+/** The time limit for a response of another node. */
 const patienceMillis = 2_000
 /** This many of the requests to a node are not for viewers. */
 const forAdministrators = 8
@@ -24,7 +24,7 @@ export const otherNodes = (
 ): OtherNodes => {
   const { apiRequests, membership } = clusteredNode
   const { self, table } = membership
-  // A node answers only some requests of this one at a time. Viewers must leave room for others.
+  // A node serves only some requests of this one at a time. Viewers must leave room for others.
   const ofViewers = new Map<string, Tally<string>>()
   const ask: OtherNodes["ask"] = async (node, request) => {
     const principal = { name: request.principal, role: request.role }
@@ -36,10 +36,10 @@ export const otherNodes = (
       waiting.add(principal.name, 1)
       ofViewers.set(node, waiting)
     }
-    const answer = await apiRequests.ask(node, request, patienceMillis)
+    const response = await apiRequests.ask(node, request, patienceMillis)
     waiting?.add(principal.name, -1)
     if (waiting?.total === 0) ofViewers.delete(node)
-    return "reason" in answer ? { node, ...answer } : withStream(ask, node, answer)
+    return "reason" in response ? { node, ...response } : withStream(ask, node, response)
   }
   return {
     self,
@@ -54,14 +54,14 @@ export const otherNodes = (
   }
 }
 
-/** Answers the requests of other nodes from now on. */
-export const answerOtherNodes = (apiRequests: ApiRequests, api: ApiHandler): void => {
+/** Responds to the requests of other nodes from now on. */
+export const serveOtherNodes = (apiRequests: ApiRequests, api: ApiHandler): void => {
   const streams = new SentStreams()
-  apiRequests.answer = async (request, limitMillis) => {
-    const ofStream = streams.answer(request, limitMillis)
+  apiRequests.respond = async (request, limitMillis) => {
+    const ofStream = streams.respond(request, limitMillis)
     if (ofStream !== undefined) return ofStream
     const response = await api(webRequest(request), principalOf(request))
-    return isEventStream(response) ? streams.open(response) : answered(response, limitMillis)
+    return isEventStream(response) ? streams.open(response) : readResponse(response, limitMillis)
   }
 }
 
@@ -83,8 +83,8 @@ const principalOf = ({ principal, role }: ApiRequest): Principal => ({
   mountpoint: ""
 })
 
-/** Reads the whole answer, but stops if the other node no longer waits. Fails if the answer is too long. */
-const answered = async ({ body, headers, status }: Response, limitMillis: number): Promise<ApiAnswer> => {
+/** Reads the whole response, but stops if the other node no longer waits. Fails if the response is too long. */
+const readResponse = async ({ body, headers, status }: Response, limitMillis: number): Promise<ApiResponse> => {
   const chunks: Array<Uint8Array> = []
   let bytes = 0
   const reader = body?.getReader()
@@ -92,9 +92,9 @@ const answered = async ({ body, headers, status }: Response, limitMillis: number
   try {
     for (let read = await reader?.read(); read !== undefined && !read.done; read = await reader?.read()) {
       bytes += read.value.length
-      if (bytes > mostAnswerBytes) {
+      if (bytes > mostResponseBytes) {
         await reader?.cancel()
-        throw new RangeError("the answer is too long")
+        throw new RangeError("the response is too long")
       }
       chunks.push(read.value)
     }

@@ -28,7 +28,7 @@ const unusable = ({ message }: { readonly message: string }) =>
     message: `admin socket ${message}. Set admin.socket to another path, or to "" for no socket.`
   })
 
-/** Removes the socket file of a broker that was killed. Fails if another broker answers on it. */
+/** Removes the socket file of a broker that was killed. Fails if another broker responds on it. */
 export const claimAdminSocket = Effect.fn("claimAdminSocket")(function* (
   socketPath: string,
   dataDir: string
@@ -36,7 +36,7 @@ export const claimAdminSocket = Effect.fn("claimAdminSocket")(function* (
   const found = yield* Effect.mapError(probeSocket(socketPath), unusable)
   if (found === "alive") {
     return yield* new AdminSocketUnusable({
-      message: `another emqttd runs on the data directory ${path.resolve(dataDir)} (it answers on ${socketPath}). ` +
+      message: `another emqttd runs on the data directory ${path.resolve(dataDir)} (it responds on ${socketPath}). ` +
         "Choose another with --data or node.data_dir."
     })
   }
@@ -69,7 +69,7 @@ const asOwner = (node: ManagedNode) => {
       : api(request, ctlPrincipal)
   return (request: Request) =>
     respond(request).catch((defect: unknown) =>
-      Response.json({ _tag: "Failed", message: `the node failed to answer: ${String(defect)}` }, { status: 500 })
+      Response.json({ _tag: "Failed", message: `the node failed to respond: ${String(defect)}` }, { status: 500 })
     )
 }
 

@@ -3,8 +3,8 @@
 // Invariant: a stream ends if the other node does not ask for a part within `idleMillis`.
 import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
-import type { ApiAnswer, ApiRequest } from "../../cluster/requests/requestFrames.ts"
-import type { JointNodeAnswer, OtherNodes } from "./OtherNodes.ts"
+import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
+import type { JointNodeResponse, OtherNodes } from "./OtherNodes.ts"
 
 /** The header with the number of a stream. Only other nodes see it. */
 const streamHeader = "emqttd-stream"
@@ -23,7 +23,7 @@ interface Sent {
   idle: ReturnType<typeof setTimeout>
 }
 
-const empty = (status: number, headers: ApiAnswer["headers"] = []): ApiAnswer => ({
+const empty = (status: number, headers: ApiResponse["headers"] = []): ApiResponse => ({
   status,
   headers,
   body: new Uint8Array(0)
@@ -33,8 +33,8 @@ const empty = (status: number, headers: ApiAnswer["headers"] = []): ApiAnswer =>
 export class SentStreams {
   private readonly all = new Map<string, Sent>()
 
-  /** Returns the answer to the request that has opened the stream. */
-  open({ body, headers, status }: Response): ApiAnswer {
+  /** Returns the response to the request that has opened the stream. */
+  open({ body, headers, status }: Response): ApiResponse {
     if (body === null) return empty(status, [...headers])
     const name = randomUUID()
     this.all.set(name, { reader: body.getReader(), reading: undefined, idle: this.endLater(name) })
@@ -42,7 +42,7 @@ export class SentStreams {
   }
 
   /** Returns undefined if the request is not about a stream. */
-  answer({ method, path }: ApiRequest, limitMillis: number): Promise<ApiAnswer> | undefined {
+  respond({ method, path }: ApiRequest, limitMillis: number): Promise<ApiResponse> | undefined {
     if (method === next) return this.next(path, limitMillis)
     if (method !== end) return undefined
     this.end(path)
@@ -50,7 +50,7 @@ export class SentStreams {
   }
 
   /** Status 200 with the next part, 204 if there is none yet, or 410 after the end. */
-  private async next(name: string, limitMillis: number): Promise<ApiAnswer> {
+  private async next(name: string, limitMillis: number): Promise<ApiResponse> {
     const sent = this.all.get(name)
     if (sent === undefined) return empty(410)
     clearTimeout(sent.idle)
@@ -82,12 +82,12 @@ export class SentStreams {
 }
 
 /**
- * If another node has opened a stream with this answer, adds that stream to the answer. Other answers stay unchanged.
+ * If another node has opened a stream with this response, adds that stream to it. Others stay unchanged.
  */
-export const withStream = (ask: OtherNodes["ask"], node: string, answer: ApiAnswer): JointNodeAnswer => {
-  const name = answer.headers.find(([header]) => header === streamHeader)?.[1]
-  if (name === undefined) return answer
-  const headers = answer.headers.filter(([header]) => header !== streamHeader)
+export const withStream = (ask: OtherNodes["ask"], node: string, response: ApiResponse): JointNodeResponse => {
+  const name = response.headers.find(([header]) => header === streamHeader)?.[1]
+  if (name === undefined) return response
+  const headers = response.headers.filter(([header]) => header !== streamHeader)
   const request = (method: string): ApiRequest => ({
     method,
     path: name,
@@ -110,5 +110,5 @@ export const withStream = (ask: OtherNodes["ask"], node: string, answer: ApiAnsw
       await ask(node, request(end))
     }
   })
-  return { ...answer, headers, stream }
+  return { ...response, headers, stream }
 }

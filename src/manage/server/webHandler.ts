@@ -62,7 +62,7 @@ export const webHandler = (node: ManagedNode, unknownFields: UnknownFields): Api
   return async (request, principal) => {
     principals.set(request, principal)
     const response = await handler(request)
-    // The server logs the defect and answers with 500.
+    // The server logs the defect and responds with 500.
     if (defects.has(request)) throw defects.get(request)
     return withMessage(response, request)
   }

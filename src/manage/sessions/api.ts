@@ -51,7 +51,7 @@ export const SessionsApi = group("sessions", {
   }),
   endpoint(HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }), {
     summary: "Show a session",
-    description: "Gives the same answer as /api/v1/clients/ID.",
+    description: "Gives the same response as /api/v1/clients/ID.",
     combining: holder
   }),
   endpoint(

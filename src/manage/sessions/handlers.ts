@@ -9,14 +9,14 @@ import { type NotFound, Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { answerPage } from "../server/pageAnswer.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import type { ListedSession, SessionsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof SessionsApi> = (node) => ({
   list: ({ query }) => {
     const { clock } = node.services.scheduler
     const { connected, sort, user_name } = query
-    return answerPage(node, "sessions", query, () => ({
+    return pageResponse(node, "sessions", query, () => ({
       entries: atMost(node.sessions.clientCount, node.sessions.ofClients()),
       nameOf: ({ clientId }) => shownId(clientId),
       keyOf: sort === "owed" ? ({ owed }) => owed : sort === "expires_at"
@@ -33,8 +33,8 @@ export const handlers: Handlers<typeof SessionsApi> = (node) => ({
   show: ({ params: { clientId } }) => showClient(node, clientId, noSession(clientId)),
   end: Effect.fnUntraced(function* ({ params: { clientId } }) {
     const session = yield* findSession(node, clientId)
-    const batch = yield* askSession<number>((answer) => {
-      session.command({ _tag: "Step", run: () => answer(session.forget()) })
+    const batch = yield* askSession<number>((respond) => {
+      session.command({ _tag: "Step", run: () => respond(session.forget()) })
       session.command({
         _tag: "End",
         reasonCode: ReasonCode.AdministrativeAction,
@@ -53,18 +53,18 @@ export const findSession = ({ sessions }: ManagedNode, clientId: string): Effect
   return orNotFound(session?.isFinished ? undefined : session, noSession(clientId))
 }
 
-/** `emqttd ctl` waits at most ten seconds for an answer. */
+/** `emqttd ctl` waits at most ten seconds for a response. */
 const longestMillis = 8_000
 
-/** Waits for the answer of a session. A session that ends at the same time may give none. */
-export const askSession = <A>(ask: (answer: (value: A) => void) => void): Effect.Effect<A, Refused> =>
+/** Waits for the response of a session. A session that ends at the same time may give none. */
+export const askSession = <A>(ask: (respond: (value: A) => void) => void): Effect.Effect<A, Refused> =>
   Effect.callback<A>((resume) => ask((value) => resume(Effect.succeed(value)))).pipe(
-    // The answer comes inside the turn of the session. The caller must continue in its own turn.
+    // The response comes inside the turn of the session. The caller must continue in its own turn.
     Effect.ensuring(Effect.yieldNow),
     Effect.timeoutOrElse({
       duration: longestMillis,
       orElse: () =>
-        Effect.fail(new Refused({ message: "the session has not answered. It may have ended: look again." }))
+        Effect.fail(new Refused({ message: "the session has not responded. It may have ended: look again." }))
     })
   )
 

@@ -57,13 +57,13 @@ const gaps = {
       cause: Schema.optional(Schema.String)
     })
   ),
-  /** The nodes that have not answered. Their messages can be read when they are back. */
+  /** The nodes that have not responded. Their messages can be read when they are back. */
   missing: Schema.Array(Missing)
 }
 
 export const MessagesPage = Schema.Struct({
   messages: Schema.Array(KeptMessage),
-  /** The value of `cursor` for the next page. Null if the range has ended on all nodes that have answered. */
+  /** The value of `cursor` for the next page. Null if the range has ended on all nodes that have responded. */
   next: Schema.NullOr(Schema.String),
   /** The position after this page. A later request with it gets the messages that have come since, or were missing. */
   cursor: Schema.String,
@@ -105,7 +105,7 @@ export const MessagesQuery = Schema.Struct({
   filter,
   ...range,
   limit: Schema.optional(Schema.FiniteFromString),
-  /** `next` or `cursor` of an earlier answer. It replaces `since`. */
+  /** `next` or `cursor` of an earlier response. It replaces `since`. */
   cursor: Schema.optional(Schema.String)
 })
 
@@ -186,7 +186,7 @@ export const StreamsApi = group("streams", {
     {
       summary: "List the streams",
       description:
-        "Answers with the filters, limits and size of each stream, and with the part that each node keeps. covering is a topic or a topic filter. It selects the streams that keep all of its messages.",
+        "Returns the filters, limits and size of each stream, and with the part that each node keeps. covering is a topic or a topic filter. It selects the streams that keep all of its messages.",
       combining: merged("members", combinedStreams)
     }
   ),
@@ -200,7 +200,7 @@ export const StreamsApi = group("streams", {
     {
       summary: "Read a range of messages",
       description:
-        `Answers with the messages of all nodes, the oldest first. filter is a topic filter. ${aboutRange} limit is 1,000 by default and at most 10,000. Large payloads end a page earlier. next in the answer is the value of cursor for the next page. missing names the nodes that have not answered.`,
+        `Returns the messages of all nodes, the oldest first. filter is a topic filter. ${aboutRange} limit is 1,000 by default and at most 10,000. Large payloads end a page earlier. next in the response is the value of cursor for the next page. missing names the nodes that have not responded.`,
       showsPayloads: true,
       combining: gathered
     }
@@ -216,7 +216,7 @@ export const StreamsApi = group("streams", {
     {
       summary: "Export a range of messages",
       description:
-        `Answers with one line for each message. The header emqttd-missing names the nodes that do not answer. If the range has any other gap, the answer breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
+        `Returns one line for each message. The header emqttd-missing names the nodes that do not respond. If the range has any other gap, the response breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
       showsPayloads: true,
       combining: gathered
     }
@@ -224,7 +224,7 @@ export const StreamsApi = group("streams", {
   endpoint(HttpApiEndpoint.get("chart", "/:name/chart", { params, query: ChartQuery.fields, success: Chart, error }), {
     summary: "Reduce a field for a chart",
     description:
-      `Divides the range into intervals, and answers with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. ${aboutRange}`,
+      `Divides the range into intervals, and responds with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. ${aboutRange}`,
     showsPayloads: true,
     combining: gathered
   }),

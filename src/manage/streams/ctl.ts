@@ -1,5 +1,5 @@
 // `emqttd ctl streams`.
-// Invariant: an answer that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
+// Invariant: a response that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
 import { Console, Effect, Stream } from "effect"
 import { Command } from "effect/cli"
 import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
@@ -40,7 +40,7 @@ const listLines = ({ streams }: StreamsList, covering: string | undefined): Read
 
 const list = Command.make("list", {
   covering: textFlag("covering", "TOPIC", "Show only the streams that keep this topic or topic filter")
-}, (query) => askAndPrint((api) => api.streams.list({ query }), (answer) => listLines(answer, query.covering))).pipe(
+}, (query) => askAndPrint((api) => api.streams.list({ query }), (list) => listLines(list, query.covering))).pipe(
   Command.withDescription("List the streams with their sizes")
 )
 
@@ -164,9 +164,9 @@ const chart = Command.make("chart", {
   intervals: numberFlag("intervals", "N", "Divide the range into this many intervals (default: 24)")
 }, ({ intervals = 24, name, ...query }) =>
   Effect.gen(function* () {
-    const answer = yield* ask((api) => api.streams.chart({ params: { name }, query: { ...query, intervals } }))
-    yield* warnOfGaps(answer)
-    yield* print(answer, chartLines)
+    const response = yield* ask((api) => api.streams.chart({ params: { name }, query: { ...query, intervals } }))
+    yield* warnOfGaps(response)
+    yield* print(response, chartLines)
   })).pipe(
     Command.withDescription("Show the minimum, mean and maximum of a field for each interval of a range"),
     Command.withExamples([{ command: "emqttd ctl streams chart home home/kitchen temperature --since 24h" }])

@@ -1,4 +1,4 @@
-// Answers with all messages of a range as a file. The next messages are read when the client has taken the former ones.
+// Returns all messages of a range as a file. The next messages are read when the client has taken the former ones.
 // Invariant: an incomplete export never looks complete. A header names the nodes that are absent at its start. After
 // any other gap the response has all readable messages, but breaks off at its end, and the log says why.
 import { Effect, Stream } from "effect"
@@ -6,7 +6,7 @@ import { HttpServerResponse } from "effect/http"
 import { lossText } from "../../stream/reading/lossText.ts"
 import type { CursorPage } from "../../stream/reading/StreamCursor.ts"
 import { CurrentPrincipal } from "../Principal.ts"
-import { missingHeaders } from "../server/jointAnswer.ts"
+import { missingHeaders } from "../server/jointResponse.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import type { ExportQuery } from "./api.ts"
 import { exportFormats } from "./exportFormats.ts"
@@ -19,10 +19,10 @@ const messagesAtOnce = 1_000
 const gapOf = ({ losses: [loss], missing }: CursorPage, first: CursorPage): string | undefined => {
   if (loss !== undefined) return `messages of ${loss.node} ${lossText(loss)}`
   const absent = missing.find(({ node }) => !first.missing.some((known) => known.node === node))
-  return absent && `${absent.node} does not answer: ${absent.reason}`
+  return absent && `${absent.node} does not respond: ${absent.reason}`
 }
 
-/** The scope of the request ends with its answer, so the cursor stays open while the answer is sent. */
+/** The scope of the request ends with its response, so the cursor stays open while the response is sent. */
 export const exportRange = Effect.fnUntraced(
   function* (node: ManagedNode, name: string, query: ExportQuery, appendsGap: boolean) {
     const { format = "jsonl" } = query

@@ -1,12 +1,12 @@
-// Lists and clears streams, and answers with their messages.
-// Invariant: long answers are written here, because the schemas of the API would encode them at once and hold the
+// Lists and clears streams, and responds with their messages.
+// Invariant: long responses are written here, because the schemas of the API would encode them at once and hold the
 // event loop.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
-import { bytesAnswer } from "../server/bytesAnswer.ts"
+import { bytesResponse } from "../server/bytesResponse.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
 import type { MessagesPage, MessagesQuery, StreamsApi } from "./api.ts"
@@ -29,7 +29,7 @@ export const handlers: Handlers<typeof StreamsApi> = (node) => ({
   chart: ({ params: { name }, query }) =>
     Effect.map(
       Effect.scoped(reduceRange(node, name, query)),
-      (chart) => jsonAnswer(Buffer.from(JSON.stringify(chart)))
+      (chart) => jsonResponse(Buffer.from(JSON.stringify(chart)))
     ),
   clear: Effect.fnUntraced(function* ({ params: { name } }) {
     yield* findStream(node, name)
@@ -42,8 +42,8 @@ export const handlers: Handlers<typeof StreamsApi> = (node) => ({
   })
 })
 
-const jsonAnswer = (bytes: Uint8Array) =>
-  HttpServerResponse.raw(bytesAnswer(bytes, { headers: { "content-type": "application/json" } }))
+const jsonResponse = (bytes: Uint8Array) =>
+  HttpServerResponse.raw(bytesResponse(bytes, { headers: { "content-type": "application/json" } }))
 
 const readPage = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: MessagesQuery) {
   const cursor = yield* openRange(node, name, query)
@@ -59,5 +59,5 @@ const readPage = Effect.fnUntraced(function* (node: ManagedNode, name: string, q
     () => writeMessages(messages, (message, index) => (index === 0 ? "" : ",") + JSON.stringify(message))
   )
   const start = Buffer.from(`${JSON.stringify(head).slice(0, -1)},"messages":[`)
-  return jsonAnswer(Buffer.concat([start, ...parts, Buffer.from("]}")]))
+  return jsonResponse(Buffer.concat([start, ...parts, Buffer.from("]}")]))
 })

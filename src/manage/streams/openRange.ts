@@ -37,7 +37,7 @@ const rangeOf = Effect.fnUntraced(
     if (cursor !== undefined) {
       const [, text = "", fixedEnd = until] = /^([^_]+)(?:_(\d{1,16}))?$/.exec(cursor) ?? []
       const position = Position.parse(text)
-      if (position === undefined) return yield* invalid("cursor", cursor, "next or cursor of an earlier answer")
+      if (position === undefined) return yield* invalid("cursor", cursor, "next or cursor of an earlier response")
       // Without a fixed end, the client asks for all that has come since.
       if (!cursor.includes("_")) position.floor = 0
       return { position, until: Number(fixedEnd) }

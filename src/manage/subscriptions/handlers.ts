@@ -12,14 +12,14 @@ import { NotFound, Refused } from "../errors.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import { nodeName } from "../server/ManagedNode.ts"
-import { answerPage } from "../server/pageAnswer.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { ListedSubscription, SubscriptionsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
   list: ({ query }) => {
     const { client_id, group, qos, sort, topic_filter } = query
-    return answerPage(node, "subscriptions", query, () => ({
+    return pageResponse(node, "subscriptions", query, () => ({
       entries: subscriptionsOf(sessionsOfClients(node.sessions, client_id)),
       // U+0000 is not allowed in client ids, so the pairs are in the order of the client ids.
       nameOf: ({ clientId, subscription }) => `${shownId(clientId)}\0${subscription.topicFilter}`,
@@ -33,7 +33,7 @@ export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
     }))
   },
   waiting: ({ query }) =>
-    answerPage(node, "groups", query, () => ({
+    pageResponse(node, "groups", query, () => ({
       entries: atMost(node.services.groups.size, node.services.groups.values()),
       // Other nodes have the same groups, and their lists are merged with this one.
       nameOf: ({ key }) => `${key}\0${nodeName(node)}`,
@@ -50,10 +50,10 @@ export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
   add: Effect.fnUntraced(function* ({ payload: wanted }) {
     const { client_id, identifier = 0, qos = 0, topic_filter } = wanted
     const session = yield* findSession(node, client_id)
-    const event = yield* askSession<ConnectionEvent>((answer) =>
+    const event = yield* askSession<ConnectionEvent>((respond) =>
       session.command({
         _tag: "Subscribe",
-        connection: new AdministratorRequest(answer),
+        connection: new AdministratorRequest(respond),
         packet: {
           _tag: "Subscribe",
           packetIdentifier: 0,
@@ -78,10 +78,10 @@ export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
     if (session?.subscriptions?.get(topic_filter) === undefined) {
       return yield* new NotFound({ message: `client ${client_id} has no subscription ${topic_filter}` })
     }
-    const event = yield* askSession<ConnectionEvent>((answer) =>
+    const event = yield* askSession<ConnectionEvent>((respond) =>
       session.command({
         _tag: "Unsubscribe",
-        connection: new AdministratorRequest(answer),
+        connection: new AdministratorRequest(respond),
         packet: { _tag: "Unsubscribe", packetIdentifier: 0, topicFilters: [topic_filter], userProperties: [] }
       })
     )

@@ -1,5 +1,5 @@
 // The endpoints for troubleshooting: the log, the settings in force, and the diagnostics for bug reports.
-// Invariant: no answer contains a secret.
+// Invariant: no response contains a secret.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { logLevels } from "../../config/sections/log.ts"
@@ -72,7 +72,7 @@ export const SupportApi = group("support", {
 }, [
   endpoint(HttpApiEndpoint.get("log", "/log", { success: LogLines }), {
     summary: "Show the end of the log",
-    description: "Answers with the last 200 warnings and errors and the last 200 info lines, the oldest first.",
+    description: "Returns the last 200 warnings and errors and the last 200 info lines, the oldest first.",
     combining: merged("members", combinedLog)
   }),
   endpoint(HttpApiEndpoint.get("logLevel", "/log/level", { success: LogLevelSetting }), {
@@ -91,7 +91,7 @@ export const SupportApi = group("support", {
   endpoint(HttpApiEndpoint.get("settings", "/settings", { success: Schema.Array(ListedSetting) }), {
     summary: "List the settings in force",
     description:
-      "Answers with every setting of the running node, and where it is set: file and line, environment variable, flag or default. Secrets are hidden.",
+      "Returns every setting of the running node, and where it is set: file and line, environment variable, flag or default. Secrets are hidden.",
     combining: alone
   }),
   endpoint(
@@ -102,7 +102,7 @@ export const SupportApi = group("support", {
     {
       summary: "Collect what a bug report needs",
       description:
-        "Answers with version, system, status, counters, parts, settings without secrets, and the last 200 warnings and errors. Client ids, user names, addresses and topics are hidden unless names is true.",
+        "Returns version, system, status, counters, parts, settings without secrets, and the last 200 warnings and errors. Client ids, user names, addresses and topics are hidden unless names is true.",
       combining: merged("workers", combinedDiagnostics)
     }
   )

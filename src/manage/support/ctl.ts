@@ -29,10 +29,10 @@ const level = Command.make("level", {
 }, ({ level }) =>
   Effect.gen(function* () {
     const node = yield* nodeClient
-    const answer = Option.isSome(level)
+    const response = Option.isSome(level)
       ? yield* node.ask((api) => api.support.changeLogLevel({ payload: { level: level.value } }))
-      : (yield* node.askEachWorker((api) => api.support.logLevel(), { needsAll: true }))[0].answer
-    yield* print(answer, () => [answer.level])
+      : (yield* node.askEachWorker((api) => api.support.logLevel(), { needsAll: true }))[0].response
+    yield* print(response, () => [response.level])
   })).pipe(
     Command.withDescription(
       "Show the log level, or change it until the node restarts or reads its settings again. The setting log.level stays as it is."

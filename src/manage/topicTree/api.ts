@@ -1,6 +1,6 @@
 // The endpoints for the topics on which messages are published. Each node counts the messages of its own publishers,
 // and all have the same retained messages.
-// Invariant: the size of an answer is limited, however many topics and messages there are.
+// Invariant: the size of a response is limited, however many topics and messages there are.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { type All, holder, merged, missing, sum } from "../combining.ts"
@@ -36,13 +36,13 @@ export const Branches = Schema.Struct({
 })
 
 export const BranchesQuery = Schema.Struct({
-  /** Without a parent, the answer has the first level. */
+  /** Without a parent, the response has the first level. */
   parent: Schema.optional(Schema.String),
   search: Schema.optional(Schema.String)
 })
 
 export const TopicValue = Schema.Struct({
-  /** The same value has the same id in later answers. */
+  /** The same value has the same id in later responses. */
   id: Schema.String,
   at: Schema.Finite,
   publisher: Schema.String,
@@ -109,7 +109,7 @@ export const combinedBranches = (all: All<Branches>): Branches => {
 }
 
 export const combinedValues = (all: All<TopicValues>): TopicValues => {
-  // Nodes that have counted no message answer with their copy of the retained message.
+  // Nodes that have counted no message respond with their copy of the retained message.
   const counting = all.filter(({ messages }) => messages > 0)
   const births = all.flatMap(({ birth_at }) => birth_at ?? [])
   return {
@@ -132,20 +132,20 @@ export const TopicTreeApi = group("topicTree", {
   endpoint(HttpApiEndpoint.get("branches", "/tree", { query: BranchesQuery.fields, success: Branches }), {
     summary: "List one level of the topic tree",
     description:
-      "Answers with at most 200 topics directly below parent. With search it answers with topics at any depth that contain this text. If search has + or #, it is a topic filter, and the answer has the topics that match it. The node counts messages for two minutes after each request. Retained topics are always there.",
+      "Returns at most 200 topics directly below parent. With search it responds with topics at any depth that contain this text. If search has + or #, it is a topic filter, and the response has the topics that match it. The node counts messages for two minutes after each request. Retained topics are always there.",
     combining: merged("members", combinedBranches)
   }),
   endpoint(HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues }), {
     summary: "Show the last values of a topic",
     description:
-      "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It answers with the last 20 of them, and always with the latest one.",
+      "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It responds with the last 20 of them, and always with the latest one.",
     showsPayloads: true,
     combining: merged("members", combinedValues)
   }),
   endpoint(HttpApiEndpoint.get("birth", "/birth", { query: { topic: Schema.String }, success: KnownBirth }), {
     summary: "Show the names of the metrics of Sparkplug B",
     description:
-      "topic is any topic of a node or device of Sparkplug B. The answer has the names, aliases and types from its last birth.",
+      "topic is any topic of a node or device of Sparkplug B. The response has the names, aliases and types from its last birth.",
     showsPayloads: true,
     combining: merged("members", latestBirth)
   }),

@@ -1,4 +1,4 @@
-// Answers from two trees: the counted messages, and the retained ones. Each request makes the node count for a while.
+// Responds from two trees: the counted messages, and the retained ones. Each request makes the node count for a while.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { Buffer } from "node:buffer"
@@ -22,7 +22,7 @@ interface TopicEntry {
   readonly retained: RetainedNode | undefined
 }
 
-/** The cost of one row of the answer (otp/inSlices.ts). */
+/** The cost of one row of the response (otp/inSlices.ts). */
 const costOfRow = 15
 
 /** No browser may show a payload as a page of the broker. */

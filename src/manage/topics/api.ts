@@ -49,7 +49,7 @@ export const TopicsApi = group("topics", {
   endpoint(HttpApiEndpoint.get("list", "/", { query: TopicsQuery.fields, success: TopicsPage, error: Invalid }), {
     summary: "List the topic filters and their routes",
     description:
-      `Answers with the number of subscribers of each filter. In a cluster each row is a route: a filter and a node that gets its messages. ${paging}`,
+      `Returns the number of subscribers of each filter. In a cluster each row is a route: a filter and a node that gets its messages. ${paging}`,
     combining: mergedPages
   }),
   endpoint(
@@ -57,7 +57,7 @@ export const TopicsApi = group("topics", {
     {
       summary: "Show who gets a message on a topic",
       description:
-        `Answers with the subscribers that match. Access rules that check each message may still keep it from some of them. ${paging}`,
+        `Returns the subscribers that match. Access rules that check each message may still keep it from some of them. ${paging}`,
       combining: mergedPages
     }
   )

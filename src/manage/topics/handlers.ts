@@ -10,7 +10,7 @@ import { Invalid } from "../errors.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import { nodeName } from "../server/ManagedNode.ts"
-import { answerPage } from "../server/pageAnswer.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import { subscriptionsOf } from "../subscriptions/handlers.ts"
 import type { TopicsApi } from "./api.ts"
 
@@ -18,7 +18,7 @@ export const handlers: Handlers<typeof TopicsApi> = (node) => {
   const { services: { router, topics }, sessions } = node
   return {
     list: ({ query }) =>
-      answerPage(node, "topics", query, () => ({
+      pageResponse(node, "topics", query, () => ({
         entries: subscriptionsOf(atMost(sessions.size, sessions.all())),
         // Other nodes have the same filters, and their lists are merged with this one.
         nameOf: ({ subscription }) => `${filterOf(subscription)}\0${nodeName(node)}`,
@@ -39,7 +39,7 @@ export const handlers: Handlers<typeof TopicsApi> = (node) => {
       })),
     match: Effect.fnUntraced(function* ({ query }) {
       const topicName = yield* nameOf(topics, query.topic)
-      return yield* answerPage(node, "receivers", query, () => ({
+      return yield* pageResponse(node, "receivers", query, () => ({
         entries: routesOf(router.match(topicName)),
         nameOf: ({ group, subscriber, topicFilter }) =>
           `${shownId(subscriber.clientId)}\0${group === undefined ? "" : topicFilter}`,

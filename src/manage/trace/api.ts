@@ -1,4 +1,4 @@
-// The endpoint that follows clients live. Its answer is an event stream, whose events have the data `TraceLine`
+// The endpoint that follows clients live. Its response is an event stream, whose events have the data `TraceLine`
 // (trace/TraceQueue.ts).
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
@@ -35,7 +35,7 @@ export const TraceApi = group("trace", {
     {
       summary: "Follow clients live",
       description:
-        "Answers with an event stream of the packets that clients send and get, and of what the broker denies and drops. Name one of client (an id), topic (a filter) and address (a network). The stream ends after seconds: 600 by default, at most 3,600. payload is size, text or hex; the last two are for administrators, and for viewers with http.viewer_payloads.",
+        "Returns an event stream of the packets that clients send and get, and of what the broker denies and drops. Name one of client (an id), topic (a filter) and address (a network). The stream ends after seconds: 600 by default, at most 3,600. payload is size, text or hex; the last two are for administrators, and for viewers with http.viewer_payloads.",
       exampleQuery: { client: "example-client" },
       combining: mergedStreams(({ node, reason }) =>
         aboutTrace(Date.now(), "node_missing", `the trace has ended on ${node}: ${reason}`)

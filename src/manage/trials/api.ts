@@ -157,12 +157,12 @@ export const TrialsApi = group("trials", {
   endpoint(HttpApiEndpoint.post("rule", "/rule", { payload: RuleDraft, success: RuleDryRun, error }), {
     summary: "Run a message rule on recent messages",
     description:
-      "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. An error in the SQL is part of the answer.",
+      "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. An error in the SQL is part of the response.",
     combining: merged("members", combinedDryRun, { addsMissing: false })
   }),
   endpoint(HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }), {
     summary: "Propose a table for the results of a message rule",
-    description: "Answers with CREATE TABLE and the matching INSERT. The types follow from recent messages.",
+    description: "Returns CREATE TABLE and the matching INSERT. The types follow from recent messages.",
     combining: merged("members", bestTable, { addsMissing: false })
   })
 ])

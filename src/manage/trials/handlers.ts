@@ -15,7 +15,7 @@ import { proposeDraftTable, tryDraftRule } from "./tryDraftRule.ts"
 import { trySink } from "./trySink.ts"
 
 const mostDryRuns = 16
-/** Somebody waits for the answer, so no step takes longer. */
+/** Somebody waits for the response, so no step takes longer. */
 const longestStepMillis = 10_000
 const longestDryRunMillis = 60_000
 

@@ -26,7 +26,7 @@ import {
 } from "./api.ts"
 import { type RecentMessage, recentMessages } from "./recentMessages.ts"
 
-/** An answer has this many results of a message, and this many characters of each text. */
+/** A response has this many results of a message, and this many characters of each text. */
 const mostResults = 20
 const longestText = 2_000
 /** A rule reads about this many bytes of a payload in one step (otp/inSlices.ts). */

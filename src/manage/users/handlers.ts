@@ -22,7 +22,7 @@ export const handlers: Handlers<typeof UsersApi> = (node) => ({
 
 const noUser = (name: string): string => `there is no user ${name}`
 
-const asAnswer = ({ name, scram, superuser }: User): KeptUser => ({ name, superuser, scram: [...scram.keys()] })
+const asListed = ({ name, scram, superuser }: User): KeptUser => ({ name, superuser, scram: [...scram.keys()] })
 
 /** Lists the users in the order of their names. It starts after the name `after` and omits the next `skip` users. */
 export const listUsers = (
@@ -32,12 +32,12 @@ export const listUsers = (
   skip?: number
 ): UsersPage => ({
   total: users.size,
-  users: users.page(after, limit, skip).map(asAnswer)
+  users: users.page(after, limit, skip).map(asListed)
 })
 
 export const findUser = ({ builtIn }: ManagedNode, name: string): KeptUser | undefined => {
   const user = builtIn.users.find(name)
-  return user && asAnswer(user)
+  return user && asListed(user)
 }
 
 export const addUser = Effect.fnUntraced(function* (node: ManagedNode, { name, password, superuser = false }: NewUser) {

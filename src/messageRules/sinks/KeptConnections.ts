@@ -42,7 +42,7 @@ export class KeptConnections<C extends KeptConnection> {
     const inTime = Effect.timeoutOrElse({
       duration: timeoutMillis,
       orElse: () =>
-        Effect.fail(new SinkFailed({ kind: "passing", message: `sinks.${name}: no answer in ${timeoutMillis} ms` }))
+        Effect.fail(new SinkFailed({ kind: "passing", message: `sinks.${name}: no response in ${timeoutMillis} ms` }))
     })
     return this.slots.withPermits(1)(
       Effect.acquireUseRelease(

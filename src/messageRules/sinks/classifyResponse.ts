@@ -1,7 +1,7 @@
 // Decides for each status of HTTP whether a value, the settings or the moment is to blame.
 import type { Verdict } from "../Sink.ts"
 
-export interface HttpAnswer {
+export interface HttpResponse {
   /** The address of the request. */
   readonly url: string
   readonly status: number
@@ -11,7 +11,7 @@ export interface HttpAnswer {
 }
 
 /** Undefined: the service has taken the results. */
-export type ClassifyResponse = (answer: HttpAnswer) => Verdict | undefined
+export type ClassifyResponse = (response: HttpResponse) => Verdict | undefined
 
 /** The credentials, the address, the method or a header is wrong, so no result would be taken. */
 const wrongRequest: ReadonlySet<number> = new Set([
@@ -38,27 +38,27 @@ const clickHouse: ReadonlyArray<readonly [Verdict, codes: ReadonlyArray<number>]
   ["setting", [16, 47, 60, 62, 73, 81, 115, 164, 192, 193, 194, 195, 497, 516]]
 ]
 
-const classifyClickHouse = ({ headers, text }: HttpAnswer): Verdict | undefined => {
+const classifyClickHouse = ({ headers, text }: HttpResponse): Verdict | undefined => {
   const code = headers.get("x-clickhouse-exception-code") ?? /^Code: (\d+)[.,] .*DB::/.exec(text)?.[1]
   return clickHouse.find(([, codes]) => codes.includes(Number(code)))?.[0]
 }
 
-/** After a success, this many answers "not found" are believed at once. More may mean that the service has moved. */
+/** After a success, this many responses "not found" are believed at once. More may mean that the service has moved. */
 const believedInARow = 3
 
 /** `values` says where the request has placeholders. A service may refuse one device there, and know all others. */
 export const webClassifier = (values: { readonly inUrl: boolean; readonly inHeaders: boolean }): ClassifyResponse => {
   let believed = 0
   let lastTaken = ""
-  return (answer) => {
-    const { status, url } = answer
-    const verdict = classifyStatus(answer)
+  return (response) => {
+    const { status, url } = response
+    const verdict = classifyStatus(response)
     if (verdict === undefined) {
       believed = believedInARow
       lastTaken = url
       return undefined
     }
-    const ofClickHouse = classifyClickHouse(answer)
+    const ofClickHouse = classifyClickHouse(response)
     if (ofClickHouse !== undefined) return ofClickHouse
     if ((status === 404 || status === 410) && values.inUrl) {
       if (url === lastTaken) believed = 0
@@ -69,14 +69,14 @@ export const webClassifier = (values: { readonly inUrl: boolean; readonly inHead
 }
 
 /**
- * InfluxDB has no codes of its own, and answers with 400 also if `url` lacks the database. Version 2 answers a wrong
- * path with its web page.
+ * InfluxDB has no codes of its own, and responds with 400 also if `url` lacks the database. Version 2 responds to a
+ * wrong path with its web page.
  */
-export const classifyInflux: ClassifyResponse = (answer) => {
-  const { headers, status, text } = answer
+export const classifyInflux: ClassifyResponse = (response) => {
+  const { headers, status, text } = response
   if (status === 200 && headers.get("content-type")?.startsWith("text/html") === true) return "setting"
   const isAboutPoints = /partial write|unable to parse|field type conflict|max key length/.test(text)
   if (isAboutPoints && (status === 400 || status === 422 || status === 500)) return "data"
   const isAboutUrl = /database|bucket|\borg|precision|consistency|parameter/i.test(text)
-  return status === 400 && isAboutUrl ? "doubtful" : classifyStatus(answer)
+  return status === 400 && isAboutUrl ? "doubtful" : classifyStatus(response)
 }

@@ -12,5 +12,5 @@ export const databaseFailure =
     const [verdict, meaning] = classify(reported)
     // A script of Redis can begin its error with any word.
     const code = reported.number ?? (/^[A-Z0-9]{3,12}$/.test(reported.code) ? reported.code : "without a code")
-    return sinkFailed(verdict, { message: `${name}: ${meaning} (error ${code})`, answer: reported.text })
+    return sinkFailed(verdict, { message: `${name}: ${meaning} (error ${code})`, response: reported.text })
   }

@@ -14,8 +14,8 @@ const outcome = (failures: ReadonlyArray<readonly [index: number, SinkFailed]>):
   const refused = new Map(failures.slice(0, other < 0 ? undefined : other))
   const [done, failure] = failures[Math.max(0, other)] ?? []
   if (done === undefined || failure === undefined) return Effect.void
-  const { answer, message, retryAfterMillis, kind } = failure
-  return Effect.fail(new SinkFailed({ kind, message, answer, refused, done, retryAfterMillis }))
+  const { response, message, retryAfterMillis, kind } = failure
+  return Effect.fail(new SinkFailed({ kind, message, response, refused, done, retryAfterMillis }))
 }
 
 /** Sends the results one after the other. Stops at the first failure that is not caused by bad data. */

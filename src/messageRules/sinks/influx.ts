@@ -52,7 +52,7 @@ export const openSink: OpenSink = (settings) =>
         body
       }))
     return {
-      // The server checks token and bucket first. Then some versions answer 400, because there is no line.
+      // The server checks token and bucket first. Then some versions respond with 400, because there is no line.
       probe: Effect.flatMap(
         requestOf(settings.url, ""),
         (empty) => probeHttp(settings, empty, (status) => status > 400)

@@ -15,7 +15,7 @@ import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
 import { sqlFor, type SqlStatement } from "./sql/sqlStatement.ts"
 
 /** An error can quote a whole value. */
-const largestAnswer = 512 * 1024 * 1024
+const largestResponse = 512 * 1024 * 1024
 
 /** Follows domains and arrays down to a plain type. It needs no right on the table. */
 const columnsQuery = `
@@ -94,7 +94,7 @@ export const openSink: OpenSink = (settings) => {
   const name = `sinks.${settings.name}`
   const failed = Effect.mapError(databaseFailure(name, classifyPostgres))
   return openSqlSink<SqlConnection, string>(settings, {
-    open: (destination) => failed(openPostgres(name, destination, largestAnswer)),
+    open: (destination) => failed(openPostgres(name, destination, largestResponse)),
     sign,
     plan: (connection, statement, rows) =>
       failed(Effect.gen(function* () {

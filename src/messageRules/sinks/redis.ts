@@ -84,7 +84,7 @@ export const openSink: OpenSink = (settings) =>
             name,
             classifier(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
           )
-          // Redis also runs the commands behind one that fails. So after a failure, each command waits for its answer.
+          // Redis also runs the commands behind one that fails. So after a failure, each command waits for its reply.
           let isCareful = false
           const send = (commands: ReadonlyArray<ReadonlyArray<string | Buffer>>) => {
             const all = isCareful

@@ -1,5 +1,6 @@
-// Sends one request of a sink over HTTP and classifies the answer. Redirects are not followed, and the text of
-// an answer is only used for one short line. Invariant: no failure contains a secret of the sink or the path of a request.
+// Sends one request of a sink over HTTP and classifies the response. It follows no redirect, and the text of
+// a response is only used for one short line. Invariant: no failure contains a secret of the sink or the path of a
+// request.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, type Scope } from "effect"
 import { reasonOf } from "../../access/backends/transport.ts"
@@ -25,8 +26,8 @@ const retryAfter = (header: string | null): { readonly retryAfterMillis?: number
   return Number.isFinite(millis) && millis > 0 ? { retryAfterMillis: millis } : {}
 }
 
-const longestAnswer = 300
-/** Secrets are hidden before the answer is shortened, so none is cut in the middle. */
+const longestResponse = 300
+/** Secrets are hidden before the response is shortened, so none is cut in the middle. */
 const longestRead = 16 * 1024
 
 /** Reads only the first piece of the body, which may have any length. */
@@ -79,7 +80,7 @@ export const openHttp = (
       (opened) => Effect.sync(() => opened.close())
     )
     const exchange = async ({ body, headers, url }: HttpSend, signal: AbortSignal) => {
-      const answer = await trusting.fetch(url, {
+      const response = await trusting.fetch(url, {
         ...trusting.optionsFor(url),
         method: body === undefined ? "HEAD" : settings.method.toUpperCase(),
         headers: headers.map(([key, value]) => [key, value] as [string, string]),
@@ -87,47 +88,54 @@ export const openHttp = (
         redirect: "manual",
         signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
       })
-      if (answer.ok) await answer.body?.cancel()
-      return { url, status: answer.status, headers: answer.headers, text: answer.ok ? "" : await beginningOf(answer) }
+      if (response.ok) await response.body?.cancel()
+      return {
+        url,
+        status: response.status,
+        headers: response.headers,
+        text: response.ok ? "" : await beginningOf(response)
+      }
     }
     return (request) =>
       Effect.gen(function* () {
         const error = errorOf(request)
         if (error !== undefined) return yield* failed("setting", error)
-        const answer = yield* Effect.tryPromise({
+        const response = yield* Effect.tryPromise({
           try: (signal) => exchange(request, signal),
           // The address may have secrets and values.
           catch: (error) =>
             failed("passing", reasonOf(error).replace(/(https?:\/\/)(?:[^\s/?]*@)?([^\s/?]*)\S*/gi, "$1$2"))
         })
-        const verdict = classify(answer)
+        const verdict = classify(response)
         if (verdict === undefined) return
-        const shown = withoutSecrets(answer.text, settings.url, [
+        const shown = withoutSecrets(response.text, settings.url, [
           ...headersOf(settings),
           ...request.headers.filter(([key]) => /^authorization$/i.test(key))
         ]).replace(/\s+/g, " ").trim()
         return yield* sinkFailed(verdict, {
-          message: `${name}: the answer has status ${answer.status}${answer.status < 300 ? ", but is a web page" : ""}`,
-          answer: shown === "" ? undefined : shown.slice(0, longestAnswer),
-          ...retryAfter(answer.headers.get("retry-after"))
+          message: `${name}: the response has status ${response.status}${
+            response.status < 300 ? ", but is a web page" : ""
+          }`,
+          response: shown === "" ? undefined : shown.slice(0, longestResponse),
+          ...retryAfter(response.headers.get("retry-after"))
         })
       })
   })
 
-/** Sends a request without results. Fails if there is no answer, or if `isRefusal` accepts its status. */
+/** Sends a request without results. Fails if there is no response, or if `isRefusal` accepts its status. */
 export const probeHttp = Effect.fnUntraced(function* (
   settings: SinkSettings,
   request: HttpSend,
   isRefusal: (status: number) => boolean
 ) {
-  let answered = 0
+  let responded = 0
   const send = yield* openHttp(settings, ({ status }) => {
-    answered = status
+    responded = status
     // The sink does not follow a redirect.
     return isRefusal(status) || (status >= 300 && status < 400) ? "setting" : undefined
   })
   yield* send(request)
-  return `the service answers a request without results (status ${answered})`
+  return `the service responds to a request without results (status ${responded})`
 }, Effect.scoped)
 
 /** "name: value", as the settings have them. */
@@ -148,9 +156,9 @@ const decoded = (text: string): string => new URLSearchParams(`a=${text}`).get("
 /** A shorter secret is hidden only as a whole word, because it is a part of many words. */
 const shortestPart = 6
 
-/** Hides the secrets of a sink in the answer of a web service, which may repeat the request. */
+/** Hides the secrets of a sink in the response of a web service, which may repeat the request. */
 const withoutSecrets = (
-  answer: string,
+  response: string,
   url: string,
   headers: ReadonlyArray<readonly [name: string, value: string]>
 ): string => {
@@ -167,5 +175,5 @@ const withoutSecrets = (
       const literal = one.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&")
       return one.length < shortestPart ? `(?<!\\w)${literal}(?!\\w)` : literal
     })
-  return secrets.length === 0 ? answer : answer.replace(new RegExp(secrets.join("|"), "g"), hidden)
+  return secrets.length === 0 ? response : response.replace(new RegExp(secrets.join("|"), "g"), hidden)
 }

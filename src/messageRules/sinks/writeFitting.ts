@@ -38,10 +38,10 @@ export const writeFitting = <Result, Formed>(
   return Effect.matchEffect(write(formed), {
     onSuccess: () => Effect.fail(unfit),
     onFailure: (failure) => {
-      const { answer, done = 0, message, retryAfterMillis, kind } = failure
+      const { response, done = 0, message, retryAfterMillis, kind } = failure
       if (kind === "data" && failure.refused === undefined) return Effect.fail(failure)
       for (const [index, refusal] of failure.refused ?? []) refused.set(positions[index] ?? index, refusal)
-      const rest = { answer, retryAfterMillis, done: done === 0 ? 0 : positions[done] ?? results.length }
+      const rest = { response, retryAfterMillis, done: done === 0 ? 0 : positions[done] ?? results.length }
       const inOrder = new Map([...refused].toSorted(([a], [b]) => a - b))
       return Effect.fail(new SinkFailed({ kind, message, refused: inOrder, ...rest }))
     }

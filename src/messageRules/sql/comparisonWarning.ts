@@ -1,4 +1,4 @@
-// Finds comparisons of a message rule whose answer is the same for every message. Pure.
+// Finds comparisons of a message rule whose result is the same for every message. Pure.
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { eventOf, isEventSource } from "../eventSources.ts"
 import type { Kind } from "./fields.ts"
@@ -46,7 +46,7 @@ const withConstant = (
   sources: ReadonlyArray<string>
 ): string | undefined => {
   if (value === undefined || value === null) return undefined
-  const never = (why: string) => `${why}, so the comparison with ${jsonOf(value)} always has the same answer`
+  const never = (why: string) => `${why}, so the comparison with ${jsonOf(value)} always has the same result`
   if (kind === "number" && numericOf(value) === undefined) return never("the other side is a number")
   if (kind === "boolean" && !areEqual(value, true) && !areEqual(value, false)) {
     return never("the other side is true or false")

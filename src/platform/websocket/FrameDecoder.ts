@@ -16,7 +16,7 @@ export const CloseCode = {
 
 /** The end of a stream of frames. `error` is for the log; undefined if the other side sent a proper Close frame. */
 export interface StreamEnd {
-  /** The code of the Close frame for the answer. */
+  /** The code of the Close frame for the response. */
   readonly code: number
   readonly error: string | undefined
   /** The text in the Close frame of the other side. It may be anything. */
@@ -32,7 +32,7 @@ const longestControl = 125
 const wordsFrom = 16
 
 export class FrameDecoder {
-  /** The payload of the last Ping in the decoded chunk. The caller sets it to undefined after its answer. */
+  /** The payload of the last Ping in the decoded chunk. The caller sets it to undefined after its response. */
   ping: Buffer | undefined = undefined
   /** Set once. After that, all further bytes are ignored. */
   end: StreamEnd | undefined = undefined

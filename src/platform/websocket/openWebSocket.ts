@@ -12,13 +12,13 @@ import { WrappedSocket } from "../WrappedSocket.ts"
 import { closeFrame, pongFrame } from "./encodeFrame.ts"
 import { endOfMasked, longestMasked, maskedBytes, maskedControl, putMasked } from "./encodeMasked.ts"
 import { CloseCode, FrameDecoder, type StreamEnd } from "./FrameDecoder.ts"
-import { notHttp, readUpgradeAnswer, upgradeRequest } from "./readUpgradeAnswer.ts"
+import { notHttp, readUpgradeResponse, upgradeRequest } from "./readUpgradeResponse.ts"
 
 export interface WebSocketWish {
   /** For the header Host. */
   readonly host: string
   readonly path: string
-  /** The time limit for the answer. */
+  /** The time limit for the response. */
   readonly timeoutMillis: number
 }
 
@@ -30,7 +30,7 @@ class ClientSocket<S> extends WrappedSocket {
   private readonly inner: TcpHandlers<S>
   private readonly onFailed: (failure: DialFailure) => void
   private readonly key = randomBytes(16).toString("base64")
-  /** The answer, as long as it is incomplete. */
+  /** The response, as long as it is incomplete. */
   private head: GrowingBytes | undefined = new GrowingBytes()
   private readonly frames = new FrameDecoder(Number.MAX_SAFE_INTEGER, "server")
   /** Set when the WebSocket is open. */
@@ -39,7 +39,7 @@ class ClientSocket<S> extends WrappedSocket {
   private isEnding = false
   /** True after `failed` or `close`, or after the attempt was cancelled. */
   private isOver = false
-  /** Ends the wait for the answer, or for the remote broker to close. */
+  /** Ends the wait for the response, or for the remote broker to close. */
   private timer: ReturnType<typeof setTimeout>
 
   constructor(
@@ -52,7 +52,7 @@ class ClientSocket<S> extends WrappedSocket {
     this.inner = inner
     this.onFailed = failed
     this.timer = setTimeout(
-      () => this.fail("ETIMEDOUT", "the remote broker does not answer the WebSocket request"),
+      () => this.fail("ETIMEDOUT", "the remote broker does not respond to the WebSocket request"),
       timeoutMillis
     )
     const request = upgradeRequest(host, path, this.key)
@@ -103,7 +103,7 @@ class ClientSocket<S> extends WrappedSocket {
     this.isEnding = true
     clearTimeout(this.timer)
     if (this.opened === undefined) {
-      this.fail("ECONNRESET", error ?? "the remote broker closes the connection without an answer")
+      this.fail("ECONNRESET", error ?? "the remote broker closes the connection without a response")
     } else this.reportClose(error)
   }
 
@@ -116,7 +116,7 @@ class ClientSocket<S> extends WrappedSocket {
     const { bytes } = head
     const end = endOfHead(bytes, before)
     if (end === 0 && bytes.length < longestHead) return
-    const error = end === 0 ? notHttp : readUpgradeAnswer(bytes.subarray(0, end), this.key)
+    const error = end === 0 ? notHttp : readUpgradeResponse(bytes.subarray(0, end), this.key)
     if (error !== undefined) return this.fail(error.code, error.reason)
     clearTimeout(this.timer)
     this.head = undefined
@@ -130,7 +130,7 @@ class ClientSocket<S> extends WrappedSocket {
     const payload = frames.decode(chunk)
     if (payload.length > 0) this.inner.data(state, payload)
     if (this.isEnding) return
-    // Only the last Ping is answered, and only while the remote broker reads. So Pongs cannot pile up.
+    // Only the last Ping gets a response, and only while the remote broker reads. So Pongs cannot pile up.
     if (frames.ping !== undefined && this.raw.bufferedBytes === 0) this.pong()
     if (frames.end === undefined) return
     this.sayLast(frames.end.code)

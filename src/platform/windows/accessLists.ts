@@ -111,7 +111,7 @@ const identifierAt = (address: bigint): string => {
 export const ownUser = (): string => {
   const { CloseHandle, GetTokenInformation, OpenProcessToken } = system()
   const token = received((into) => check(OpenProcessToken(OWN_PROCESS, TOKEN_QUERY, into)))
-  // The answer begins with an address within itself. The runtime never moves the bytes of an ArrayBuffer.
+  // The result begins with an address within itself. The runtime never moves the bytes of an ArrayBuffer.
   const user = Buffer.from(new ArrayBuffer(256))
   return holding(token, CloseHandle, () => {
     check(GetTokenInformation(token, TOKEN_USER, user, user.length, Buffer.alloc(4)))

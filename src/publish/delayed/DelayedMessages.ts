@@ -24,7 +24,7 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type PublishResult, refusedForOwner, refusedWith, unstorable } from "../publish.ts"
-import { Answer, type Source } from "../Source.ts"
+import { AckMode, type Source } from "../Source.ts"
 import { subjectText } from "../storedSubject.ts"
 import {
   decodeDelayed,
@@ -129,7 +129,7 @@ export class DelayedMessages {
   }
 
   /** The last step of `publish` for a delayed message. */
-  keep(message: Message, { answer, mountpoint, permissions }: Source, dueAt: number): PublishResult {
+  keep(message: Message, { ackMode, mountpoint, permissions }: Source, dueAt: number): PublishResult {
     const { counters, journal, retainer } = this.parts
     const subject = permissions === null ? undefined : permissions.subject ?? nobodyKnown(shownId(message.publisher))
     const by = subject && subjectText(subject, mountpoint, message)
@@ -141,7 +141,7 @@ export class DelayedMessages {
       return this.refuse(
         delayed,
         limit,
-        answer === Answer.ReasonCode ? refusedForOwner(delayed.owner, limit) : unstorable
+        ackMode === AckMode.ReasonCode ? refusedForOwner(delayed.owner, limit) : unstorable
       )
     }
     if (journal.isOverQuota) return this.refuse(delayed, "the store is full")

@@ -1,5 +1,5 @@
 // Publishes delayed messages when they are due. Bans, access rules and plugins check each of them again, as they are
-// then. If an answer takes time, only the messages of that publisher wait.
+// then. If a result takes time, only the messages of that publisher wait.
 // Invariants: the messages of a publisher go in the order of their times. A record is deleted in the batch that stores
 // the deliveries of its message, so a crash neither loses the message nor stores it twice.
 import type { Bans } from "../../access/bans/Bans.ts"
@@ -20,7 +20,7 @@ import { hasDurableSubscriber } from "../../router/hasDurableSubscriber.ts"
 import type { Router } from "../../router/Router.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { originOf } from "../originOf.ts"
-import { later, type Publish, whenAnswered } from "../publish.ts"
+import { later, type Publish, whenDecided } from "../publish.ts"
 import { brokerSource, type Source } from "../Source.ts"
 import { storedSubject } from "../storedSubject.ts"
 import { decodeDelayed, type DelayedMessage } from "./DelayedMessage.ts"
@@ -54,7 +54,7 @@ interface Attempt {
 interface Line {
   readonly due: Set<DelayedMessage>
   attempt: Attempt | undefined
-  /** Infinity while an answer is awaited. */
+  /** Infinity while a result is awaited. */
   notBefore: number
 }
 
@@ -66,9 +66,9 @@ const returnMillis = 3_000
  */
 const messagesPerTick = 500
 const loadedAtOnce = { messages: messagesPerTick, bytes: 4 * 1024 * 1024 }
-/** The pause after a source of access rules has not answered, or the store of another node has failed, in ms. */
+/** The pause after a source of access rules has not responded, or the store of another node has failed, in ms. */
 const retryMillis = 2_000
-/** Limits of the publishers that wait for an answer, and of the messages that other nodes have not confirmed. */
+/** Limits of the publishers that wait for a result, and of the messages that other nodes have not confirmed. */
 const mostLines = 1_000
 const mostForwards = 10_000
 /** The cost of a message, for `Scheduler.spend`. */
@@ -162,7 +162,7 @@ export class DelayedPublisher extends Actor implements Timed {
   private wait(line: Line): void {
     line.notBefore = line.attempt === undefined ? this.scheduler.now + retryMillis : Infinity
     if (line.attempt === undefined) return
-    whenAnswered(this.parts.publish, line.attempt.source, () => {
+    whenDecided(this.parts.publish, line.attempt.source, () => {
       line.notBefore = 0
       this.wake()
     })
@@ -214,7 +214,7 @@ export class DelayedPublisher extends Actor implements Timed {
     const result = journal.withoutQuota(() => publish(message, source))
     if (result === later) return "awaited"
     const { denied, forward, reasonCode } = result
-    if (denied?.unanswered === true) return this.postpone(delayed, denied.by)
+    if (denied?.sourceFailed === true) return this.postpone(delayed, denied.by)
     if (denied !== undefined) return this.drop(delayed, `denied by ${denied.by}`)
     if (reasonCode >= 0x80) return this.drop(delayed, `refused by a plugin: ${reasonName(reasonCode)}`)
     counters.delayed_published_total++

@@ -16,7 +16,7 @@ import { countDrop } from "../outgoing/ZoneDrops.ts"
 import { isNotice } from "../streams/notices.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 
-/** Number of topics whose answer is remembered. */
+/** Number of topics whose result is remembered. */
 const remembered = 1_024
 
 /**
@@ -32,7 +32,7 @@ export class ReadAuthorizer {
   /** The subscriptions of the session, without those that were denied and removed. */
   private readonly subscriptions: () => Subscriptions | null
   private readonly checksAll: boolean
-  private readonly answers = new Map<string, boolean>()
+  private readonly cache = new Map<string, boolean>()
   private authorization: Authorization
   private removed = true
 
@@ -90,19 +90,19 @@ export class ReadAuthorizer {
 
   private mayRead(topic: string, qos: number): boolean {
     const { authorization } = this.connection.services.rules
-    if (this.authorization !== authorization) this.answers.clear()
+    if (this.authorization !== authorization) this.cache.clear()
     this.authorization = authorization
     const key = `${qos}${topic}`
-    const known = this.answers.get(key)
+    const known = this.cache.get(key)
     if (known !== undefined) return known
-    const answer = authorization.awaits
+    const result = authorization.awaits
       ? this.isBrought(topic, qos) || this.isAllowed(topic, topic, qos)
       // The rules are asked first, because rules in memory are found by topic. A client may have a hundred thousand
       // subscriptions.
       : this.isAllowed(topic, topic, qos) || this.isBrought(topic, qos)
-    if (this.answers.size >= remembered) this.answers.clear()
-    this.answers.set(key, answer)
-    return answer
+    if (this.cache.size >= remembered) this.cache.clear()
+    this.cache.set(key, result)
+    return result
   }
 
   /** Plugins check only filters. So a message from before this connection needs a subscription that has stayed. */
@@ -111,9 +111,9 @@ export class ReadAuthorizer {
     if (services.clientHooks.subscribing === null || !isOfClient(sessionId)) return true
     if (this.removed && receivedAt > connectedAt) return true
     const key = `s${topic}`
-    const answer = this.answers.get(key) ?? this.isSubscribed(topic)
-    this.answers.set(key, answer)
-    return answer
+    const result = this.cache.get(key) ?? this.isSubscribed(topic)
+    this.cache.set(key, result)
+    return result
   }
 
   private isSubscribed(topic: string): boolean {

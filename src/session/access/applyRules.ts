@@ -44,7 +44,7 @@ export const noteChecked = (session: CheckedSession, { mountpoint, subject }: Cl
   session.checkedFor = { subject, mountpoint }
 }
 
-/** A client resumes the session. Returns false if answers are missing. Then `goOn` says when to call this again. */
+/** A client resumes the session. Returns false if results are missing. Then `goOn` says when to call this again. */
 export const applyRulesToResumed = (
   session: CheckedSession,
   connection: ClientConnection,

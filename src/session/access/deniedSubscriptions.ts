@@ -1,6 +1,6 @@
 // Finds the subscriptions of a session that the access rules deny to its client now. The session calls this in its turn
 // when a client resumes it, and when the access rules have changed while a client is connected. It then removes the
-// subscriptions. Invariant: if the access rules give no answer about a subscription, a resuming client loses it.
+// subscriptions. Invariant: if the access rules give no result about a subscription, a resuming client loses it.
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
@@ -36,8 +36,8 @@ const checks = new LongCheck<ClientConnection, Subscription, Denied>()
 
 /**
  * Returns undefined if the check is not finished. Then `goOn` is called when it is time to call this again. If a rule
- * source does not answer, a resuming client loses the subscription, but a connected client keeps it. Otherwise a reload
- * during an outage of the service would remove the subscriptions of all clients.
+ * source does not respond, a resuming client loses the subscription, but a connected client keeps it. Otherwise a
+ * reload during an outage of the service would remove the subscriptions of all clients.
  */
 export const deniedSubscriptions = (
   connection: ClientConnection,
@@ -85,6 +85,6 @@ const reauthorize = (
 ): Denied => {
   const filter = unmountedFilter(mountpoint, aclFilter(subscription))
   const decision = filter === undefined ? outside : permissions.subscribe(filter, subscription.qos)
-  const stays = decision.allowed || (why === "the rules have changed" && decision.unanswered === true)
+  const stays = decision.allowed || (why === "the rules have changed" && decision.sourceFailed === true)
   return stays ? undefined : [subscription.topicFilter, decision]
 }

@@ -21,7 +21,7 @@ interface Resumed {
 
 const checks = new WeakMap<ClientConnection, Check>()
 
-/** Returns the refused filters, or undefined if answers are missing. Then `goOn` says when to call this again. */
+/** Returns the refused filters, or undefined if results are missing. Then `goOn` says when to call this again. */
 export const refusedByPlugins = (
   { checkedFor, subscriptions }: Resumed,
   connection: ClientConnection,

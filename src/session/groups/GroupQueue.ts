@@ -246,7 +246,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     if (isWanted) this.giveOut(present)
     this.settle()
     this.noteLoad(present, hadMessages)
-    this.answerOffers(present)
+    this.respondToOffers(present)
     if (this.lines.isEmpty) this.releaseSuccessor()
     const isAsleep = !isWanted && others.connected === 0 && !this.lines.isUntidy &&
       (!this.lines.isEmpty || (this.keepers.size > 0 && !this.isBacklog))
@@ -361,7 +361,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     return true
   }
 
-  private answerOffers({ connected, group }: Present): void {
+  private respondToOffers({ connected, group }: Present): void {
     const { lines, offers } = this
     if (connected === 0) offers.clear()
     // Two queues whose next messages are for each other must not wait for ever.

@@ -117,7 +117,7 @@ export class Lines {
     for (const line of this.all) line.read(isWanted && line !== this.parked)
   }
 
-  /** Returns the line whose first message is next. Undefined: that is not known before the store has answered. */
+  /** Returns the line whose first message is next. Undefined: that is not known before the store has responded. */
   next(): Line | undefined {
     // A member may still find older messages on disk. The others wait for that, but not until the main line overflows.
     if (this.open.size > 0 && !this.queue.members.areHalfFilledBy(this.main)) return undefined

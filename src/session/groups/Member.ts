@@ -23,7 +23,7 @@ export interface MemberSession extends Subscriber {
   readonly lazyOutgoing: Outgoing | null
   readonly owed: number
   readonly expiryMillis: number
-  readonly awaitsAnswer: boolean
+  readonly awaitsAck: boolean
   readonly isLeaving: boolean
   readonly isFinished: boolean
   readonly inCluster: { readonly token: number; readonly mayHaveCopies: boolean; readonly isSuperseded: boolean } | null
@@ -86,7 +86,7 @@ const mostAtOnce = 64
 /** The free slots in the member's window, including those that its inbox will take. */
 const windowOf = (session: MemberSession, topicFilter: string): number =>
   // Many clients expect the messages of a subscription only after SUBACK.
-  !session.connected || session.awaitsAnswer || !isMember(session, topicFilter)
+  !session.connected || session.awaitsAck || !isMember(session, topicFilter)
     ? 0
     : Math.min(session.outgoing.room, session.services.settings.session.mailboxCapacity)
 

@@ -1,6 +1,6 @@
 // The sessions of other nodes, as the registry sees them. If this node does not hold a client id, the registry claims
-// the id before it opens the session. The answer may bring the session from another node. Declared here and implemented
-// by the cluster.
+// the id before it opens the session. The response may bring the session from another node. Declared here and
+// implemented by the cluster.
 // A node without a cluster has `null` instead and asks nobody. Invariant: `done` is called once for each claim, in a
 // turn of its own.
 import type { MessageId } from "../../router/RemoteRoutes.ts"
@@ -51,7 +51,7 @@ export interface ClaimRequest {
   readonly askedAt: number
   /** True if the session will outlive its connection. */
   readonly isDurable: boolean
-  /** True if no connection waits for the answer any more. */
+  /** True if no connection waits for the response any more. */
   readonly isAbandoned: () => boolean
 }
 

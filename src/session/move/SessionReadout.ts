@@ -53,7 +53,7 @@ export const beginReadout = (session: Session, onStay: OnStay): SessionReadout |
   return new SessionReadout(session, onStay)
 }
 
-/** The cluster or the registry calls the methods. They post steps to the session, which does not answer after its end. */
+/** The cluster or the registry calls the methods. They post steps to the session, which is silent after its end. */
 export class SessionReadout {
   readonly head: SessionHead
   /** The number of the session in the store. 0: no store has it. */
@@ -168,7 +168,7 @@ export class SessionReadout {
   }
 
   /**
-   * The other node does not answer, so the session stays as it is. `done` is called in a turn of the registry, which
+   * The other node does not respond, so the session stays as it is. `done` is called in a turn of the registry, which
    * has the session again.
    */
   abort(done: () => void): void {

@@ -26,7 +26,7 @@ export interface TakenRange {
 /** Where deliveries come from. Session 0 is in no store, so nothing can be remembered of it. */
 export type TakenFrom = Pick<TakenRange, "node" | "session">
 
-/** The limit of ranges. A session reaches it if it moves this often without an answer from its former nodes. */
+/** The limit of ranges. A session reaches it if it moves this often without a response from its former nodes. */
 const mostNotes = 16
 
 export class TakenDeliveries {

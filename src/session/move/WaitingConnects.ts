@@ -1,6 +1,6 @@
 // In a cluster, a CONNECT waits here until this node holds its client id. This part also releases unused client ids. It
 // belongs to the registry, and runs in its turns.
-// Invariants: a client id has one claim at a time, and only its last CONNECT waits. Each CONNECT is answered once.
+// Invariants: a client id has one claim at a time, and only its last CONNECT waits. Each CONNECT gets one response.
 import type { Owner } from "../../ledger/Owner.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Admission } from "../Admission.ts"
@@ -60,7 +60,7 @@ export class WaitingConnects {
     return this.claims.size
   }
 
-  /** True while a CONNECT waits for its claim, or the answer waits in the mailbox. */
+  /** True while a CONNECT waits for its claim, or the response waits in the mailbox. */
   has(clientId: string): boolean {
     return this.claims.has(clientId)
   }
@@ -143,7 +143,7 @@ export class WaitingConnects {
     claim.others.set(user, waiting)
   }
 
-  private answered(clientId: string, claimed: Claimed): void {
+  private onResponse(clientId: string, claimed: Claimed): void {
     const claim = this.claims.get(clientId)
     if (claim === undefined) return
     this.registry.opening = claim.last.connection
@@ -196,7 +196,7 @@ export class WaitingConnects {
       askedAt,
       isDurable: expiryMillis > 0,
       isAbandoned: () => this.connectionOf(clientId)?.hasClosed === true
-    }, (claimed) => registry.inTurn(() => this.answered(clientId, claimed)))
+    }, (claimed) => registry.inTurn(() => this.onResponse(clientId, claimed)))
   }
 
   private granted({ first, last: waiting, reserved }: Claim, grant: Grant): void {

@@ -31,7 +31,7 @@ export const isSuperseded = (records: Records | null, { askedAt, clientId }: Ask
 export const isTooLateToSearch = (records: Records | null, asked: Asked): boolean =>
   records?.hasWaitedLong(asked.askedAt) === true && isSuperseded(records, asked)
 
-/** True if `last` has come after the claim for `first`, and the answer does not hold for it. */
+/** True if `last` has come after the claim for `first`, and the response does not hold for it. */
 export const needsOwnClaim = (
   records: Records | null,
   first: WaitingConnect,

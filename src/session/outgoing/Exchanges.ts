@@ -114,7 +114,7 @@ export class Exchanges {
       }
     }
     // [MQTT-4.3.2-1] [MQTT-4.3.3-1] [MQTT5-4.3.2-1] [MQTT5-4.3.2-2] [MQTT5-4.3.3-1] [MQTT5-4.3.3-2] [MQTT5-4.3.3-3] The
-    // message has a new identifier and DUP 0, and is unacknowledged until the client answers.
+    // message has a new identifier and DUP 0, and is unacknowledged until the client responds.
     const entry = this.inflight.open(message, route, qos === 2 ? 2 : 1, retain, this.services.scheduler.now)
     this.outstanding++
     if (record !== null) {
@@ -182,8 +182,8 @@ export class Exchanges {
     const known = entry !== undefined && entry.state === ExchangeState.AwaitingPubcomp
     if (this.connection === null) return
     // [MQTT-4.6.0-4] PUBRELs go at once, so they have the order of the PUBRECs.
-    const answer = known ? ReasonCode.Success : ReasonCode.PacketIdentifierNotFound
-    this.writer.writePubrel(this.connection, packetIdentifier, answer)
+    const pubrelCode = known ? ReasonCode.Success : ReasonCode.PacketIdentifierNotFound
+    this.writer.writePubrel(this.connection, packetIdentifier, pubrelCode)
   }
 
   private tellAcknowledged({ message }: InflightEntry): void {

@@ -52,7 +52,7 @@ export interface MemoryHolder {
   measure(): Holding | null
   /**
    * Asks the holder to leave its stored messages on disk, and to drop others until their `costOf` is at most `keptBytes`.
-   * It calls `answered` afterwards.
+   * It calls `responded` afterwards.
    */
   giveBack(keptBytes: number): void
   /** Asks a session to leave its messages on disk, if they are many and its client is away. */

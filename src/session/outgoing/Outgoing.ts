@@ -598,7 +598,7 @@ export class Outgoing implements MemoryHolder, Sender {
       }
       this.dropAbove(request)
     } finally {
-      this.memory.answered(this)
+      this.memory.responded(this)
     }
   }
 

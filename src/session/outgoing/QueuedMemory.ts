@@ -109,7 +109,7 @@ export class QueuedMemory {
   }
 
   /** The holder has given back what it could. */
-  answered(holder: MemoryHolder): void {
+  responded(holder: MemoryHolder): void {
     if (!this.asked.delete(holder) || this.asked.size > 0) return
     this.collector?.freed()
     this.collector?.check()

@@ -14,7 +14,7 @@ import {
   type SessionCommand
 } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
-import type { HeldAnswer } from "../HeldAnswers.ts"
+import type { HeldAck } from "../HeldAcks.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { SessionMove } from "../move/SessionMove.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
@@ -37,8 +37,8 @@ export interface SubscribingSession extends Subscriber, SubscriptionHolder {
   readonly inCluster: SessionMove | null
   command(command: SessionCommand): void
   giveBack(): void
-  /** Sends the answer once the store has the changes of the session. */
-  answer(answer: HeldAnswer): void
+  /** Sends the ack once the store has the changes of the session. */
+  sendAck(ack: HeldAck): void
 }
 
 /** Limit of topic filters that one client event names. */
@@ -84,18 +84,18 @@ export const subscribed = (
   }
   record(session, "subscribed", connection, topicFilters)
   // [MQTT-3.8.4-1] [MQTT5-3.8.4-1] [MQTT5-3.8.4-2]
-  session.answer({ connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays })
+  session.sendAck({ connection, event: { _tag: "Subscribed", packetIdentifier, reasonCodes }, replays })
 }
 
 export const unsubscribe = (session: SubscribingSession, connection: Requester, packet: Unsubscribe): void => {
-  // [MQTT-3.10.4-4] [MQTT-3.10.4-5] [MQTT5-3.10.4-4] [MQTT5-3.10.4-5] The client gets an answer even if there was
+  // [MQTT-3.10.4-4] [MQTT-3.10.4-5] [MQTT5-3.10.4-4] [MQTT5-3.10.4-5] The client gets an ack even if there was
   // nothing to delete.
   const reasonCodes = removeSubscriptions(session, packet.topicFilters, () => session.command(done))
   const removed = packet.topicFilters.filter((_, index) => reasonCodes[index] === ReasonCode.Success)
   record(session, "unsubscribed", connection, removed)
   if (removed.some(isShared)) session.giveBack()
   const done = { _tag: "Unsubscribed", connection, packetIdentifier: packet.packetIdentifier, reasonCodes } as const
-  if (!reasonCodes.includes(ReasonCode.Success)) session.answer({ connection, event: done, replays: [] })
+  if (!reasonCodes.includes(ReasonCode.Success)) session.sendAck({ connection, event: done, replays: [] })
 }
 
 /**

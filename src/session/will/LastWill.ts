@@ -11,7 +11,7 @@ import { Shape } from "../../mqtt/publishLayout.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { originOf } from "../../publish/originOf.ts"
 import { PublishQueue } from "../../publish/PublishQueue.ts"
-import { Answer, type Source } from "../../publish/Source.ts"
+import { AckMode, type Source } from "../../publish/Source.ts"
 import type { SessionRow } from "../../store/Engine.ts"
 import { contentOf, readableMessage } from "../../store/storedMessage.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -146,7 +146,7 @@ export class LastWill {
     const source: Source = {
       permissions: new Permissions(services.rules, subject, 0),
       mountpoint: this.mountpoint,
-      answer: Answer.None,
+      ackMode: AckMode.None,
       isDurable: true,
       isLocal: false
     }
@@ -160,7 +160,7 @@ export class LastWill {
       now: services.scheduler.now
     })
     if (services.rules.lock !== undefined) return this.published(services, message, services.rules.lock)
-    // The session may be over before the access rules have answered.
+    // The session may be over before the access rules have responded.
     const publish = () =>
       new PublishQueue(services, source, 1).push(message, ({ denied, reasonCode }) => {
         if (reasonCode !== ReasonCode.UnspecifiedError) this.published(services, message, denied)

@@ -25,7 +25,7 @@ const recordMemory = 128
 const logRowsAtOnce = 16
 const countedAtOnce = 1_000
 
-/** A request to read. Its answer is a page for PageReader.ts, or a plain value. */
+/** A request to read. Its result is a page for PageReader.ts, or a plain value. */
 export type Read =
   | { readonly _tag: "ReadSessions"; readonly after: number; readonly limit: number }
   | { readonly _tag: "ReadDeliveries"; readonly wanted: ReadonlyArray<PageWanted> }
@@ -35,7 +35,7 @@ export type Read =
   | { readonly _tag: "RecordKinds" }
   | { readonly _tag: "Stats" }
 
-export type ReadAnswer = Uint8Array<ArrayBuffer> | number | ReadonlyArray<string> | StoreStats
+export type ReadResult = Uint8Array<ArrayBuffer> | number | ReadonlyArray<string> | StoreStats
 
 export class LogStore<Wait> {
   readonly losses: LossRecorder
@@ -168,7 +168,7 @@ export class LogStore<Wait> {
   }
 
   /** Unless `losses.isSaved` afterwards, an engine calls `write`. If that fails, the next checkpoint stores them. */
-  *read(request: Read): Step<Wait, ReadAnswer> {
+  *read(request: Read): Step<Wait, ReadResult> {
     const response = yield* this.respond(request)
     yield* this.reportLosses()
     return response
@@ -187,7 +187,7 @@ export class LogStore<Wait> {
     this.tail.frees = true
   }
 
-  private *respond(request: Read): Step<Wait, ReadAnswer> {
+  private *respond(request: Read): Step<Wait, ReadResult> {
     this.catchUp()
     switch (request._tag) {
       case "ReadSessions":

@@ -31,7 +31,7 @@ export class PageReader {
 
   readDeliveries(session: number, after: number, limit: number) {
     return Effect.map(this.readPages([{ session, after, limit }]), ([page]) => {
-      invariant(page !== undefined, "the store answers with at least one page")
+      invariant(page !== undefined, "the store responds with at least one page")
       return page
     })
   }
@@ -53,26 +53,26 @@ export class PageReader {
   }
 
   get recordKinds(): Effect.Effect<ReadonlyArray<string>, StoreFailure> {
-    return Effect.map(this.read({ _tag: "RecordKinds" }), (answer) => Array.isArray(answer) ? answer : [])
+    return Effect.map(this.read({ _tag: "RecordKinds" }), (result) => Array.isArray(result) ? result : [])
   }
 
   get stats(): Effect.Effect<StoreStats, StoreFailure> {
-    return Effect.map(this.read({ _tag: "Stats" }), (answer) => {
-      invariant(isStats(answer), "the store answers this request with counts")
-      return answer
+    return Effect.map(this.read({ _tag: "Stats" }), (result) => {
+      invariant(isStats(result), "the store responds to this request with counts")
+      return result
     })
   }
 
   private page<A>(request: Read, decode: (page: Uint8Array) => A): Effect.Effect<A, StoreFailure> {
-    return Effect.map(this.read(request), (answer) => {
-      invariant(answer instanceof Uint8Array, "the store answers this request with a page")
-      return decode(answer)
+    return Effect.map(this.read(request), (result) => {
+      invariant(result instanceof Uint8Array, "the store responds to this request with a page")
+      return decode(result)
     })
   }
 }
 
-const isStats = (answer: unknown): answer is StoreStats =>
-  typeof answer === "object" && answer !== null && "deliveries" in answer
+const isStats = (result: unknown): result is StoreStats =>
+  typeof result === "object" && result !== null && "deliveries" in result
 
 const decodeSessions = (page: Uint8Array): ReadonlyArray<StoredSession> => {
   const from = new RecordReader(page)

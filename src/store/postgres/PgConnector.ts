@@ -14,7 +14,7 @@ import { PgSession, type ServerProcess } from "./PgSession.ts"
 export type Prepare = (connection: PgConnection, isPooled: boolean) => Effect.Effect<void, SqlError | StoreFailure>
 
 /**
- * A statement without an answer after this time counts as a lost connection. The time doubles with each such failure
+ * A statement without a response after this time counts as a lost connection. The time doubles with each such failure
  * in a row, so that a server that is only slow gets its work done.
  */
 const leastPatienceMillis = 5_000

@@ -1,5 +1,5 @@
 // One connection to a PostgreSQL server, from its login to its end. Used by PgConnector.ts.
-// Invariant: a statement succeeds only if the server has answered in time and has not given up waiting for its
+// Invariant: a statement succeeds only if the server has responded in time and has not given up waiting for its
 // synchronous standby. A statement that fails may have taken effect.
 import type * as PgConnection from "@effect/sql-pg/PgConnection"
 import type { BackendMessage } from "@effect/sql-pg/PgProtocol"
@@ -30,7 +30,7 @@ const startedAt = "extract(epoch FROM backend_start)::text"
 const introduce = "SELECT pg_backend_pid() AS pid, pg_is_in_recovery() AS is_standby, " +
   `(SELECT ${startedAt} FROM pg_stat_activity WHERE pid = pg_backend_pid()) AS started_at`
 
-/** A statement without an answer is looked at this often. */
+/** A statement without a response is looked at this often. */
 const watchMillis = 250
 const cancelWithin = "1 second"
 
@@ -42,7 +42,7 @@ export class PgSession {
   /** Undefined behind a pooler, where a server process belongs to one transaction only. */
   process: ServerProcess | undefined
   private readonly driver: Driver
-  /** How long the running statement has got no answer, in ms, without pauses of this process. Undefined: none runs. */
+  /** How long the running statement has waited, in ms, without pauses of this process. Undefined: none runs. */
   private silentMillis: number | undefined
 
   private constructor(driver: Driver, patienceMillis: number) {
@@ -51,7 +51,7 @@ export class PgSession {
     const { dispatch } = driver
     const query = driver.query.bind(driver)
     driver.dispatch = (message) => {
-      // The answer to this session's own request to cancel would look like an error in the statement.
+      // The response to this session's own request to cancel would look like an error in the statement.
       if (this.hasTimedOut) return
       this.silentMillis &&= 0
       return isUnreplicated(message) ? this.fail(unreplicated) : dispatch(message)
@@ -111,7 +111,7 @@ export class PgSession {
   private giveUp(): Effect.Effect<void> {
     this.hasTimedOut = true
     const cancel = this.isPooled ? Effect.timeoutOption(this.driver.interrupt, cancelWithin) : Effect.void
-    return Effect.map(cancel, () => this.fail(`no answer in ${this.patienceMillis / 1000} seconds`))
+    return Effect.map(cancel, () => this.fail(`no response in ${this.patienceMillis / 1000} seconds`))
   }
 
   private fail(message: string): void {

@@ -140,7 +140,7 @@ class PostgresEngine extends PageReader implements Engine {
       .pipe(this.turn.withPermits(1))
   }
 
-  /** The step reads within its transaction. So it sees the result of an earlier step whose answer was lost. */
+  /** The step reads within its transaction. So it sees the result of an earlier step whose response was lost. */
   get checkpointStep(): Effect.Effect<boolean, StoreFailure> {
     const { access, name, store } = this.parts
     return access.transaction(

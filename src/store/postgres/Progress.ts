@@ -46,7 +46,7 @@ export class Progress {
     const { row, schema } = this
     const count = `$${position}::bytea`
     const hasRow = row === 0 ? "true" : `EXISTS (SELECT 1 FROM "${schema}".log WHERE batch = ${bigint(position + 1)})`
-    // A greater count comes from a transaction whose answer was lost. That one has checked the row.
+    // A greater count comes from a transaction whose response was lost. That one has checked the row.
     return `EXISTS (SELECT 1 FROM "${schema}".record WHERE ${here} AND (body > ${count} OR body = ${count} AND ${hasRow}))`
   }
 

@@ -62,7 +62,7 @@ export interface SharedDatabase {
   call(name: string): Effect.Effect<CalledRoster, StoreFailure>
   /**
    * Takes a lease, unless the row differs from `seen`. Then it returns undefined. The stage of the row stays. The end of
-   * the scope releases the lease, if the database answers.
+   * the scope releases the lease, if the database responds.
    */
   take(request: LeaseRequest): Effect.Effect<Tenure | undefined, StoreFailure, Scope.Scope>
 }

@@ -1,5 +1,5 @@
 // The engine that stores everything in one SQLite database. A separate thread (writer.ts) uses the database; the event
-// loop only encodes batches and decodes answers.
+// loop only encodes batches and decodes responses.
 // Invariant: if the thread dies, its open requests fail, and the next request starts a new thread.
 import { Effect } from "effect"
 import * as path from "node:path"
@@ -21,7 +21,7 @@ import { defaultLimits, type LogLimits } from "../log/limits.ts"
 import { packBatch } from "../log/packBatch.ts"
 import { LossFeed } from "../Loss.ts"
 import type { Space } from "../Space.ts"
-import type { Answer, Ask, FromWriter, OpenOptions } from "./protocol.ts"
+import type { Ask, FromWriter, OpenOptions, StoreResult } from "./protocol.ts"
 import { networkFileSystem } from "./networkFileSystem.ts"
 
 export interface SqliteOptions {
@@ -35,7 +35,7 @@ export interface SqliteOptions {
   readonly limits?: LogLimits
 }
 
-type Resume = (result: Effect.Effect<Answer, StoreFailure>) => void
+type Resume = (result: Effect.Effect<StoreResult, StoreFailure>) => void
 
 const mostStarts = 3
 
@@ -48,7 +48,7 @@ class Writer {
   private thread: Worker | undefined
   private readonly waiting = new Map<number, Resume>()
   private lastId = 0
-  /** Requests to a new thread that has not answered yet. Null once it has answered. */
+  /** Requests to a new thread that has not responded yet. Null once it has responded. */
   private unheard: Array<{ readonly id: number; readonly ask: Ask; readonly isGone: boolean }> | null = null
   private starts = 0
 
@@ -57,7 +57,7 @@ class Writer {
     this.log = log
   }
 
-  ask(ask: Ask, transfer: Array<ArrayBuffer> = []): Effect.Effect<Answer, StoreFailure> {
+  ask(ask: Ask, transfer: Array<ArrayBuffer> = []): Effect.Effect<StoreResult, StoreFailure> {
     return Effect.callback((resume) => {
       if (this.thread === undefined && ask._tag !== "Open") {
         this.send({ _tag: "Open", options: this.options }, [], () => {})
@@ -86,8 +86,8 @@ class Writer {
   }
 
   /**
-   * If a thread ended before its first answer, this starts it again with the same requests. Deno sometimes cannot read
-   * a module while another thread ends. Returns false if there were too many attempts, or if a request cannot be
+   * If a thread ended before its first response, this starts it again with the same requests. Deno sometimes cannot
+   * read a module while another thread ends. Returns false if there were too many attempts, or if a request cannot be
    * repeated.
    */
   private startedAgain(): boolean {
@@ -118,7 +118,7 @@ class Writer {
     }
     const resume = this.waiting.get(message.id)
     this.waiting.delete(message.id)
-    if (message._tag === "Done") resume?.(Effect.succeed(message.answer))
+    if (message._tag === "Done") resume?.(Effect.succeed(message.result))
     else if (message._tag === "Page") resume?.(Effect.succeed(new Uint8Array(message.page, 0, message.length)))
     else resume?.(Effect.fail(storeFailure(message.kind, message.message)))
   }
@@ -133,8 +133,8 @@ class Writer {
   }
 }
 
-const isHighest = (answer: Answer): answer is StoredHighest =>
-  typeof answer === "object" && answer !== null && "committedAt" in answer
+const isHighest = (result: StoreResult): result is StoredHighest =>
+  typeof result === "object" && result !== null && "committedAt" in result
 
 class SqliteEngine extends PageReader implements Engine {
   readonly description: string
@@ -168,7 +168,7 @@ class SqliteEngine extends PageReader implements Engine {
   }
 
   get tidy() {
-    return Effect.map(this.writer.ask({ _tag: "Tidy" }), (answer) => answer === true)
+    return Effect.map(this.writer.ask({ _tag: "Tidy" }), (result) => result === true)
   }
 }
 

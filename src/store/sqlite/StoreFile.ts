@@ -6,7 +6,7 @@ import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import type { StoredHighest } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
-import type { Read, ReadAnswer } from "../log/LogStore.ts"
+import type { Read, ReadResult } from "../log/LogStore.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
 import { highWatermarkOf, type Space } from "../Space.ts"
@@ -89,7 +89,7 @@ export class StoreFile {
     return this.guard.use(({ store }) => store.highest)
   }
 
-  /** Returns the size of the used pages in bytes. Call `afterCommit` when the answer has been sent. */
+  /** Returns the size of the used pages in bytes. Call `afterCommit` when the response has been sent. */
   commit(batch: Uint8Array): number {
     this.isBatchPending = true
     this.guard.use((opened) => {
@@ -137,7 +137,7 @@ export class StoreFile {
     if (this.isExclusive && !this.reserve.isDiskFull) this.logFailure(() => this.reconnect())
   }
 
-  read(request: Read): ReadAnswer {
+  read(request: Read): ReadResult {
     return this.guard.use(({ store }) => runNow(store.read(request)))
   }
 

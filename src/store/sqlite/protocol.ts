@@ -3,7 +3,7 @@
 import type { LogSink } from "../../metrics/EventLog.ts"
 import type { StoredHighest, StoreFailureKind } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
-import type { Read, ReadAnswer } from "../log/LogStore.ts"
+import type { Read, ReadResult } from "../log/LogStore.ts"
 import type { Loss } from "../Loss.ts"
 import type { Space } from "../Space.ts"
 
@@ -28,7 +28,7 @@ export type Ask =
   | { readonly _tag: "Tidy" }
   | { readonly _tag: "Close" }
 
-export type Answer = StoredHighest | ReadAnswer | boolean | null
+export type StoreResult = StoredHighest | ReadResult | boolean | null
 
 /** A line for the operator's log. */
 export type Notice = LogSink
@@ -36,7 +36,7 @@ export type Notice = LogSink
 export type ToWriter = { readonly id: number; readonly ask: Ask }
 
 export type FromWriter =
-  | { readonly _tag: "Done"; readonly id: number; readonly answer: Answer }
+  | { readonly _tag: "Done"; readonly id: number; readonly result: StoreResult }
   | { readonly _tag: "Page"; readonly id: number; readonly page: ArrayBuffer; readonly length: number }
   | { readonly _tag: "Failed"; readonly id: number; readonly kind: StoreFailureKind; readonly message: string }
   | { readonly _tag: "Notice"; readonly line: Parameters<Notice> }

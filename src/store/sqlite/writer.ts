@@ -1,10 +1,10 @@
 // The thread that uses the database. SQLite waits for the disk here and never on the event loop. This file is an entry
 // point of the build.
-// Invariant: it answers every request once, in the order of arrival.
+// Invariant: it responds to every request once, in the order of arrival.
 import { parentPort } from "node:worker_threads"
 import type { Space } from "../Space.ts"
 import { StoreError, storeError } from "./failures.ts"
-import type { Answer, Ask, FromWriter, OpenOptions, ToWriter } from "./protocol.ts"
+import type { Ask, FromWriter, OpenOptions, StoreResult, ToWriter } from "./protocol.ts"
 import { StoreFile } from "./StoreFile.ts"
 
 let opened: OpenOptions | undefined
@@ -33,7 +33,7 @@ const watchDisk = (): void => {
   reportSpace()
 }
 
-const answerTo = (ask: Ask): Answer => {
+const resultOf = (ask: Ask): StoreResult => {
   if (ask._tag === "Open") {
     opened = ask.options
     if (opened.storesOnDisk !== undefined) watching ??= setInterval(watchDisk, watchMillis)
@@ -79,10 +79,10 @@ const claimSpaceWhenQuiet = (): void => {
 
 parentPort?.on("message", ({ ask, id }: ToWriter) => {
   try {
-    const answer = answerTo(ask)
+    const result = resultOf(ask)
     reportSpace()
-    if (!(answer instanceof Uint8Array)) say({ _tag: "Done", id, answer })
-    else say({ _tag: "Page", id, page: answer.buffer, length: answer.length }, [answer.buffer])
+    if (!(result instanceof Uint8Array)) say({ _tag: "Done", id, result })
+    else say({ _tag: "Page", id, page: result.buffer, length: result.length }, [result.buffer])
   } catch (error) {
     const { kind, message } = storeError(opened?.name ?? "", error)
     return say({ _tag: "Failed", id, kind, message })

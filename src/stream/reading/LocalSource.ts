@@ -1,5 +1,5 @@
-// Answers the questions of readers about the logs of this node. The readers may be on any node.
-// Invariant: one answer reads about one segment's worth of blocks, and lets other work run between its steps.
+// Responds to the questions of readers about the logs of this node. The readers may be on any node.
+// Invariant: one response reads about one segment's worth of blocks, and lets other work run between its steps.
 import { Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
@@ -15,7 +15,7 @@ import { clockStepMillis, keptAt, type Span, type StreamLog } from "../log/Strea
 import { TopicChoice } from "../log/TopicChoice.ts"
 import type { Stream } from "../Stream.ts"
 import { forever } from "../streamFilter.ts"
-import type { Absence, Answers, ListedLog, LogSource, Question, Questions, Subject } from "./LogSource.ts"
+import type { Absence, ListedLog, LogSource, Question, Questions, Responses, Subject } from "./LogSource.ts"
 import { Pacer } from "./Pacer.ts"
 import { TimeRange } from "./TimeRange.ts"
 
@@ -28,10 +28,10 @@ export interface LocalSourceParts {
   readonly steadyNow: () => number
 }
 
-/** The blocks that one answer reads, unless its first segment needs more. */
-const blocksPerAnswer = 256
+/** The blocks that one response reads, unless its first segment needs more. */
+const blocksPerResponse = 256
 /** A filter for a few topics needs one block of each segment. So several segments are read at the same time. */
-const segmentsPerAnswer = 64
+const segmentsPerResponse = 64
 /** The smallest item has about this size. */
 const leastItemBytes = 20
 const usualItemBytes = 256
@@ -44,9 +44,9 @@ interface Part {
   readonly gap: Segment["gap"]
 }
 
-type PageLoss = Pick<Answers["read"], "loss" | "cause" | "origin">
+type PageLoss = Pick<Responses["read"], "loss" | "cause" | "origin">
 
-type Answering = { readonly [Kind in Question]: (asked: Questions[Kind]) => Effect.Effect<Answers[Kind], Failure> }
+type Handlers = { readonly [Kind in Question]: (asked: Questions[Kind]) => Effect.Effect<Responses[Kind], Failure> }
 type Failure = Absence | StoreFailure
 
 export class LocalSource implements LogSource {
@@ -54,7 +54,7 @@ export class LocalSource implements LogSource {
   hasClusterTime = false
   private readonly parts: LocalSourceParts
   private readonly pacer = new Pacer()
-  private readonly answering: Answering = {
+  private readonly handlers: Handlers = {
     seek: (asked) => Effect.gen(() => this.seek(asked)),
     read: (asked) => Effect.gen(() => this.read(asked)),
     last: (asked) => Effect.gen(() => this.last(asked)),
@@ -69,13 +69,13 @@ export class LocalSource implements LogSource {
     return this.parts.now()
   }
 
-  ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Answers[Kind], Absence> {
+  ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Responses[Kind], Absence> {
     const revision = () => this.parts.streamOf(question.stream)?.revision
     // A log that is handed over during a read loses its blocks here, which would look like a gap.
-    const consistent: Effect.Effect<Answers[Kind], Failure> = Effect.suspend(() => {
+    const consistent: Effect.Effect<Responses[Kind], Failure> = Effect.suspend(() => {
       const before = revision()
       return Effect.flatMap(
-        this.answering[kind](question),
+        this.handlers[kind](question),
         (response) => kind === "watch" || revision() === before ? Effect.succeed(response) : consistent
       )
     })
@@ -150,7 +150,7 @@ export class LocalSource implements LogSource {
     return nth < part.selection.count ? part.selection.offset(nth) : part.end - Number(part.gap !== undefined)
   }
 
-  private *read(asked: Questions["read"]): Effect.fn.Return<Answers["read"], Failure> {
+  private *read(asked: Questions["read"]): Effect.fn.Return<Responses["read"], Failure> {
     const { log, stream: { revision } } = yield* this.find(asked)
     const { bytes, skew = 0, until } = asked
     const { headSpan, readableEnd } = log
@@ -214,7 +214,7 @@ export class LocalSource implements LogSource {
   /** Reads from the segment with the index `start` on. All parts of a page have the same timing. */
   private *partsOfPage(log: StreamLog, start: number, range: TimeRange, { bytes, filter, from }: Questions["read"]) {
     const choice = new TopicChoice(filter)
-    const segments = log.segments.slice(start, start + segmentsPerAnswer)
+    const segments = log.segments.slice(start, start + segmentsPerResponse)
     const [first] = segments
     const bounds = { from, before: log.readableEnd, most: Math.ceil(bytes / leastItemBytes) }
     if (first === undefined) return [headPart(log.head, log.headSpan, choice, bounds)]
@@ -242,7 +242,7 @@ export class LocalSource implements LogSource {
       log.segments.filter((one) => one.first < before && keptAt(one) >= oldestAllowed && range.overlaps(one))
     const parts = before > log.head.first
       ? [headPart(log.head, log.headSpan, choice, { before })]
-      : yield* this.readSegments(log, earlier().slice(-segmentsPerAnswer).reverse(), choice)
+      : yield* this.readSegments(log, earlier().slice(-segmentsPerResponse).reverse(), choice)
     const found: Array<readonly [offset: number, time: number]> = []
     const gaps: typeof found = []
     for (const { end, gap, selection, span } of parts) {
@@ -285,19 +285,19 @@ export class LocalSource implements LogSource {
     return { next: log.positionOf(Math.min(offset, log.readableEnd)) }
   }
 
-  /** Reads the first of these segments, as many as the bound of one answer allows. */
+  /** Reads the first of these segments, as many as the bound of one response allows. */
   private *readSegments(log: StreamLog, segments: ReadonlyArray<Segment>, choice: TopicChoice) {
     const reader = this.parts.segments
     const rangesOf = (some: ReadonlyArray<Segment>) =>
       Effect.forEach(some, (segment) => reader.range(log, segment, choice), { concurrency: "unbounded" })
     const first = yield* rangesOf(segments.slice(0, 1))
-    const fitting = Math.floor(blocksPerAnswer / Math.max(1, first[0]?.count ?? 1))
+    const fitting = Math.floor(blocksPerResponse / Math.max(1, first[0]?.count ?? 1))
     const ranges = [...first, ...yield* rangesOf(segments.slice(1, Math.max(1, fitting)))]
     const chosen: Array<readonly [Segment, BlockRange]> = []
     let blocks = 0
     for (const [index, segment] of segments.entries()) {
       const range = ranges[index]
-      if (range === undefined || ((blocks += range.count) > blocksPerAnswer && index > 0)) break
+      if (range === undefined || ((blocks += range.count) > blocksPerResponse && index > 0)) break
       chosen.push([segment, range])
     }
     return yield* Effect.forEach(chosen, ([segment, range]) =>

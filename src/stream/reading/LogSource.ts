@@ -1,6 +1,6 @@
-// The questions that a reader asks a node about its logs of a stream. LocalSource answers them for this node, and
+// The questions that a reader asks a node about its logs of a stream. LocalSource responds to them for this node, and
 // cluster/streams/ carries them to the others.
-// Invariant: each answer needs a bounded amount of work. It says where the next question has to go on.
+// Invariant: each response needs a bounded amount of work. It says where the next question has to go on.
 import type { Effect } from "effect"
 
 export interface Subject {
@@ -34,7 +34,7 @@ export interface Questions {
     readonly until: number
     readonly count: number
   }
-  /** Answers when there is a matching message from the offset `from` on, or after `millis`. */
+  /** Responds when there is a matching message from the offset `from` on, or after `millis`. */
   readonly watch: Subject & { readonly log: string; readonly from: number; readonly millis: number }
 }
 
@@ -52,7 +52,7 @@ export interface ListedLog {
   readonly isExpendable?: boolean
 }
 
-export interface Answers {
+export interface Responses {
   readonly seek: {
     readonly logs: ReadonlyArray<ListedLog>
     /** See `Stream`. */
@@ -93,7 +93,7 @@ export interface Answers {
 
 export type Question = keyof Questions
 
-/** Why a node does not answer, in a few words for people. */
+/** Why a node does not respond, in a few words for people. */
 export interface Absence {
   readonly reason: string
   /** The node responds, but does not have this log any more. */
@@ -101,7 +101,7 @@ export interface Absence {
 }
 
 export interface LogSource {
-  ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Answers[Kind], Absence>
+  ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Responses[Kind], Absence>
 }
 
 /** The other members of the cluster, with those that are down. */

@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
-import type { Absence, Answers, LogSource, Question, Questions, RemoteSources } from "./LogSource.ts"
+import type { Absence, LogSource, Question, Questions, RemoteSources, Responses } from "./LogSource.ts"
 import { Turns } from "./Turns.ts"
 
 /** Questions to one node that are under way: of all owners, and of one. A `watch` only waits, so it does not count. */
@@ -57,7 +57,7 @@ export class Sources {
     { owner, node }: { readonly owner: Owner; readonly node: string },
     kind: Kind,
     question: Questions[Kind]
-  ): Effect.Effect<Answers[Kind], Absence> {
+  ): Effect.Effect<Responses[Kind], Absence> {
     const asking = (node === this.self || this.remote === null ? this.local : this.remote.of(node)).ask(kind, question)
     if (kind === "watch") return asking
     const inTurn = this.ofOwners.take(`${node}\0${owner}`, this.ofNodes.take(node, asking))

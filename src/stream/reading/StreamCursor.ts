@@ -8,7 +8,7 @@ import type { Owner } from "../../ledger/Owner.ts"
 import type { Stream } from "../Stream.ts"
 import { findLast } from "./findLast.ts"
 import { LogCursor, type LogReader } from "./LogCursor.ts"
-import type { Answers, LossCause, LossReason, Question, Questions, Subject } from "./LogSource.ts"
+import type { LossCause, LossReason, Question, Questions, Responses, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
 import type { Sources } from "./Sources.ts"
 import type { Clocks, StreamMessage } from "./StreamMessage.ts"
@@ -44,7 +44,7 @@ export interface MissingNode {
 
 export interface CursorPage {
   readonly messages: ReadonlyArray<StreamMessage>
-  /** True if the nodes that answer have no further message in the range. */
+  /** True if the nodes that respond have no further message in the range. */
   readonly isAtEnd: boolean
   readonly missing: ReadonlyArray<MissingNode>
   readonly losses: ReadonlyArray<Loss>
@@ -167,12 +167,12 @@ export class StreamCursor implements LogReader {
     return this.removedAt(this.sources.self) < Infinity
   }
 
-  /** True if the nodes that answer have no further message at the moment. */
+  /** True if the nodes that respond have no further message at the moment. */
   get isAtEnd(): boolean {
     return this.isReady && this.logs.every(({ endedAt, isEmpty }) => isEmpty && endedAt > 0)
   }
 
-  /** True if the range is over, and the nodes that answer have no further message in it. */
+  /** True if the range is over, and the nodes that respond have no further message in it. */
   get isFinished(): boolean {
     return this.isAtEnd && this.parts.now() > this.until && this.logs.every(({ isFinal }) => isFinal)
   }
@@ -342,18 +342,18 @@ export class StreamCursor implements LogReader {
     node: string,
     kind: Kind,
     question: Questions[Kind],
-    done: (answer: Answers[Kind]) => void
+    done: (response: Responses[Kind]) => void
   ): () => void {
     const asking = this.sources.ask({ owner: this.owner, node }, kind, question)
     return this.sources.fork(Effect.match(asking, {
-      onSuccess: (answer) => {
+      onSuccess: (response) => {
         const state = this.nodes.get(node)
-        const { revision }: { readonly revision?: number; readonly [other: string]: unknown } = answer
+        const { revision }: { readonly revision?: number; readonly [other: string]: unknown } = response
         if (state !== undefined && revision !== undefined && revision !== state.revision) {
           state.revision = revision
           this.isListStale = true
         }
-        done(answer)
+        done(response)
         this.relistIfStale()
         this.wake?.()
       },

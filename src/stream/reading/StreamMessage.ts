@@ -10,7 +10,7 @@ import { uncachedName } from "../../mqtt/TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "../../mqtt/variableByteInteger.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Items } from "../log/items.ts"
-import type { Answers } from "./LogSource.ts"
+import type { Responses } from "./LogSource.ts"
 
 /** The two user properties without their values: identifier, name and both lengths. */
 const metadataBytes = 5 + "ts".length + 5 + "key".length
@@ -42,7 +42,7 @@ export interface Clocks {
 }
 
 /** Call it when the page arrives. */
-export const clockOfPage = ({ correction = 0, now }: Answers["read"], clocks: Clocks): PageClock => ({
+export const clockOfPage = ({ correction = 0, now }: Responses["read"], clocks: Clocks): PageClock => ({
   toSteady: clocks.steadyNow() - (now ?? clocks.now()),
   correction
 })

@@ -1,10 +1,10 @@
-// Finds the position at which the last so many messages of a topic filter begin, on all nodes that answer.
+// Finds the position at which the last so many messages of a topic filter begin, on all nodes that respond.
 import { Effect } from "effect"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Items } from "../log/items.ts"
 import { forever } from "../streamFilter.ts"
 import { offsetBytes } from "./LogCursor.ts"
-import type { Answers, Subject } from "./LogSource.ts"
+import type { Responses, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
 import type { Sources } from "./Sources.ts"
 import { clockOfPage, type Clocks, StreamMessage } from "./StreamMessage.ts"
@@ -18,13 +18,13 @@ export interface Search extends Clocks {
   readonly delivers?: (message: StreamMessage) => boolean
 }
 
-/** The entries of one answer. */
+/** The entries of one response. */
 const foundAtOnce = 5_000
 const usualItemBytes = 256
 
-type Entries = Answers["last"]["found"]
+type Entries = Responses["last"]["found"]
 
-/** Changes the position. A node that does not answer later gives its messages from the time of the first one on. */
+/** Changes the position. A node that does not respond later gives its messages from the time of the first one on. */
 export const findLast = Effect.fnUntraced(function* (search: Search) {
   const { position, sources } = search
   const ofNodes = yield* Effect.forEach(
@@ -69,11 +69,11 @@ export const searchNode = Effect.fnUntraced(function* (search: Search, node: str
       for (let before = end, seen = 0; before > 0 && found.length < position.last;) {
         // The steps grow while messages do not count.
         const count = Math.min(foundAtOnce, Math.max(position.last, seen) - found.length)
-        const answer = yield* sources.ask(asker, "last", { ...subject, log, before, until, count })
-        found.push(...yield* delivered(search, node, log, answer.found))
-        gaps.push(...answer.gaps ?? [])
-        seen += answer.found.length
-        before = answer.before
+        const response = yield* sources.ask(asker, "last", { ...subject, log, before, until, count })
+        found.push(...yield* delivered(search, node, log, response.found))
+        gaps.push(...response.gaps ?? [])
+        seen += response.found.length
+        before = response.before
       }
       return { log, origin, end, found, gaps, taken: 0 }
     }))

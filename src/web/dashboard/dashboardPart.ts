@@ -1,5 +1,5 @@
-// Answers the paths of the dashboard: the page, its files, its login, its event stream and its test client. All data
-// comes from the management API.
+// Responds to the paths of the dashboard: the page, its files, its login, its event stream and its test client. All
+// data comes from the management API.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeStatus } from "../../manage/node/handlers.ts"
@@ -13,11 +13,11 @@ import {
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { errorAnswer } from "../answers.ts"
 import type { LoginLinks } from "../loginLinks.ts"
+import { errorResponse } from "../responses.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
-import { fileAnswer } from "./fileAnswers.ts"
-import { liveAnswers } from "./liveAnswers.ts"
+import { fileResponse } from "./fileResponses.ts"
+import { liveResponses } from "./liveResponses.ts"
 import { describeLogin, logInWithKey, logOut, openLink } from "./login.ts"
 import { startPage } from "./startPage.ts"
 import { testClient } from "./testClient.ts"
@@ -32,23 +32,23 @@ export interface DashboardParts {
   readonly settings: () => Settings
 }
 
-type Answering = (asked: SiteRequest) => Response | Promise<Response>
+type Handler = (asked: SiteRequest) => Response | Promise<Response>
 
 const readers = rolesOfMethod("GET")
 
 const only = (
   roles: ReadonlyArray<PrincipalRole>,
-  answer: (asked: SiteRequest, principal: Principal) => Response | Promise<Response>
-): Answering =>
+  respond: (asked: SiteRequest, principal: Principal) => Response | Promise<Response>
+): Handler =>
 async (asked) => {
   const principal = await asked.principal()
   if (principal instanceof Response) return principal
   const refusal = refusalOf(principal, roles)
-  return refusal === undefined ? answer(asked, principal) : errorAnswer(403, "Forbidden", refusal)
+  return refusal === undefined ? respond(asked, principal) : errorResponse(403, "Forbidden", refusal)
 }
 
 export const dashboardPart = (parts: DashboardParts): SitePart => {
-  const page: Answering = async (asked) => {
+  const page: Handler = async (asked) => {
     const principal = await asked.principal()
     const mayRead = !(principal instanceof Response) && readers.includes(principal.role)
     return startPage(mayRead ? nodeStatus(parts.node) : undefined, parts.settings().http.frameAncestors)
@@ -61,19 +61,19 @@ export const dashboardPart = (parts: DashboardParts): SitePart => {
     const body = await request.arrayBuffer()
     return parts.api(new Request(target, { method, headers, body: body.byteLength === 0 ? null : body }), principal)
   })
-  const paths = new Map<string, Readonly<Record<string, Answering>>>([
+  const paths = new Map<string, Readonly<Record<string, Handler>>>([
     ["/", { GET: page, HEAD: page }],
     ["/login", {
       GET: (asked) => openLink(parts, asked),
       POST: only(readers, (asked, principal) => logInWithKey(parts, asked, principal))
     }],
     ["/logout", { POST: only(readers, (asked) => logOut(parts, asked)) }],
-    ["/dashboard/page.js", { GET: ({ request }) => fileAnswer("page.js", request) }],
-    ["/dashboard/uplot.js", { GET: ({ request }) => fileAnswer("uplot.js", request) }],
-    ["/dashboard/page.css", { GET: ({ request }) => fileAnswer("page.css", request) }],
-    ["/dashboard/icon.svg", { GET: ({ request }) => fileAnswer("icon.svg", request) }],
+    ["/dashboard/page.js", { GET: ({ request }) => fileResponse("page.js", request) }],
+    ["/dashboard/uplot.js", { GET: ({ request }) => fileResponse("uplot.js", request) }],
+    ["/dashboard/page.css", { GET: ({ request }) => fileResponse("page.css", request) }],
+    ["/dashboard/icon.svg", { GET: ({ request }) => fileResponse("icon.svg", request) }],
     ["/dashboard/login", { GET: only(readers, (asked, principal) => describeLogin(parts, asked, principal)) }],
-    ["/dashboard/live", { POST: only(readers, liveAnswers(parts)) }],
+    ["/dashboard/live", { POST: only(readers, liveResponses(parts)) }],
     ["/dashboard/change", { POST: change, PUT: change, PATCH: change, DELETE: change }],
     ["/dashboard/mqtt", { GET: only(["administrator"], (asked) => testClient(parts.node, asked)) }]
   ])
@@ -84,7 +84,7 @@ export const dashboardPart = (parts: DashboardParts): SitePart => {
     const allow = Object.keys(methods).join(", ")
     return Promise.resolve(
       methods[method]?.(asked) ??
-        errorAnswer(405, "MethodNotAllowed", `${pathname} does not answer ${method}, only ${allow}`, { allow })
+        errorResponse(405, "MethodNotAllowed", `${pathname} does not respond to ${method}, only ${allow}`, { allow })
     )
   }
 }

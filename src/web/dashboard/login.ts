@@ -4,10 +4,10 @@ import type { Settings } from "../../config/Settings.ts"
 import type { Principal, PrincipalRole } from "../../manage/Principal.ts"
 import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { errorAnswer } from "../answers.ts"
 import { html, htmlPage } from "../htmlPage.ts"
 import type { LoginLinks } from "../loginLinks.ts"
 import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
+import { errorResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 
 interface LoginParts {
@@ -56,7 +56,7 @@ export const logInWithKey = ({ keys, log, loginLinks }: LoginParts, asked: SiteR
   // A cookie or a token must not be able to prolong itself.
   const hasSecret = /^basic /i.test(asked.request.headers.get("authorization") ?? "")
   const key = hasSecret ? keys.find(principal.keyName ?? "") : undefined
-  if (key === undefined) return errorAnswer(403, "Forbidden", "A login needs the name and the secret of an API key.")
+  if (key === undefined) return errorResponse(403, "Forbidden", "A login needs the name and the secret of an API key.")
   log.info("login with a key", { key: key.name, peer: asked.remote.address })
   const cookie = cookieHeader(loginLinks, loginLinks.openWithKey(key), asked)
   return new Response(null, { status: 204, headers: { "set-cookie": cookie } })

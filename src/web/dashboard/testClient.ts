@@ -3,27 +3,31 @@
 // Invariant: the listener sees the address of the browser, and the connection ends with the login.
 import { Buffer } from "node:buffer"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { HttpRemote } from "../../http/HttpServer.ts"
+import { upgradeResponse } from "../../http/Upgrade.ts"
 import type { Listener } from "../../listener/Listener.ts"
 import { webSocketHandlers } from "../../listener/websocket/WebSocketSocket.ts"
-import type { HttpRemote } from "../../http/HttpServer.ts"
-import { upgradeAnswer } from "../../http/Upgrade.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { TcpHandlers, TcpSocket } from "../../platform/Tcp.ts"
-import { errorAnswer } from "../answers.ts"
+import { errorResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { checkMillis } from "../whileAllowed.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
 const handshake = ["upgrade", "connection", "sec-websocket-key", "sec-websocket-version", "sec-websocket-protocol"]
 
 export const testClient = (node: ManagedNode, { isStillAllowed, remote, request, url }: SiteRequest): Response => {
   if (!request.headers.has("upgrade")) {
-    return errorAnswer(426, "UpgradeRequired", "This path is for WebSocket. A proxy has to pass the header Upgrade on.")
+    return errorResponse(
+      426,
+      "UpgradeRequired",
+      "This path is for WebSocket. A proxy has to pass the header Upgrade on."
+    )
   }
   const listener = node.listeners.open.find(({ settings }) => settings.name === url.searchParams.get("listener"))
-  if (listener === undefined) return errorAnswer(404, "NotFound", "No listener of this name is open.")
+  if (listener === undefined) return errorResponse(404, "NotFound", "No listener of this name is open.")
   const handlers = handlersOf(listener, node.services)
   const headers = handshake.map((name) => `${name}: ${request.headers.get(name) ?? ""}\r\n`).join("")
-  return upgradeAnswer((socket) => {
+  return upgradeResponse((socket) => {
     const state = handlers.open(withRemote(socket, remote))
     handlers.data(state, Buffer.from(`GET / HTTP/1.1\r\n${headers}\r\n`, "latin1"))
     const end = () => socket.destroy()

@@ -1,4 +1,4 @@
-// A client in the form of EMQX, made from the answers of /api/v1. Pure.
+// A client in the form of EMQX, made from the responses of /api/v1. Pure.
 import type { Client, ClientDetails } from "../../manage/clients/api.ts"
 import type { ListedSession } from "../../manage/sessions/api.ts"
 

@@ -1,35 +1,39 @@
-// Asks /api/v1 on behalf of a principal of /api/v5. Endpoints use it if their answer concerns all nodes of a cluster.
+// Asks /api/v1 on behalf of a principal of /api/v5. Endpoints use it if their response concerns all nodes of a cluster.
 import { Effect } from "effect"
 import type { ApiHandler, Principal } from "../../manage/Principal.ts"
-import { missingHeader, nodeHeader } from "../../manage/server/jointAnswer.ts"
+import { missingHeader, nodeHeader } from "../../manage/server/jointResponse.ts"
 import { EmqxError } from "./EmqxError.ts"
 
 export interface ApiReply<A> {
   readonly body: A
   /** The node that has the client of the request. Undefined if the node is in no cluster. */
   readonly node: string | undefined
-  /** Headers for the /api/v5 answer. They name the nodes that did not answer. */
+  /** Headers for the /api/v5 response. They name the nodes that did not respond. */
   readonly missing: Readonly<Record<string, string>>
 }
 
 export type AskApi = <A>(principal: Principal, method: string, path: string) => Effect.Effect<ApiReply<A>, EmqxError>
 
-/** `A` is the answer that the definition of /api/v1 gives for this path. */
+/** `A` is the response that the definition of /api/v1 gives for this path. */
 export const askApi = (api: ApiHandler): AskApi => <A>(principal: Principal, method: string, path: string) =>
   Effect.gen(function* () {
-    const answer = yield* Effect.promise(() =>
+    const response = yield* Effect.promise(() =>
       api(new Request(`http://localhost/api/v1${path}`, { method }), principal)
     )
-    const text = yield* Effect.promise(() => answer.text())
+    const text = yield* Effect.promise(() => response.text())
     const body: unknown = text === "" ? undefined : JSON.parse(text)
-    if (!answer.ok) {
-      const message = String(Object(body).message ?? `The status is ${answer.status}.`)
-      return yield* new EmqxError({ status: answer.status, code: codes.get(answer.status) ?? "BAD_REQUEST", message })
+    if (!response.ok) {
+      const message = String(Object(body).message ?? `The status is ${response.status}.`)
+      return yield* new EmqxError({
+        status: response.status,
+        code: codes.get(response.status) ?? "BAD_REQUEST",
+        message
+      })
     }
-    const missing = answer.headers.get(missingHeader)
+    const missing = response.headers.get(missingHeader)
     return {
       body: body as A,
-      node: answer.headers.get(nodeHeader) ?? undefined,
+      node: response.headers.get(nodeHeader) ?? undefined,
       missing: missing === null ? {} : { [missingHeader]: missing }
     }
   })

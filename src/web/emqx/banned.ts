@@ -67,7 +67,7 @@ export const bannedRoutes = (node: ManagedNode): ReadonlyArray<EmqxRoute> => [
           const known = bansInForce(node).find((one) => one.kind === kind && one.value === value)
           if (known !== undefined) {
             const message = `There is a ban of ${as} ${who} already.`
-            // EMQX answers 400 here, unlike for users.
+            // EMQX responds with 400 here, unlike for users.
             return yield* new EmqxError({ status: 400, code: "ALREADY_EXISTS", message })
           }
           return Response.json(

@@ -13,7 +13,7 @@ import { absentClient, clientDetails, connectedClient, type EmqxClient } from ".
 import { badRequest, EmqxError } from "./EmqxError.ts"
 import { type EmqxRequest, type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
-import { foundAnswer, pageOfList } from "./pageOfList.ts"
+import { foundResponse, pageOfList } from "./pageOfList.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 
 const maximumNames = 100
@@ -55,7 +55,7 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
         filters: { ...filter.common, node: filter.node, sort: "client_id", connected: isAway ? "false" : undefined },
         matches: filter.hasOthers ? (row) => filter.matches(asEmqx(row)) : undefined
       }, asked)
-      return foundAnswer(found, asked, (row) => filter.shown(asEmqx(row)))
+      return foundResponse(found, asked, (row) => filter.shown(asEmqx(row)))
     })
   return [
     {
@@ -79,7 +79,7 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
     {
       path: "/clients/*/authorization/cache",
       methods: {
-        // A change of files and built-in rules holds at once. Only answers of services and databases are remembered.
+        // A change of files and built-in rules holds at once. Only responses of services and databases are remembered.
         DELETE: ({ principal, names: [name = ""] }) =>
           Effect.gen(function* () {
             if (!settings().authorization.sources.some(({ type }) => remembered.has(type))) return noContent()
@@ -99,7 +99,7 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
 
 const remembered: ReadonlySet<string> = new Set(["http", ...databaseTypes])
 
-/** Answers `clientid=…`, which may be repeated. Unknown clients are left out. */
+/** Responds to `clientid=…`, which may be repeated. Unknown clients are left out. */
 const named = (
   { principal, query }: EmqxRequest,
   filter: ClientFilter,

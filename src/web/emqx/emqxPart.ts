@@ -1,4 +1,4 @@
-// The endpoints below /api/v5 that existing tools call, with the requests and answers of EMQX. They have no logic of
+// The endpoints below /api/v5 that existing tools call, with the requests and responses of EMQX. They have no logic of
 // their own: each asks ManagedNode or /api/v1. docs/compatible-api.md lists them.
 // Invariant: the same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect } from "effect"
@@ -26,13 +26,13 @@ const prefix = "/api/v5"
 export interface EmqxParts extends LoginParts {
   readonly node: ManagedNode
   readonly log: EventLog
-  /** Answers /api/v1 for all nodes of the cluster. */
+  /** Responds to /api/v1 for all nodes of the cluster. */
   readonly api: ApiHandler
   /** Returns the settings in force. */
   readonly settings: () => Settings
 }
 
-/** Answers every path below /api/v5, so parts for some of these paths have to come before this one. */
+/** Responds to every path below /api/v5, so parts for some of these paths have to come before this one. */
 export const emqxPart = (parts: EmqxParts): SitePart => {
   const { node } = parts
   const ask = askApi(parts.api)
@@ -45,7 +45,7 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
     ...bannedRoutes(node),
     ...nodesRoutes(node, ask)
   ].map(({ methods, path }) => ({ methods, segments: path.split("/") }))
-  const answer = async (asked: SiteRequest, path: string): Promise<Response> => {
+  const respond = async (asked: SiteRequest, path: string): Promise<Response> => {
     const { remote, request, url } = asked
     if (path === "/login" && request.method === "POST") return run(login(parts, asked))
     const segments = segmentsOf(path)
@@ -74,7 +74,7 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
   return (asked) => {
     const { pathname } = asked.url
     if (pathname !== prefix && !pathname.startsWith(`${prefix}/`)) return undefined
-    return answer(asked, pathname.slice(prefix.length))
+    return respond(asked, pathname.slice(prefix.length))
   }
 }
 

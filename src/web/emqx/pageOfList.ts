@@ -10,7 +10,7 @@ const mostLooked = 100_000
 const rowsAtOnce = 5_000
 
 export interface ListSource<Row> {
-  /** The list is at /api/v1/NAME, and its answer has the rows in the field NAME. */
+  /** The list is at /api/v1/NAME, and its response has the rows in the field NAME. */
   readonly name: "clients" | "sessions" | "subscriptions" | "retained"
   /** The filters that /api/v1 applies. */
   readonly filters: Readonly<Record<string, string | undefined>>
@@ -23,11 +23,11 @@ export interface FoundPage<Row> {
   /** Undefined if the rest of the list was not read. EMQX leaves the number out then, too. */
   readonly count: number | undefined
   readonly hasNext: boolean
-  /** Headers that name the nodes that did not answer. */
+  /** Headers that name the nodes that did not respond. */
   readonly missing: Readonly<Record<string, string>>
 }
 
-type ListAnswer<Row> = Record<ListSource<Row>["name"], ReadonlyArray<Row>> & {
+type ListResponse<Row> = Record<ListSource<Row>["name"], ReadonlyArray<Row>> & {
   readonly total: number
   readonly next?: string | null
 }
@@ -50,7 +50,7 @@ export const pageOfList = <Row>(
     let missing = {}
     for (let found = 0, looked = 0; looked <= mostLooked + rowsAtOnce * 2;) {
       search.set("limit", String(matches === undefined ? Math.min(to - found, rowsAtOnce) : rowsAtOnce))
-      const reply = yield* ask<ListAnswer<Row>>(principal, "GET", `/${name}?${search}`)
+      const reply = yield* ask<ListResponse<Row>>(principal, "GET", `/${name}?${search}`)
       const { [name]: some, next, total } = reply.body
       missing = { ...missing, ...reply.missing }
       looked += some.length
@@ -66,7 +66,7 @@ export const pageOfList = <Row>(
     return yield* tooFar
   })
 
-export const foundAnswer = <Row>(
+export const foundResponse = <Row>(
   { count, hasNext, missing, rows }: FoundPage<Row>,
   { limit, page }: PageAsked,
   shown: (row: Row) => object

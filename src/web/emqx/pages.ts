@@ -1,4 +1,4 @@
-// The pages of EMQX's lists: `page` from 1 and `limit` in the request, `data` and `meta` in the answer.
+// The pages of EMQX's lists: `page` from 1 and `limit` in the request, `data` and `meta` in the response.
 import { Effect } from "effect"
 import type { EmqxError } from "./EmqxError.ts"
 import { invalidParameter, textParameter } from "./parameters.ts"
@@ -26,7 +26,7 @@ const wholeNumber = (text: string | undefined, otherwise: number): number =>
   text === undefined ? otherwise : /^\d{1,9}$/.test(text) ? Number(text) : 0
 
 /** `count` is the number of all entries that match. */
-export const pageAnswer = (
+export const pageResponse = (
   data: ReadonlyArray<unknown>,
   { limit, page }: PageAsked,
   count: number
@@ -34,4 +34,4 @@ export const pageAnswer = (
 
 /** Cuts the page out of a complete list. */
 export const pageOf = <A>(all: ReadonlyArray<A>, asked: PageAsked, shown: (one: A) => object): Response =>
-  pageAnswer(all.slice((asked.page - 1) * asked.limit, asked.page * asked.limit).map(shown), asked, all.length)
+  pageResponse(all.slice((asked.page - 1) * asked.limit, asked.page * asked.limit).map(shown), asked, all.length)

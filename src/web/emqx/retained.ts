@@ -11,7 +11,7 @@ import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { badRequest, EmqxError, notFound } from "./EmqxError.ts"
 import { type EmqxRoute, noContent } from "./EmqxRoute.ts"
-import { foundAnswer, pageOfList } from "./pageOfList.ts"
+import { foundResponse, pageOfList } from "./pageOfList.ts"
 import { pageAsked } from "./pages.ts"
 import { quoted, refuseParameters, textParameter } from "./parameters.ts"
 
@@ -48,7 +48,7 @@ export const retainedRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<Em
             { name: "retained", filters: { filter } },
             asked
           )
-          return foundAnswer(found, asked, asEmqx)
+          return foundResponse(found, asked, asEmqx)
         }),
       DELETE: ({ query }) =>
         Effect.gen(function* () {

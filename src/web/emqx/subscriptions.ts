@@ -9,7 +9,7 @@ import { askAboutClient } from "./clients.ts"
 import { badRequest, type EmqxError } from "./EmqxError.ts"
 import type { EmqxRoute } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
-import { foundAnswer, type ListSource, pageOfList } from "./pageOfList.ts"
+import { foundResponse, type ListSource, pageOfList } from "./pageOfList.ts"
 import { pageAsked } from "./pages.ts"
 import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
 
@@ -34,7 +34,7 @@ export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArr
         GET: ({ principal, query }) =>
           Effect.gen(function* () {
             const asked = yield* pageAsked(query)
-            return foundAnswer(yield* pageOfList(ask, principal, yield* sourceOf(query), asked), asked, asEmqx)
+            return foundResponse(yield* pageOfList(ask, principal, yield* sourceOf(query), asked), asked, asEmqx)
           })
       }
     },

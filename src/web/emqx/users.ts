@@ -8,7 +8,7 @@ import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ImportedUser } from "./csvUsers.ts"
 import { badRequest, type EmqxError, notFound } from "./EmqxError.ts"
 import { type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
-import { pageAnswer, type PageAsked, pageAsked } from "./pages.ts"
+import { type PageAsked, pageAsked, pageResponse } from "./pages.ts"
 import { booleanParameter, textParameter } from "./parameters.ts"
 import { NewUser, readImport } from "./readImport.ts"
 
@@ -106,7 +106,7 @@ const listed = (node: ManagedNode, asked: PageAsked, query: URLSearchParams): Ef
     const superuser = yield* booleanParameter(query, "is_superuser")
     if (like === "" && superuser === undefined) {
       const page = listUsers(node, "", asked.limit, from)
-      return pageAnswer(page.users.map(asEmqx), asked, page.total)
+      return pageResponse(page.users.map(asEmqx), asked, page.total)
     }
     const found: Array<KeptUser> = []
     let count = 0
@@ -117,7 +117,7 @@ const listed = (node: ManagedNode, asked: PageAsked, query: URLSearchParams): Ef
         if (count >= from && found.length < asked.limit) found.push(user)
         count++
       }
-      if (some.length < usersAtATime) return pageAnswer(found.map(asEmqx), asked, count)
+      if (some.length < usersAtATime) return pageResponse(found.map(asEmqx), asked, count)
       yield* Effect.yieldNow
     }
   })

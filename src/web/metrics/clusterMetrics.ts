@@ -6,16 +6,16 @@ import type { Family } from "../../metrics/Family.ts"
 import { nodeNames } from "../emqx/nodeNames.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 
-/** `own` are the metrics of this node. A node that does not answer is left out. */
+/** `own` are the metrics of this node. A node that does not respond is left out. */
 export const clusterMetrics = async (
   node: ManagedNode,
   own: ReadonlyArray<Family>
 ): Promise<ReadonlyMap<string, ReadonlyArray<Family>>> => {
   const nodes = node.clusteredNode?.otherNodes
   const others = nodes?.members().filter((name) => !nodes.workers.includes(name) && !nodes.isDead(name)) ?? []
-  const { answers } = await askMembers<ProcessMetrics>(nodes, others, "/api/v1/metrics")
+  const { responses } = await askMembers<ProcessMetrics>(nodes, others, "/api/v1/metrics")
   const byNode = new Map([[nodeNames(node)(nodeName(node)), own]])
-  for (const { answer, node: name } of answers) byNode.set(name, answer.families)
+  for (const { response, node: name } of responses) byNode.set(name, response.families)
   return byNode
 }
 

@@ -166,7 +166,7 @@ const certificateExpiries = (families: ReadonlyArray<Family>, listeners: StatsIn
 const samplesOf = (families: ReadonlyArray<Family>, source: string): Family["samples"] =>
   families.find(({ name }) => name === `emqttd_${source}`)?.samples ?? []
 
-/** `/prometheus/auth`: how often each authenticator was asked, and what the chains have answered. */
+/** `/prometheus/auth`: how often each authenticator was asked, and what the chains have responded. */
 export const emqxAuth = (families: ReadonlyArray<Family>): ReadonlyArray<Family> => {
   const total = totalsOf(families)
   const asked = samplesOf(families, "authentication_seconds")
@@ -183,7 +183,7 @@ export const emqxAuth = (families: ReadonlyArray<Family>): ReadonlyArray<Family>
   ]
 }
 
-/** Answers `/prometheus/data_integration`. A message rule counts as a rule with one action, a bridge as a connector. */
+/** Serves `/prometheus/data_integration`. A message rule counts as a rule with one action, a bridge as a connector. */
 export const emqxDataIntegration = (families: ReadonlyArray<Family>): ReadonlyArray<Family> => {
   const byRule = (name: string, source: string): Family => ({
     ...family("counter", name, 0),

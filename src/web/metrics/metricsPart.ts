@@ -1,4 +1,4 @@
-// Answers Prometheus. `/metrics` uses the metric names of this broker. The paths below `/api/v5/prometheus` use the
+// Responds to Prometheus. `/metrics` uses the metric names of this broker. The paths below `/api/v5/prometheus` use the
 // names of EMQX.
 // Invariant: only the HTTP clients that `http.open_metrics` names may read metrics without credentials.
 import { Effect } from "effect"
@@ -8,10 +8,10 @@ import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { Family } from "../../metrics/Family.ts"
 import { prometheusContentType, prometheusText } from "../../metrics/prometheusText.ts"
 import { isLoopback } from "../../platform/addresses.ts"
-import { errorAnswer } from "../answers.ts"
 import { emqxError } from "../emqx/EmqxError.ts"
 import { choiceParameter, refuseNamespace } from "../emqx/parameters.ts"
 import { isKnownHost } from "../pageGuard.ts"
+import { errorResponse } from "../responses.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { clusterMetrics, sumOfNodes } from "./clusterMetrics.ts"
 import { emqxAuth, emqxDataIntegration, emqxStats, type StatsInfo } from "./emqxFamilies.ts"
@@ -52,10 +52,10 @@ export const metricsPart = (node: ManagedNode, settings: () => Settings): SitePa
       }))
     ))
   }
-  const answer = async (asked: SiteRequest, form: Form | undefined): Promise<Response> => {
+  const respond = async (asked: SiteRequest, form: Form | undefined): Promise<Response> => {
     const { request: { method }, url: { searchParams } } = asked
     if (method !== "GET" && method !== "HEAD") {
-      return errorAnswer(405, "MethodNotAllowed", "Read the metrics with GET.", { allow: "GET, HEAD" })
+      return errorResponse(405, "MethodNotAllowed", "Read the metrics with GET.", { allow: "GET, HEAD" })
     }
     const refused = await refusalOf(asked, settings().http)
     if (refused !== undefined) return refused
@@ -70,7 +70,7 @@ export const metricsPart = (node: ManagedNode, settings: () => Settings): SitePa
   }
   return (asked) => {
     const form = emqxForms.get(asked.url.pathname)
-    return form === undefined && asked.url.pathname !== "/metrics" ? undefined : answer(asked, form)
+    return form === undefined && asked.url.pathname !== "/metrics" ? undefined : respond(asked, form)
   }
 }
 
@@ -83,7 +83,7 @@ const refusalOf = async (asked: SiteRequest, http: HttpSettings): Promise<Respon
   const principal = await asked.principal()
   if (principal instanceof Response) return principal
   if (principal.role === "administrator" || principal.role === "viewer") return undefined
-  return errorAnswer(
+  return errorResponse(
     403,
     "Forbidden",
     `${principal.name} has the role ${principal.role}, and metrics are only for administrator and viewer. ` +

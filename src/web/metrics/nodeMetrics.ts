@@ -1,5 +1,5 @@
 // Returns the metrics of this node. A node with workers shows the sum of all workers, because only the first one
-// answers over HTTP.
+// responds over HTTP.
 import type { ProcessMetrics } from "../../manage/metrics/api.ts"
 import { askWorkers } from "../../manage/server/OtherNodes.ts"
 import { combineFamilies, type WorkerFamilies } from "../../metrics/combineFamilies.ts"
@@ -17,25 +17,25 @@ export const nodeMetrics = (node: ManagedNode): NodeMetrics => {
   if (others.length === 0) return async () => [...workerGauges(1, 1), ...(await metrics()).families]
   let totals: WorkerTotals | undefined
   return async () => {
-    const [own, { answers }] = await Promise.all([metrics(), askWorkers<ProcessMetrics>(nodes, "/api/v1/metrics")])
+    const [own, { responses }] = await Promise.all([metrics(), askWorkers<ProcessMetrics>(nodes, "/api/v1/metrics")])
     const sums = totals ??= new WorkerTotals(own.started_at)
     const workers: ReadonlyArray<WorkerFamilies> = [
       { worker: 1, families: own.families },
       ...others.map((name, index) => {
         // The first worker is this one.
         const worker = index + 2
-        const answer = answers.find(({ node }) => node === name)?.answer
-        const families = answer === undefined
+        const response = responses.find(({ node }) => node === name)?.response
+        const families = response === undefined
           ? sums.missing(worker)
-          : sums.take(worker, answer.started_at, answer.families)
+          : sums.take(worker, response.started_at, response.families)
         return { worker, families }
       })
     ]
-    return [...workerGauges(workers.length, answers.length + 1), ...combineFamilies(workers)]
+    return [...workerGauges(workers.length, responses.length + 1), ...combineFamilies(workers)]
   }
 }
 
-const workerGauges = (all: number, answering: number): ReadonlyArray<Family> => [
+const workerGauges = (all: number, responding: number): ReadonlyArray<Family> => [
   gauge("workers", "Processes of the node.", all),
-  gauge("workers_answering", "Processes whose present values are included.", answering)
+  gauge("workers_answering", "Processes whose present values are included.", responding)
 ]

@@ -1,5 +1,5 @@
 // Publishes for programs that were written for the first emqttd or for EMQX. Each path has the parameters and the
-// answers of the broker that it comes from. docs/http.md lists them.
+// responses of the broker that it comes from. docs/http.md lists them.
 // Invariant: the rights and limits are those of `POST /api/v1/publish`. A client id in a request gives no rights.
 import { Buffer, isUtf8 } from "node:buffer"
 import { randomUUID } from "node:crypto"
@@ -24,7 +24,7 @@ import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { BodyError, deepestMessages, type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
-import { textAnswer } from "../answers.ts"
+import { textResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 import { readForm } from "./readForm.ts"
 
@@ -39,7 +39,7 @@ export const formerPublish = async (
 ): Promise<Response> => {
   const principal = await identify()
   if (principal instanceof Response) return principal
-  if (!publishers.includes(principal.role)) return textAnswer(403, "Forbidden")
+  if (!publishers.includes(principal.role)) return textResponse(403, "Forbidden")
   const publish = (messages: ReadonlyArray<RequestedMessage>) => publishAll(node, messages, principal)
   const body = Buffer.from(await request.arrayBuffer())
   const json = () => jsonOfBody(body, deepestMessages)
@@ -65,9 +65,9 @@ const publishAll = async (
   messages: ReadonlyArray<RequestedMessage>,
   principal: Principal
 ): Promise<Outcome> => {
-  const answer = await publishMessages(node, messages, principal)
-  if ("error" in answer) return { refused: answer.error, results: [] }
-  return { refused: answer.results.find(({ reasonCode }) => reasonCode >= 0x80), results: answer.results }
+  const result = await publishMessages(node, messages, principal)
+  if ("error" in result) return { refused: result.error, results: [] }
+  return { refused: result.results.find(({ reasonCode }) => reasonCode >= 0x80), results: result.results }
 }
 
 /** Returns false if a message of this size cannot go to this many topics. */
@@ -95,31 +95,31 @@ const topicsIn = (list: string): ReadonlyArray<string> => list.split(",").filter
 const retryAfter = ({ retryAfterSeconds }: MessageError): Readonly<Record<string, string>> =>
   retryAfterSeconds === undefined ? {} : { "retry-after": String(retryAfterSeconds) }
 
-// --- The first emqttd: a form, and answers as text -------------------------------------------------------------------
+// --- The first emqttd: a form, and responses as text -----------------------------------------------------------------
 
 const publishForm = async (body: Buffer, publish: Publish, hasRoom: HasRoom): Promise<Response> => {
   const form = readForm(body, ["topic", "topics", "message", "qos", "retain"])
   const textOf = (name: string) => form.get(name)?.toString()
   const qos = textOf("qos") ?? "0"
-  if (qos !== "0" && qos !== "1" && qos !== "2") return textAnswer(400, "Bad QoS")
+  if (qos !== "0" && qos !== "1" && qos !== "2") return textResponse(400, "Bad QoS")
   const flag = textOf("retain")?.toLowerCase() ?? ""
   const retain = flag === "1" || flag === "true"
-  if (!retain && !["", "0", "false"].includes(flag)) return textAnswer(400, "Bad Retain")
+  if (!retain && !["", "0", "false"].includes(flag)) return textResponse(400, "Bad Retain")
   const topics = [textOf("topic") || [], topicsIn(textOf("topics") ?? "")].flat()
   const areTexts = [form.get("topic") ?? [], form.get("topics") ?? []].flat().every((bytes) => isUtf8(bytes))
-  if (topics.length === 0 || !areTexts) return textAnswer(400, "Bad Topics")
+  if (topics.length === 0 || !areTexts) return textResponse(400, "Bad Topics")
   const payload = form.get("message") ?? Buffer.alloc(0)
-  if (!hasRoom(topics.length, payload.length)) return textAnswer(413, tooManyCopies)
+  if (!hasRoom(topics.length, payload.length)) return textResponse(413, tooManyCopies)
   const level = qos === "0" ? 0 : qos === "1" ? 1 : 2
   const { refused } = await publish(topics.map((topic) => ({ topic, payload, qos: level, retain, properties: null })))
-  if (refused === undefined) return textAnswer(200, "ok")
+  if (refused === undefined) return textResponse(200, "ok")
   const status = statusOf(refused.reasonCode, refused.retryAfterSeconds)
-  return textAnswer(status, status === 400 ? "Bad Topics" : refused.message, retryAfter(refused))
+  return textResponse(status, status === 400 ? "Bad Topics" : refused.message, retryAfter(refused))
 }
 
 // --- Version 2 and 4: the status is always 200, and `code` says what happened -----------------------------------------
 
-/** The values of `code` in the answers. */
+/** The values of `code` in the responses. */
 const Code = { Done: 0, Failed: 102, Missing: 107, WrongType: 108, NotJson: 109, BadTopic: 115 } as const
 
 interface CodedError {
@@ -127,9 +127,9 @@ interface CodedError {
   readonly message: string
 }
 
-const publishCoded = async (body: unknown, publish: Publish, hasRoom: HasRoom, answer: object): Promise<Response> => {
+const publishCoded = async (body: unknown, publish: Publish, hasRoom: HasRoom, response: object): Promise<Response> => {
   const error = isObject(body) ? await publishOne(body, publish, hasRoom) : notJson(body)
-  return Response.json(error ?? { code: Code.Done, ...answer })
+  return Response.json(error ?? { code: Code.Done, ...response })
 }
 
 const publishBatch = async (body: unknown, publish: Publish, hasRoom: HasRoom, maxList: number): Promise<Response> => {
@@ -213,8 +213,8 @@ const publishEmqx = async (body: unknown, publish: Publish, isList: boolean, max
   }
   const hasNobody = results.some(({ receivers }) => receivers === 0)
   const status = refused === undefined ? hasNobody ? 202 : 200 : statusOf(refused.reasonCode)
-  const answers = results.map((one) => one.receivers === 0 ? resultOf(one) : { id: identifier() })
-  return Response.json(isList ? answers : answers[0], { status })
+  const responses = results.map((one) => one.receivers === 0 ? resultOf(one) : { id: identifier() })
+  return Response.json(isList ? responses : responses[0], { status })
 }
 
 const asMessage = (

@@ -1,5 +1,5 @@
-// Answers the paths for publishing. `POST /api/v1/publish` skips the general code of the API, which costs more than the
-// message itself. The code for the paths of older programs is loaded at their first request.
+// Responds to the paths for publishing. `POST /api/v1/publish` skips the general code of the API, which costs more than
+// the message itself. The code for the paths of older programs is loaded at their first request.
 import type { HttpSettings } from "../../config/Settings.ts"
 import { publishers } from "../../manage/messages/api.ts"
 import { publishRequest } from "../../manage/messages/handlers.ts"

@@ -9,9 +9,9 @@ import {
 } from "../../../src/access/authentication/Authentication.ts"
 import {
   allow,
-  type Answer,
   type Authenticator,
   authenticatorFailure,
+  type AuthResult,
   type Credentials,
   ignore
 } from "../../../src/access/authentication/Authenticator.ts"
@@ -40,7 +40,7 @@ const authenticator = (name: string, check: Authenticator["check"]): Authenticat
   cacheable: false,
   check
 })
-const deny = (reason: string): Answer => ({ _tag: "Deny", reasonCode: 0x86, reason })
+const deny = (reason: string): AuthResult => ({ _tag: "Deny", reasonCode: 0x86, reason })
 
 const chainOf = (links: ReadonlyArray<Authenticator>, change: Partial<AuthenticationOptions> = {}) =>
   Effect.gen(function* () {
@@ -70,24 +70,24 @@ const chainOf = (links: ReadonlyArray<Authenticator>, change: Partial<Authentica
   })
 
 const never = (): void => {
-  throw new Error("answered at once, and then again")
+  throw new Error("returned at once, and then again")
 }
 
 /** The verdict, however long it takes. */
 const verdict = (chain: Authentication, who: Credentials): Effect.Effect<Verdict> =>
   Effect.callback<Verdict>((resume) => {
-    const answer = chain.ask(who, (late) => resume(Effect.succeed(late)))
-    if (answer._tag !== "Awaited") resume(Effect.succeed(answer))
+    const result = chain.ask(who, (late) => resume(Effect.succeed(late)))
+    if (result._tag !== "Awaited") resume(Effect.succeed(result))
   })
 
 describe("the chain", () => {
   it.effect("asks in order, and the first that allows or denies decides, at once", () =>
     Effect.gen(function* () {
       const asked: Array<string> = []
-      const one = (name: string, answer: Answer) =>
+      const one = (name: string, result: AuthResult) =>
         authenticator(name, () => {
           asked.push(name)
-          return answer
+          return result
         })
       const { chain, counters } = yield* chainOf([
         one("a", ignore),
@@ -117,9 +117,9 @@ describe("the chain", () => {
       assert.deepInclude(yield* verdict(chain, credentials({ userName: "u" })), { _tag: "Deny", reasonCode: 0x86 })
     }))
 
-  it.effect("an answer that takes time comes once, and the authenticators after it are asked then", () =>
+  it.effect("a result that takes time comes once, and the authenticators after it are asked then", () =>
     Effect.gen(function* () {
-      const gate = yield* Deferred.make<Answer>()
+      const gate = yield* Deferred.make<AuthResult>()
       const { chain } = yield* chainOf([
         authenticator("slow", () => Deferred.await(gate)),
         authenticator("next", () => allow)
@@ -138,7 +138,7 @@ describe("the chain", () => {
       throw new Error("a bug")
     }],
     ["dies", () => Effect.die("a bug")],
-    ["does not answer", () => Effect.never]
+    ["does not respond", () => Effect.never]
   ]
   for (const [what, check] of failing) {
     it.effect(`an authenticator that ${what}: nobody is let in, or the next authenticator is asked`, () =>
@@ -151,9 +151,9 @@ describe("the chain", () => {
           const waiting = yield* Effect.forkChild(verdict(chain, credentials()))
           yield* Effect.yieldNow
           yield* TestClock.adjust("5 seconds")
-          const answer = yield* Fiber.join(waiting)
-          if (onFailure === "deny") assert.deepInclude(answer, { _tag: "Deny", reasonCode: 0x88 })
-          else assert.deepInclude(answer, { _tag: "Allow", by: "y" })
+          const result = yield* Fiber.join(waiting)
+          if (onFailure === "deny") assert.deepInclude(result, { _tag: "Deny", reasonCode: 0x88 })
+          else assert.deepInclude(result, { _tag: "Allow", by: "y" })
           assert.strictEqual(counters.authentication_failures_total, 1)
           assert.strictEqual(lines.length, 1)
           assert.include(lines[0], `"link":"x"`)
@@ -161,12 +161,12 @@ describe("the chain", () => {
       }))
   }
 
-  it.effect("above max_waiting: 0x89; who is cancelled makes room and is not answered", () =>
+  it.effect("above max_waiting: 0x89; who is cancelled makes room and gets no response", () =>
     Effect.gen(function* () {
-      const gate = yield* Deferred.make<Answer>()
+      const gate = yield* Deferred.make<AuthResult>()
       const { chain, counters } = yield* chainOf([authenticator("slow", () => Deferred.await(gate))], { maxWaiting: 1 })
       const first = chain.ask(credentials(), never)
-      if (first._tag !== "Awaited") throw new Error("answered")
+      if (first._tag !== "Awaited") throw new Error("returned")
       assert.deepInclude(chain.ask(credentials(), never), { _tag: "Deny", reasonCode: 0x89 })
       assert.strictEqual(counters.authentications_busy_total, 1)
       first.cancel()
@@ -191,7 +191,7 @@ describe("the chain", () => {
 
   it.effect("two that wait with one client id: the third is told to come again, others are not", () =>
     Effect.gen(function* () {
-      const gate = yield* Deferred.make<Answer>()
+      const gate = yield* Deferred.make<AuthResult>()
       const { chain, counters } = yield* chainOf([authenticator("slow", () => Deferred.await(gate))])
       const fibers = [
         yield* Effect.forkChild(verdict(chain, credentials())),
@@ -206,9 +206,9 @@ describe("the chain", () => {
       assert.deepInclude(yield* verdict(chain, credentials()), { _tag: "Allow" })
     }))
 
-  it.effect("one that is retired is idle when its last client has its answer", () =>
+  it.effect("one that is retired is idle when its last client has its result", () =>
     Effect.gen(function* () {
-      const gate = yield* Deferred.make<Answer>()
+      const gate = yield* Deferred.make<AuthResult>()
       const { chain } = yield* chainOf([authenticator("slow", () => Deferred.await(gate))])
       const waiting = yield* Effect.forkChild(verdict(chain, credentials()))
       yield* Effect.yieldNow
@@ -231,7 +231,7 @@ describe("anonymous", () => {
       alone: boolean,
       address: string,
       userName: string | undefined,
-      expected: Answer["_tag"]
+      expected: AuthResult["_tag"]
     ]
   > = [
     ["loopback", true, "127.0.0.1", undefined, "Allow"],
@@ -248,8 +248,8 @@ describe("anonymous", () => {
   ]
   for (const [access, alone, address, userName, expected] of rows) {
     it(`${access}, ${alone ? "alone" : "beside others"}: ${address} as ${userName ?? "nobody"} → ${expected}`, () => {
-      const answer = anonymousAuthenticator(access, alone).check(credentials({ address, userName }))
-      assert.strictEqual("_tag" in answer ? answer._tag : "", expected)
+      const result = anonymousAuthenticator(access, alone).check(credentials({ address, userName }))
+      assert.strictEqual("_tag" in result ? result._tag : "", expected)
     })
   }
 })

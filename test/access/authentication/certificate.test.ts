@@ -1,7 +1,7 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import type { Answer, Credentials } from "../../../src/access/authentication/Authenticator.ts"
+import type { AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
 import { type AuthCertificateSettings, defaultSettings } from "../../../src/config/Settings.ts"
 import { credentials } from "./tokens.ts"
@@ -31,8 +31,8 @@ const ask = (change: Partial<AuthCertificateSettings>, given: Partial<Credential
   )
 
 const named = { certificateName: "plc-7", certificateSubject: "O=x, CN=plc-7" }
-const allowed = (userName: string): Answer => ({ _tag: "Allow", superuser: false, userName })
-const ignored: Answer = { _tag: "Ignore" }
+const allowed = (userName: string): AuthResult => ({ _tag: "Allow", superuser: false, userName })
+const ignored: AuthResult = { _tag: "Ignore" }
 
 describe("the authenticator certificate", () => {
   it.effect("the name in the certificate, whatever the client says of itself", () =>

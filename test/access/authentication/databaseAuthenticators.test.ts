@@ -57,8 +57,8 @@ const credentials: Credentials = {
 
 /** "allow", "allow superuser", "deny 86 wrong password", "ignore" or "failed: why". */
 const ask = (asked: Authenticator, change: Partial<Credentials> = {}): Effect.Effect<string> => {
-  const answer = asked.check({ ...credentials, ...change })
-  return (Effect.isEffect(answer) ? answer : Effect.succeed(answer)).pipe(
+  const result = asked.check({ ...credentials, ...change })
+  return (Effect.isEffect(result) ? result : Effect.succeed(result)).pipe(
     Effect.map((given) =>
       given._tag === "Ignore"
         ? "ignore"
@@ -142,7 +142,7 @@ describe("redis", () => {
       assert.match(yield* ask(whole, password("public")), /^failed: redis: .*no hash that we know \(password_hash\)$/)
     }))
 
-  test("who is not there is checked like who is: the answer takes as long", (_, settings) =>
+  test("who is not there is checked like who is: the check takes as long", (_, settings) =>
     Effect.gen(function* () {
       const parts = authenticatorParts()
       const checks = () => parts.counters.password_checks_total
@@ -169,12 +169,12 @@ describe("redis", () => {
           auth_redis: { ...settings, poolSize: 1, maxWaiting: 1, timeoutMillis: 400 }
         })
         redis.freeze()
-        const answers = yield* Effect.ensuring(
+        const results = yield* Effect.ensuring(
           Effect.all([ask(asked), ask(asked), ask(asked)], { concurrency: "unbounded" }),
           Effect.sync(() => redis.thaw())
         )
-        assert.strictEqual(answers[2], "deny 89 redis: 1 requests wait already (max_waiting)")
-        assert.strictEqual(answers[0], "failed: redis: no answer in 400 ms")
+        assert.strictEqual(results[2], "deny 89 redis: 1 requests wait already (max_waiting)")
+        assert.strictEqual(results[0], "failed: redis: no response in 400 ms")
       })
   )
 

@@ -41,8 +41,8 @@ describe("password checks", () => {
       const others = yield* Effect.forEach([2, 3, 4, 5, 6], (n) => come(`10.0.0.${n}`))
       assert.strictEqual(checkCount(checks), 1 + limits.hashesWaiting)
       yield* open
-      const answers = yield* Fiber.joinAll(flood)
-      assert.deepStrictEqual(answers.filter((one) => one === "busy").length, 3)
+      const results = yield* Fiber.joinAll(flood)
+      assert.deepStrictEqual(results.filter((one) => one === "busy").length, 3)
       assert.deepStrictEqual(yield* Fiber.joinAll(others), [undefined, undefined, undefined, undefined, undefined])
       assert.strictEqual(order.length, 8)
       assert.deepStrictEqual(

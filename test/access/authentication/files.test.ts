@@ -5,9 +5,9 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import {
-  type Answer,
   type Authenticator,
   type AuthenticatorFailure,
+  type AuthResult,
   type Credentials
 } from "../../../src/access/authentication/Authenticator.ts"
 import { AuthenticationInvalid, makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
@@ -35,12 +35,12 @@ const who = (change: Partial<Credentials>): Credentials => ({
 })
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
-const answerOf = (
+const resultOf = (
   authenticator: Authenticator,
   change: Partial<Credentials>
-): Effect.Effect<Answer, AuthenticatorFailure> => {
-  const answer = authenticator.check(who(change))
-  return Effect.isEffect(answer) ? answer : Effect.succeed(answer)
+): Effect.Effect<AuthResult, AuthenticatorFailure> => {
+  const result = authenticator.check(who(change))
+  return Effect.isEffect(result) ? result : Effect.succeed(result)
 }
 
 const hashes = {
@@ -110,10 +110,10 @@ describe("the password file", () => {
         [{}, "Ignore"]
       ]
       for (const [change, expected, superuser] of rows) {
-        const answer = yield* answerOf(authenticator(), change)
-        assert.strictEqual(answer._tag, expected, JSON.stringify(change))
-        if (answer._tag === "Allow") assert.strictEqual(answer.superuser, superuser)
-        if (answer._tag === "Deny") assert.strictEqual(answer.reasonCode, 0x86)
+        const result = yield* resultOf(authenticator(), change)
+        assert.strictEqual(result._tag, expected, JSON.stringify(change))
+        if (result._tag === "Allow") assert.strictEqual(result.superuser, superuser)
+        if (result._tag === "Deny") assert.strictEqual(result.reasonCode, 0x86)
       }
     }))
 
@@ -121,7 +121,7 @@ describe("the password file", () => {
     Effect.gen(function* () {
       for (const userName of ["ann", "nobody"]) {
         const counters = new Counters()
-        yield* answerOf(authenticator(counters), { userName, password: bytes("guess") })
+        yield* resultOf(authenticator(counters), { userName, password: bytes("guess") })
         assert.strictEqual(counters.password_checks_total, 1)
       }
     }))
@@ -134,11 +134,11 @@ describe("the password file", () => {
       const gate = yield* Deferred.make<void>()
       const other = yield* Effect.forkChild(checks.run(Deferred.await(gate)))
       yield* Effect.yieldNow
-      const answer = yield* answerOf(passwordFileAuthenticator("f", users, checks), {
+      const result = yield* resultOf(passwordFileAuthenticator("f", users, checks), {
         userName: "ann",
         password: bytes("pw1")
       })
-      assert.deepInclude(answer, { _tag: "Deny", reasonCode: 0x89 })
+      assert.deepInclude(result, { _tag: "Deny", reasonCode: 0x89 })
       yield* Deferred.succeed(gate, undefined)
       yield* Fiber.join(other)
     }))
@@ -148,7 +148,7 @@ describe("the original's clients.config", () => {
   const text = "testclientid0\ntestclientid1 127.0.0.1\ntestclientid2 192.168.0.1/24\n\n# a comment\n%% another\n" +
     "twice 10.0.0.1\ntwice 10.0.0.2\nboth 10.0.0.1\nboth\nsix\tfd00::/8\n"
 
-  const rows: ReadonlyArray<readonly [clientId: string, address: string, expected: Answer["_tag"]]> = [
+  const rows: ReadonlyArray<readonly [clientId: string, address: string, expected: AuthResult["_tag"]]> = [
     ["testclientid0", "203.0.113.9", "Allow"],
     ["testclientid1", "127.0.0.1", "Allow"],
     ["testclientid1", "::ffff:127.0.0.1", "Allow"],
@@ -168,8 +168,8 @@ describe("the original's clients.config", () => {
   it.each(rows)("%s from %s: %s", (clientId, address, expected) => {
     const { clients, errors } = parseClientIds(text)
     assert.deepStrictEqual(errors, [])
-    const answer = clientIdFileAuthenticator("f", clients, "ignore").check(who({ clientId, address }))
-    assert.strictEqual("_tag" in answer ? answer._tag : "", expected)
+    const result = clientIdFileAuthenticator("f", clients, "ignore").check(who({ clientId, address }))
+    assert.strictEqual("_tag" in result ? result._tag : "", expected)
     if (expected !== "Ignore") return
     const strict = clientIdFileAuthenticator("f", clients, "deny").check(who({ clientId, address }))
     assert.deepInclude(strict, { _tag: "Deny", reasonCode: 0x87 })

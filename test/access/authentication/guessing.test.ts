@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { Authentication, type Verdict } from "../../../src/access/authentication/Authentication.ts"
-import type { Answer, Authenticator, Credentials } from "../../../src/access/authentication/Authenticator.ts"
+import type { Authenticator, AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { credentialsKey } from "../../../src/access/authentication/credentialsKey.ts"
 import { FailureGuard, type FailureLimits } from "../../../src/access/authentication/FailureGuard.ts"
 import { VerifiedCache } from "../../../src/access/authentication/VerifiedCache.ts"
@@ -55,7 +55,7 @@ describe("credentialsKey", () => {
 
 describe("VerifiedCache", () => {
   const allowed: Verdict = { _tag: "Allow", superuser: false, by: "x" }
-  it("remembers for its time, so many, the oldest goes first; never longer than the answer holds", () => {
+  it("remembers for its time, so many, the oldest goes first; never longer than the result holds", () => {
     const cache = new VerifiedCache(2, 100)
     cache.put("a", allowed, 0)
     // The system clock is 7 s ahead of the clock of the broker.
@@ -170,12 +170,12 @@ describe("the chain", () => {
       }
     })
     const ask = (change: Partial<Credentials> = {}) => {
-      const answer = chain.ask(who(change), () => {})
-      return answer._tag === "Deny" ? answer.reasonCode : answer._tag
+      const result = chain.ask(who(change), () => {})
+      return result._tag === "Deny" ? result.reasonCode : result._tag
     }
     return { ask, chain, clock, counters, lines }
   }
-  const wrong: Answer = { _tag: "Deny", reasonCode: 0x86, reason: "wrong password" }
+  const wrong: AuthResult = { _tag: "Deny", reasonCode: 0x86, reason: "wrong password" }
   const passwordIs = (password: string): Authenticator["check"] => ({ password: given }) =>
     new TextDecoder().decode(given) === password ? { _tag: "Allow", superuser: false } : wrong
 
@@ -214,14 +214,14 @@ describe("the chain", () => {
     ])
   })
 
-  it("remembers no answer that a change of users has overtaken", async () => {
+  it("remembers no result that a change of users has overtaken", async () => {
     for (const given of ["right", "wrong"]) {
       const password = bytes(given)
       const { chain } = chainOf(() =>
-        Effect.sync((): Answer => {
+        Effect.sync((): AuthResult => {
           // The users change after this authenticator has looked at them.
           chain.forget()
-          return passwordIs("right")(who({ password })) as Answer
+          return passwordIs("right")(who({ password })) as AuthResult
         })
       )
       await new Promise((resolve) => chain.ask(who({ password }), resolve))
@@ -235,13 +235,13 @@ describe("the chain", () => {
     const { chain, clock, counters } = chainOf(({ password }) =>
       Effect.suspend(() => {
         checked++
-        return Effect.succeed(passwordIs("right")(who({ password })) as Answer)
+        return Effect.succeed(passwordIs("right")(who({ password })) as AuthResult)
       }), { cacheSize: 0 })
     const asked = (password: string) =>
       new Promise<number | string>((resolve) => {
         const told = (verdict: Verdict) => resolve(verdict._tag === "Deny" ? verdict.reasonCode : verdict._tag)
-        const answer = chain.ask(who({ password: bytes(password) }), told)
-        if (answer._tag !== "Awaited") told(answer)
+        const result = chain.ask(who({ password: bytes(password) }), told)
+        if (result._tag !== "Awaited") told(result)
       })
     for (let i = 0; i < 50; i++) assert.strictEqual(await asked("old"), 0x86)
     assert.deepStrictEqual([checked, counters.authentication_refusals_repeated_total], [1, 49])

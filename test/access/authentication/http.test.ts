@@ -6,7 +6,7 @@ import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Redacted, Scope } from "effect"
 import { TestClock } from "effect/testing"
-import type { Answer, Credentials } from "../../../src/access/authentication/Authenticator.ts"
+import type { AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
 import { type AuthHttpSettings, defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
@@ -37,8 +37,8 @@ const httpLink = (change: Partial<AuthHttpSettings>) =>
     )
     const asking = (given: Partial<Credentials> = {}) =>
       Effect.suspend(() => {
-        const answer = authenticator?.check(credentials("pw", { userName: "bob", ...given })) ?? { _tag: "Ignore" }
-        return Effect.isEffect(answer) ? answer : Effect.succeed<Answer>(answer)
+        const result = authenticator?.check(credentials("pw", { userName: "bob", ...given })) ?? { _tag: "Ignore" }
+        return Effect.isEffect(result) ? result : Effect.succeed<AuthResult>(result)
       })
     const ask = (given: Partial<Credentials> = {}) =>
       Effect.match(asking(given), { onFailure: ({ message }) => message, onSuccess: told })
@@ -46,7 +46,7 @@ const httpLink = (change: Partial<AuthHttpSettings>) =>
   })
 
 describe("the authenticator http", () => {
-  it.effect("the original's answers: by status, and the body ignore", () =>
+  it.effect("the original's responses: by status, and the body ignore", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()
       const { ask } = yield* httpLink({ authReq: `${server.url}/mqtt/auth` })
@@ -80,7 +80,7 @@ describe("the authenticator http", () => {
       )
     }))
 
-  it.effect("the modern answer in JSON, and what is none", () =>
+  it.effect("the modern response in JSON, and what is none", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()
       const { ask, asking } = yield* httpLink({ authReq: server.url, breakerFailures: 0 })
@@ -92,7 +92,7 @@ describe("the authenticator http", () => {
           [`{"result":"allow"}`, "Allow bob"],
           [`{"result":"ignore","is_superuser":true}`, "Ignore"],
           [`{"result":"deny"}`, "Deny 134 http: the service denies it"],
-          [`{"result":"Allow"}`, `auth_http: the JSON answer has no "result" of allow, deny or ignore`],
+          [`{"result":"Allow"}`, `auth_http: the JSON response has no "result" of allow, deny or ignore`],
           // A body of the service's own: the status has said it.
           [`{"ok":true}`, "Allow bob"],
           [`["welcome"]`, "Allow bob"],
@@ -100,10 +100,10 @@ describe("the authenticator http", () => {
           ["OK", "Allow bob"],
           [`"deny"`, "Deny 134 http: the service denies it"],
           ["ignore", "Ignore"],
-          [`{"result":"deny"`, "auth_http: the answer is no JSON"],
+          [`{"result":"deny"`, "auth_http: the response is no JSON"],
           [`{"result":"allow","user_name":"Bob"}`, "Allow Bob"],
           [`{"result":"allow","user_name":""}`, `auth_http: "user_name" is no name`],
-          [`{"is_superuser":true}`, `auth_http: the JSON answer has no "result" of allow, deny or ignore`],
+          [`{"is_superuser":true}`, `auth_http: the JSON response has no "result" of allow, deny or ignore`],
           [`{"result":"allow","is_superuser":"true"}`, `auth_http: "is_superuser" is neither true nor false`],
           [`{"result":"allow","expire_at":"never"}`, `auth_http: "expire_at" is not a number of seconds`],
           [`{"result":"allow","acl":"a/#"}`, `auth_http: "acl": expected lists of topics by action, or a list of rules`]
@@ -115,9 +115,9 @@ describe("the authenticator http", () => {
       reply(
         `{"result":"allow","is_superuser":true,"expire_at":99,"acl":[{"permission":"deny","action":"publish","topic":"x"}]}`
       )
-      const answer = yield* asking()
-      assert.isTrue(answer._tag === "Allow" && answer.superuser && answer.expiresAt === 99_000)
-      assert.strictEqual(answer._tag === "Allow" ? answer.rules?.rules.length : 0, 1)
+      const result = yield* asking()
+      assert.isTrue(result._tag === "Allow" && result.superuser && result.expiresAt === 99_000)
+      assert.strictEqual(result._tag === "Allow" ? result.rules?.rules.length : 0, 1)
     }))
 
   it.effect("a service that closes a connection that was kept is asked once more, over a new one", () =>
@@ -178,14 +178,14 @@ describe("the authenticator http", () => {
     assert.deepStrictEqual([near.filter((one) => !isNearby(one)), far.filter(isNearby)], [[], []])
   })
 
-  it.effect("super_req: its status says who is a superuser; an answer that does not come lets nobody in", () =>
+  it.effect("super_req: its status says who is a superuser; a response that does not come lets nobody in", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()
       const { ask, asking } = yield* httpLink({ authReq: `${server.url}/auth`, superReq: `${server.url}/super` })
       for (const [status, expected] of [[200, true], [403, false]] as const) {
         server.reply = ({ url }) => ({ status: url === "/super" ? status : 200 })
-        const answer = yield* asking()
-        assert.isTrue(answer._tag === "Allow" && answer.superuser === expected)
+        const result = yield* asking()
+        assert.isTrue(result._tag === "Allow" && result.superuser === expected)
       }
       assert.strictEqual(server.asked.at(-1)?.body, "clientid=c1&username=bob")
       server.reply = ({ url }) => ({ status: url === "/super" ? 500 : 200 })
@@ -204,19 +204,19 @@ describe("the authenticator http", () => {
       })
       const root = { userName: "root" }
       for (
-        const [given, answer, expected] of [
+        const [given, result, expected] of [
           [root, "{}", ""],
           [{ ...root, isNameCertified: true }, "{}", "root"],
           [root, `{"result":"allow","user_name":"ann"}`, "ann"]
         ] as const
       ) {
-        server.reply = ({ url }) => url === "/auth" ? { type: "application/json", body: answer } : { status: 200 }
+        server.reply = ({ url }) => url === "/auth" ? { type: "application/json", body: result } : { status: 200 }
         yield* asking(given)
         assert.strictEqual(server.asked.at(-1)?.body, `clientid=c1&username=${expected}`)
       }
     }))
 
-  it.effect("super_req gets the name that the service has answered, not the one that the client claims", () =>
+  it.effect("super_req gets the name that the service has responded, not the one that the client claims", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()
       const { asking } = yield* httpLink({ authReq: `${server.url}/auth`, superReq: `${server.url}/super` })
@@ -280,7 +280,7 @@ describe("the authenticator http", () => {
       const late = yield* Effect.forkChild(ask())
       yield* server.askedTimes(asked + 1)
       yield* TestClock.adjust("3 seconds")
-      assert.strictEqual(yield* Fiber.join(late), "auth_http: no answer in 3000 ms")
+      assert.strictEqual(yield* Fiber.join(late), "auth_http: no response in 3000 ms")
     }))
 
   it.effect("away: given up after some failures, asked again after a while, one line out and one in", () =>
@@ -299,8 +299,8 @@ describe("the authenticator http", () => {
       assert.strictEqual(yield* ask(), "Allow bob")
       assert.strictEqual(yield* ask(), "Allow bob")
       assert.deepStrictEqual(lines, [
-        `error auth_http does not answer, requests stop for a while {"reason":"status 500"}`,
-        "info auth_http answers again {}"
+        `error auth_http does not respond, requests stop for a while {"reason":"status 500"}`,
+        "info auth_http responds again {}"
       ])
     }))
 
@@ -332,7 +332,7 @@ describe("the authenticator http", () => {
           assert.notInclude(message + lines.join(), "secret")
         }
         assert.strictEqual(server.asked.length, 1)
-        // What was asked before its scope ends is answered, and what it held open is given back.
+        // What was asked before its scope ends gets a response, and what it held open is given back.
         const scope = yield* Scope.make()
         let go = () => {}
         const after = new Promise<void>((resolve) => go = resolve)

@@ -26,7 +26,7 @@ const remote = (server: TestServer) =>
       timeoutMillis: 5_000,
       connections: 1,
       waiting: 1,
-      maxAnswer: 65_536,
+      maxResponse: 65_536,
       counters: new Counters(),
       breaker: { failures: 0, restMillis: 0, onOpen: () => {}, onClose: () => {} }
     })
@@ -49,7 +49,7 @@ const remote = (server: TestServer) =>
     const ask = (token: string) =>
       Effect.map(
         Effect.catch(askAuthenticator(authenticator, token), ({ message }) => Effect.succeed(message)),
-        (answer) => typeof answer === "string" ? answer : told(answer)
+        (result) => typeof result === "string" ? result : told(result)
       )
     return { failures, failedTimes, ask }
   })
@@ -70,8 +70,8 @@ describe("keys of a URL", () => {
       server.reply = () => published(one)
       const { ask } = yield* remote(server)
       const first = yield* tokenOf(one)
-      const answers = yield* Effect.all(Array.from({ length: 50 }, () => ask(first)), { concurrency: "unbounded" })
-      assert.deepStrictEqual([...new Set(answers)], ["Allow bob"])
+      const results = yield* Effect.all(Array.from({ length: 50 }, () => ask(first)), { concurrency: "unbounded" })
+      assert.deepStrictEqual([...new Set(results)], ["Allow bob"])
       assert.strictEqual(server.asked.length, 1)
       // Rotation, long before the set is due.
       server.reply = () => published(two)
@@ -147,8 +147,8 @@ describe("keys of a URL", () => {
         yield* failedTimes(failed + 1)
       }
       yield* TestClock.adjust("3000 seconds")
-      assert.strictEqual(yield* ask(token), "no keys from jwks_url: the answer is not a JWKS")
-      assert.deepStrictEqual([...new Set(failures)], ["the answer is not a JWKS"])
+      assert.strictEqual(yield* ask(token), "no keys from jwks_url: the response is not a JWKS")
+      assert.deepStrictEqual([...new Set(failures)], ["the response is not a JWKS"])
     }))
 
   it.effect("slow: who has a known key does not wait, the others do until the time limit", () =>
@@ -170,7 +170,7 @@ describe("keys of a URL", () => {
       assert.strictEqual(server.asked.length, 2)
     }))
 
-  it.effect("an answer that is too large, and one that leads elsewhere", () =>
+  it.effect("a response that is too large, and one that leads elsewhere", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()
       const elsewhere = yield* TestServer.start()
@@ -179,7 +179,7 @@ describe("keys of a URL", () => {
       const token = yield* tokenOf(one)
       server.reply = () => ({ body: " ".repeat(100_000) })
       const { ask } = yield* remote(server)
-      assert.strictEqual(yield* ask(token), "no keys from jwks_url: jwks: an answer of more than 65536 bytes")
+      assert.strictEqual(yield* ask(token), "no keys from jwks_url: jwks: a response of more than 65536 bytes")
       server.reply = () => ({ status: 302, headers: { location: elsewhere.url } })
       yield* TestClock.adjust("31 seconds")
       assert.strictEqual(yield* ask(token), "no keys from jwks_url: jwks: status 302")

@@ -76,8 +76,8 @@ describe("a JWT that is good", () => {
 describe("claims of a JWT", () => {
   it.effect("the connection ends with the token", () =>
     Effect.gen(function* () {
-      const answer = yield* ask({ secret, leewayMillis: 5_000 }, yield* tokenOf(bySecret))
-      assert.deepStrictEqual(answer, {
+      const result = yield* ask({ secret, leewayMillis: 5_000 }, yield* tokenOf(bySecret))
+      assert.deepStrictEqual(result, {
         _tag: "Allow",
         superuser: false,
         userName: "bob",
@@ -105,9 +105,9 @@ describe("claims of a JWT", () => {
     Effect.gen(function* () {
       const token = yield* tokenOf(bySecret, { sub: "bob" })
       assert.strictEqual(told(yield* ask({ secret }, token)), "Deny 134 jwt: claim exp: missing")
-      const answer = yield* ask({ secret, requireExp: false }, token)
-      assert.strictEqual(told(answer), "Allow bob")
-      assert.isTrue(answer._tag === "Allow" && answer.expiresAt === undefined)
+      const result = yield* ask({ secret, requireExp: false }, token)
+      assert.strictEqual(told(result), "Allow bob")
+      assert.isTrue(result._tag === "Allow" && result.expiresAt === undefined)
       const odd = forge({ alg: "HS256" }, { sub: "bob", exp: "60" }, secret)
       assert.strictEqual(told(yield* ask({ secret, requireExp: false }, odd)), "Deny 134 jwt: claim exp: invalid")
     }))
@@ -144,8 +144,8 @@ describe("claims of a JWT", () => {
     Effect.gen(function* () {
       for (const [value, expected] of [[true, true], ["true", false], [1, false], [null, false]] as const) {
         const token = yield* tokenOf(bySecret, { sub: "bob", exp: 60, realm: { roles: { root: value } } })
-        const answer = yield* ask({ secret, claimSuperuser: "/realm/roles/root" }, token)
-        assert.isTrue(answer._tag === "Allow" && answer.superuser === expected, String(value))
+        const result = yield* ask({ secret, claimSuperuser: "/realm/roles/root" }, token)
+        assert.isTrue(result._tag === "Allow" && result.superuser === expected, String(value))
       }
       const token = yield* tokenOf(bySecret)
       const odd = { secret, claimAcl: "constructor", claimSuperuser: "/constructor/name" }
@@ -256,8 +256,8 @@ describe("attacks with a JWT", () => {
       const unknown = forge({ alg: "HS256", crit: ["x"], x: 1 }, claims, secret)
       assert.strictEqual(told(yield* ask({ secret }, unknown)), "Deny 134 jwt: ERR_JOSE_NOT_SUPPORTED")
       for (const crit of [[], "x", ["exp"], [1]]) {
-        const answer = yield* ask({ secret }, forge({ alg: "HS256", crit }, claims, secret))
-        assert.match(told(answer), /^Deny 134 jwt: ERR_/)
+        const result = yield* ask({ secret }, forge({ alg: "HS256", crit }, claims, secret))
+        assert.match(told(result), /^Deny 134 jwt: ERR_/)
       }
       const raw = forge({ alg: "HS256", b64: false, crit: ["b64"] }, claims, secret)
       assert.match(told(yield* ask({ secret }, raw)), /^Deny 134 jwt: /)
@@ -279,7 +279,7 @@ describe("attacks with a JWT", () => {
   it("a huge token is not even looked at", () => {
     const authenticator = new JwtAuthenticator({ ...defaults, secret })
     const token = forge({ alg: "HS256" }, { sub: "bob", exp: 60, x: "y".repeat(10_000_000) }, secret)
-    const answer = authenticator.check({
+    const result = authenticator.check({
       clientId: "c",
       userName: "u",
       password: Buffer.from(token),
@@ -290,7 +290,7 @@ describe("attacks with a JWT", () => {
       protocolVersion: 4
     })
     assert.isTrue(
-      "_tag" in answer && answer._tag === "Deny" && answer.reason === "jwt: longer than auth_jwt.max_token_length"
+      "_tag" in result && result._tag === "Deny" && result.reason === "jwt: longer than auth_jwt.max_token_length"
     )
   })
 
@@ -322,7 +322,7 @@ describe("attacks with a JWT", () => {
     }
   })
 
-  it.effect("nothing of a token stands in an answer", () =>
+  it.effect("nothing of a token stands in a result", () =>
     Effect.gen(function* () {
       const claims = { sub: "very-secret-name", iss: "very-secret-issuer", exp: 60, acl: 1 }
       const other = { algorithm: "HS256", privateKey: Buffer.alloc(32, "x") }

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { createHmac } from "node:crypto"
 import { exportJWK, exportSPKI, generateKeyPair, type JWK, SignJWT } from "jose"
-import type { Answer, AuthenticatorFailure, Credentials } from "../../../src/access/authentication/Authenticator.ts"
+import type { AuthenticatorFailure, AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import {
   JwtAuthenticator,
   type JwtOptions
@@ -73,19 +73,19 @@ export const askAuthenticator = (
   authenticator: JwtAuthenticator,
   token: string | undefined,
   given: Partial<Credentials> = {}
-): Effect.Effect<Answer, AuthenticatorFailure> =>
+): Effect.Effect<AuthResult, AuthenticatorFailure> =>
   Effect.suspend(() => {
-    const answer = authenticator.check(credentials(token, given))
-    return Effect.isEffect(answer) ? answer : Effect.succeed(answer)
+    const result = authenticator.check(credentials(token, given))
+    return Effect.isEffect(result) ? result : Effect.succeed(result)
   })
 
 export const ask = (options: Partial<JwtOptions>, token: string | undefined, given: Partial<Credentials> = {}) =>
   askAuthenticator(new JwtAuthenticator({ ...defaults, ...options }), token, given)
 
 /** "Allow bob", "Deny 134 jwt: expired", "Ignore". */
-export const told = (answer: Answer): string =>
-  answer._tag === "Allow"
-    ? `Allow ${answer.userName}`
-    : answer._tag === "Deny"
-    ? `Deny ${answer.reasonCode} ${answer.reason}`
+export const told = (result: AuthResult): string =>
+  result._tag === "Allow"
+    ? `Allow ${result.userName}`
+    : result._tag === "Deny"
+    ? `Deny ${result.reasonCode} ${result.reason}`
     : "Ignore"

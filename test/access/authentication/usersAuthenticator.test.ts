@@ -1,7 +1,7 @@
-// What the authenticator "users" answers while the users change under it.
+// What the authenticator "users" returns while the users change under it.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import type { Answer, Credentials } from "../../../src/access/authentication/Authenticator.ts"
+import type { AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { hashPassword } from "../../../src/access/authentication/passwords/verifyPassword.ts"
 import { usersAuthenticator } from "../../../src/access/authentication/authenticators/usersAuthenticator.ts"
 import type { User } from "../../../src/access/users/User.ts"
@@ -20,8 +20,8 @@ const credentials: Credentials = {
   protocolVersion: 5
 }
 
-const answered = (answer: Answer | Effect.Effect<Answer, unknown>) =>
-  Effect.isEffect(answer) ? answer : Effect.succeed(answer)
+const asEffect = (result: AuthResult | Effect.Effect<AuthResult, unknown>) =>
+  Effect.isEffect(result) ? result : Effect.succeed(result)
 
 const userWith = (password: string) =>
   Effect.map(
@@ -36,7 +36,7 @@ describe("the authenticator of built-in users", () => {
       const users = { find: (name: string) => name === "bob" ? bob : undefined }
       const authenticator = usersAuthenticator({ key: "user_name", maxUsers: 1 }, users, authenticatorParts().passwords)
       const tag = (changed: Partial<Credentials>) =>
-        Effect.map(answered(authenticator.check({ ...credentials, ...changed })), ({ _tag }) => _tag)
+        Effect.map(asEffect(authenticator.check({ ...credentials, ...changed })), ({ _tag }) => _tag)
       assert.strictEqual(yield* tag({}), "Allow")
       assert.strictEqual(yield* tag({ password: bytes("brush") }), "Deny")
       assert.strictEqual(yield* tag({ password: undefined }), "Deny")
@@ -55,9 +55,9 @@ describe("the authenticator of built-in users", () => {
         authenticatorParts().passwords
       )
       for (const next of [yield* userWith("brush"), undefined]) {
-        const answer = authenticator.check(credentials)
+        const result = authenticator.check(credentials)
         user = next
-        assert.strictEqual((yield* answered(answer))._tag, "Deny")
+        assert.strictEqual((yield* asEffect(result))._tag, "Deny")
         user = yield* userWith("pencil")
       }
     }))

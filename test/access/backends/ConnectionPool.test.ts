@@ -1,4 +1,5 @@
-// The pool by itself, with connections of the test's: bounds, the breaker, one more try on a new connection, who leaves before the answer.
+// The pool by itself, with connections of the test's: bounds, the breaker, one more try on a new connection, who leaves
+// before the response.
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
@@ -40,7 +41,7 @@ class Database {
 }
 
 const kindOf = <A>(effect: Effect.Effect<A, { readonly kind: string }>) =>
-  Effect.match(effect, { onFailure: ({ kind }) => kind, onSuccess: () => "answer" })
+  Effect.match(effect, { onFailure: ({ kind }) => kind, onSuccess: () => "response" })
 
 describe("ConnectionPool", () => {
   it.effect("a connection is used again; at most poolSize of them, the rest wait, and more than maxWaiting are refused", () =>
@@ -58,7 +59,7 @@ describe("ConnectionPool", () => {
       yield* Effect.yieldNow
       assert.strictEqual(yield* kindOf(pool.use(() => Effect.void)), "busy")
       yield* Deferred.succeed(gate, undefined)
-      assert.deepStrictEqual(yield* Effect.forEach(fibers, Fiber.join), Array(5).fill("answer"))
+      assert.deepStrictEqual(yield* Effect.forEach(fibers, Fiber.join), Array(5).fill("response"))
       assert.strictEqual(database.opened, 2)
     }))
 
@@ -68,7 +69,7 @@ describe("ConnectionPool", () => {
       const pool = database.pool({ poolSize: 1, timeoutMillis: 1_000 })
       const slow = yield* Effect.forkChild(Effect.flip(pool.use(() => Effect.never)))
       yield* TestClock.adjust(1_000)
-      assert.deepStrictEqual(yield* Fiber.join(slow), backendFailure("away", "db: no answer in 1000 ms"))
+      assert.deepStrictEqual(yield* Fiber.join(slow), backendFailure("away", "db: no response in 1000 ms"))
       assert.strictEqual(database.ended, 1)
     }))
 
@@ -87,11 +88,11 @@ describe("ConnectionPool", () => {
       database.there = true
       assert.strictEqual(yield* kindOf(pool.use(() => Effect.void)), "away", "that try failed")
       database.now = 20_000
-      assert.strictEqual(yield* kindOf(pool.use(() => Effect.void)), "answer")
-      assert.strictEqual(yield* kindOf(pool.use(() => Effect.void)), "answer")
+      assert.strictEqual(yield* kindOf(pool.use(() => Effect.void)), "response")
+      assert.strictEqual(yield* kindOf(pool.use(() => Effect.void)), "response")
       assert.deepStrictEqual(database.host.lines, [
-        "warning back end does not answer, requests stop for a while: db: gone",
-        "info back end answers again: db"
+        "warning back end does not respond, requests stop for a while: db: gone",
+        "info back end responds again: db"
       ])
     }))
 
@@ -100,7 +101,7 @@ describe("ConnectionPool", () => {
       const database = new Database()
       const pool = database.pool()
       for (let i = 0; i < 10; i++) assert.strictEqual(yield* kindOf(pool.use(() => Effect.fail(refused))), "refused")
-      assert.strictEqual(yield* kindOf(pool.use(() => Effect.void)), "answer")
+      assert.strictEqual(yield* kindOf(pool.use(() => Effect.void)), "response")
       assert.strictEqual(database.opened, 1)
       assert.deepStrictEqual(database.host.lines, [])
     }))
@@ -117,14 +118,14 @@ describe("ConnectionPool", () => {
       })
       assert.deepStrictEqual(numbers, [1, 2])
       let asked = 0
-      const answer = yield* kindOf(pool.use(() => {
+      const response = yield* kindOf(pool.use(() => {
         asked++
         return Effect.fail(away)
       }))
-      assert.deepStrictEqual([answer, asked, database.opened, database.ended], ["away", 2, 3, 3])
+      assert.deepStrictEqual([response, asked, database.opened, database.ended], ["away", 2, 3, 3])
     }))
 
-  it.effect("who leaves before the answer costs no connection", () =>
+  it.effect("who leaves before the response costs no connection", () =>
     Effect.gen(function* () {
       const database = new Database()
       const pool = database.pool({ poolSize: 1 })
@@ -140,7 +141,7 @@ describe("ConnectionPool", () => {
       assert.strictEqual(database.ended, 0)
     }))
 
-  it.effect("closed, it ends its connections, those in use with their answer", () =>
+  it.effect("closed, it ends its connections, those in use with their response", () =>
     Effect.gen(function* () {
       const database = new Database()
       const pool = database.pool()

@@ -52,7 +52,7 @@ const test = (
     return Effect.scoped(run({ ...withoutTls, url: server.url, timeoutMillis: 5_000 }, server))
   })
 
-/** A directory that answers every bind with this result code (RFC 4511). */
+/** A directory that responds to every bind with this result code (RFC 4511). */
 const refusing = (resultCode: number) =>
   Effect.map(
     Effect.acquireRelease(
@@ -73,16 +73,16 @@ const refusing = (resultCode: number) =>
   )
 
 describe("a directory's result codes", () => {
-  it.live("what it says to one client is a refusal; that it cannot answer is a failure", () =>
+  it.live("what it says to one client is a refusal; that it cannot respond is a failure", () =>
     Effect.gen(function* () {
       const rows: ReadonlyArray<readonly [number, string]> = [[49, "no"], [53, "no"], [19, "no"], [51, "refused"]]
       for (const [code, expected] of rows) {
         const connection = yield* openLdap("ldap", { ...withoutTls, url: yield* refusing(code), timeoutMillis: 20_000 })
-        const answer = yield* Effect.match(connection.bind("uid=bob", "x"), {
+        const result = yield* Effect.match(connection.bind("uid=bob", "x"), {
           onFailure: ({ kind }) => kind,
           onSuccess: (bound) => bound ? "yes" : "no"
         })
-        assert.strictEqual(answer, expected, `result ${code}`)
+        assert.strictEqual(result, expected, `result ${code}`)
       }
     }).pipe(Effect.scoped))
 })
@@ -91,11 +91,11 @@ describe("ldap", () => {
   test("binds who has the password; nobody with an empty or a wrong one, or without an entry", (settings) =>
     Effect.gen(function* () {
       const connection = yield* openLdap("ldap", settings)
-      const answers = yield* Effect.forEach(
+      const results = yield* Effect.forEach(
         [["bob", "bob's"], ["bob", "wrong"], ["bob", ""], ["eve", "x"], ["o'neil, jr.", "comma"], ["zoë", "ünï"]],
         ([uid = "", password = ""]) => connection.bind(dn(uid), password)
       )
-      assert.deepStrictEqual(answers, [true, false, false, false, true, true])
+      assert.deepStrictEqual(results, [true, false, false, false, true, true])
     }))
 
   test("searches as who it was bound", (settings) =>

@@ -113,7 +113,7 @@ describe("redis", () => {
       assert.notInclude(wrongPassword.message, "hunter2")
     }))
 
-  test("a server that does not answer is given up in time", (make, redis) =>
+  test("a server that does not respond is given up in time", (make, redis) =>
     Effect.gen(function* () {
       const backend = yield* make({ timeoutMillis: 200 })
       redis.freeze()

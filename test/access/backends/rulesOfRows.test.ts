@@ -39,7 +39,7 @@ describe("rows", () => {
       row(false, null, null, "c1", 2, "in/+"),
       row(1, null, null, "c1", 3, "in/#")
     ])
-    const by = (answer: { allowed: boolean; by: string }) => `${answer.allowed ? "allow" : "deny"} ${answer.by}`
+    const by = (result: { allowed: boolean; by: string }) => `${result.allowed ? "allow" : "deny"} ${result.by}`
     assert.strictEqual(by(permissions.subscribe("#", 0)), "deny postgres:1")
     assert.strictEqual(by(permissions.subscribe("$SYS/#", 0)), "allow postgres:3")
     assert.strictEqual(by(permissions.publish("secret", 0, false)), `deny authorization.no_match = "deny"`)

@@ -172,7 +172,7 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>) => {
       Effect.gen(function* () {
         const backend = yield* make({ authQuery: contract.slowQuery, timeoutMillis: 200 })
         const failure = yield* Effect.flip(backend.findUser(names))
-        assert.match(failure.message, /: no answer in 200 ms$/)
+        assert.match(failure.message, /: no response in 200 ms$/)
       }))
 
     test(

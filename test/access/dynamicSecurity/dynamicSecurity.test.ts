@@ -111,8 +111,8 @@ describe("the file dynamic-security.json", () => {
       const who = { ...subjectOf(), address: "10.0.0.1", listener: "tcp", certificateSubject: undefined }
       const tags = []
       for (const [userName, key = ""] of [["ann", "key"], ["ann", "other"], ["bob", "key"], ["eve", "key"]]) {
-        const answer = authenticator.check({ ...who, userName, password: Buffer.from(key), protocolVersion: 5 })
-        tags.push((Effect.isEffect(answer) ? yield* answer : answer)._tag)
+        const result = authenticator.check({ ...who, userName, password: Buffer.from(key), protocolVersion: 5 })
+        tags.push((Effect.isEffect(result) ? yield* result : result)._tag)
       }
       assert.deepStrictEqual(tags, ["Allow", "Deny", "Deny", "Ignore"])
       assert.deepStrictEqual(["ann", "bob"].map((userName) => authenticator.stillAllows?.({ ...who, userName })), [

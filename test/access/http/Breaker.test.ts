@@ -13,7 +13,7 @@ describe("Breaker", () => {
     return { breaker, told }
   }
 
-  it("opens after so many failures in a row, lets one try after the rest, and closes when that one is answered", () => {
+  it("opens after so many failures in a row, lets one try after the rest, and closes when that one gets a response", () => {
     const { breaker, told } = breakerOf(2)
     breaker.failedWith("a", 0)
     breaker.succeeded()

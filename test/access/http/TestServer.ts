@@ -1,4 +1,4 @@
-// An HTTP server of a test: what it is to answer can be changed, what it was asked is kept. A real one, on loopback.
+// An HTTP server of a test: what it is to return can be changed, what it was asked is kept. A real one, on loopback.
 import { Effect, type Scope } from "effect"
 import * as http from "node:http"
 import * as https from "node:https"
@@ -16,14 +16,14 @@ export interface Reply {
   readonly type?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
-  /** Nothing is answered until this is there. */
+  /** Nothing gets a response until this is there. */
   readonly after?: Promise<unknown>
 }
 
 export class TestServer {
   readonly asked: Array<Asked> = []
   reply: (asked: Asked) => Reply = () => ({})
-  /** Requests that have not been answered. */
+  /** Requests that have no response yet. */
   open = 0
   openAtMost = 0
   readonly url: string
@@ -70,13 +70,13 @@ export class TestServer {
     this.openAtMost = Math.max(this.openAtMost, this.open)
     for (const told of this.heard.splice(0)) told()
     const { after, body = "", headers = {}, status = 200, type } = this.reply(asked)
-    const answer = () => {
+    const respond = () => {
       this.open--
       response.writeHead(status, { ...headers, ...type === undefined ? {} : { "content-type": type } })
       response.end(body)
     }
-    if (after === undefined) answer()
-    else void after.then(answer)
+    if (after === undefined) respond()
+    else void after.then(respond)
   }
 
   /** When `count` requests have come, from the start on. */

@@ -13,7 +13,7 @@ import { rulesOf, subjectOf } from "./asking.ts"
 const allowed: Decision = { allowed: true, file: undefined, line: 0, by: "service" }
 const denied: Decision = { allowed: false, file: undefined, line: 0, by: "service" }
 
-/** Answers when the test says so. */
+/** Responds when the test says so. */
 class Service implements AskedSource {
   readonly file = "service"
   readonly cacheSize: number
@@ -21,7 +21,7 @@ class Service implements AskedSource {
   time = 0
   readonly asked: Array<RuleQuestion> = []
   stopped = 0
-  answer: (question: RuleQuestion) => FetchedDecision = () => ({ decision: allowed, keeps: true })
+  respond: (question: RuleQuestion) => FetchedDecision = () => ({ decision: allowed, keeps: true })
   private waiting: Array<() => void> = []
 
   constructor(cacheSize = 8, cacheMillis = 1_000) {
@@ -36,12 +36,12 @@ class Service implements AskedSource {
   fetch(
     _: unknown,
     questions: ReadonlyArray<RuleQuestion>,
-    answered: (question: RuleQuestion, answer: FetchedDecision) => void,
+    onResult: (question: RuleQuestion, result: FetchedDecision) => void,
     done: () => void
   ): () => void {
     this.asked.push(...questions)
     this.waiting.push(() => {
-      for (const question of questions) answered(question, this.answer(question))
+      for (const question of questions) onResult(question, this.respond(question))
       done()
     })
     return () => this.stopped++
@@ -74,7 +74,7 @@ const settled = async (permissions: Permissions, service: Service, ask: () => De
 describe("rules that are asked for", () => {
   it("in the order of the sources: what comes before decides without asking, what comes after when it is left to it", async () => {
     const service = new Service()
-    service.answer = ({ topic }) => ({ decision: topic === "c" ? undefined : denied, keeps: true })
+    service.respond = ({ topic }) => ({ decision: topic === "c" ? undefined : denied, keeps: true })
     const { inForce, permissions } = permissionsWith([
       rulesOf("acl_config", `{allow, all, publish, ["a"]}.`, "one"),
       service,
@@ -91,7 +91,7 @@ describe("rules that are asked for", () => {
     assert.isFalse(new Authorization([rulesOf("acl_config", "{allow, all}.")], options).awaits)
   })
 
-  it("an answer is kept for its action, topic, QoS and RETAIN, for its time", async () => {
+  it("a result is kept for its action, topic, QoS and RETAIN, for its time", async () => {
     const service = new Service()
     const { permissions } = permissionsWith([service])
     const asks = async (ask: () => Decision): Promise<boolean> => {
@@ -113,7 +113,7 @@ describe("rules that are asked for", () => {
     assert.isTrue(await asks(() => permissions.publish("a", 0, false)))
   })
 
-  it("no more answers are kept than the settings say, but those that somebody waits for", async () => {
+  it("no more results are kept than the settings say, but those that somebody waits for", async () => {
     const service = new Service(2)
     const { permissions } = permissionsWith([service])
     const filters = ["a", "b", "c", "d"]
@@ -129,7 +129,7 @@ describe("rules that are asked for", () => {
 
   it("a failure is not kept, nor anything where the settings keep nothing", async () => {
     for (const service of [new Service(8, 0), new Service(0), new Service()]) {
-      service.answer = () => ({ decision: denied, keeps: service.cacheSize === 0 || service.cacheMillis === 0 })
+      service.respond = () => ({ decision: denied, keeps: service.cacheSize === 0 || service.cacheMillis === 0 })
       const { permissions } = permissionsWith([service], 0)
       for (let i = 0; i < 3; i++) {
         assert.strictEqual(
@@ -141,7 +141,7 @@ describe("rules that are asked for", () => {
     }
   })
 
-  it("a reload empties what is kept, also while an answer is under way", async () => {
+  it("a reload empties what is kept, also while a result is under way", async () => {
     const service = new Service()
     const { inForce, permissions } = permissionsWith([service])
     const publish = () => permissions.publish("a", 0, false)
@@ -150,7 +150,7 @@ describe("rules that are asked for", () => {
     assert.strictEqual(publish(), awaited)
     const done = new Promise<void>((resolve) => permissions.fetch(resolve))
     inForce.authorization = new Authorization([service], options)
-    service.answer = () => ({ decision: denied, keeps: true })
+    service.respond = () => ({ decision: denied, keeps: true })
     service.go()
     await done
     assert.strictEqual(publish(), awaited)

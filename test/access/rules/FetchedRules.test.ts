@@ -11,7 +11,7 @@ import { nobodyKnown, type RuleFile, type Subject } from "../../../src/access/ru
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
 
-/** A database that answers when the test says so. */
+/** A database that responds when the test says so. */
 class Database {
   time = 1_000
   topics: ReadonlyArray<string> = ["a"]
@@ -35,7 +35,7 @@ class Database {
     const log = new EventLog((_, message, { reason }) => this.lines.push(`${message}: ${String(reason)}`), () => 0, 1)
     const source = new FetchedSource({
       name: "postgres",
-      find: (subject) => Effect.suspend(() => this.answer(subject)),
+      find: (subject) => Effect.suspend(() => this.respond(subject)),
       onFailure: "deny",
       refreshMillis: Infinity,
       fetches: 2,
@@ -54,7 +54,7 @@ class Database {
     return new Authorization([source], { noMatch: "deny", denyCovers: true })
   }
 
-  private answer({ clientId }: Subject): Effect.Effect<RuleFile, { readonly message: string }> {
+  private respond({ clientId }: Subject): Effect.Effect<RuleFile, { readonly message: string }> {
     this.asked.push(clientId)
     if (this.failure !== undefined) return Effect.fail({ message: this.failure })
     const rules = rulesOfRows("postgres", this.topics.map((topic) => ({ allow: 1, access: 3, topic })))
@@ -133,7 +133,7 @@ describe("FetchedRules", () => {
       const database = new Database()
       database.failure = "postgres: away"
       const permissions = new Permissions(database.inForce, nobodyKnown("c"), 8)
-      const denial = `deny, fetched: postgres cannot answer (auth_postgres.acl_on_failure = "deny")`
+      const denial = `deny, fetched: postgres cannot respond (auth_postgres.acl_on_failure = "deny")`
       assert.strictEqual(yield* publish(permissions, "a"), denial)
       assert.strictEqual(yield* publish(permissions, "a"), "deny")
       assert.strictEqual(database.asked.length, 1)

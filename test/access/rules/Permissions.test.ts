@@ -74,7 +74,7 @@ describe("Permissions", () => {
     assert.isFalse(permissions.subscribe("a", 0).allowed)
   })
 
-  it("remembers as many answers as it may, and gives the right one all the same", () => {
+  it("remembers as many results as it may, and gives the right one all the same", () => {
     const permissions = permissionsOf([rulesOf("acl_config", `{allow, all, publish, ["a/#"]}.\n{deny, all}.`)], {}, {
       cacheSize: 3
     })
@@ -88,7 +88,7 @@ describe("Permissions", () => {
     assert.strictEqual(permissions.remembered, 3)
   })
 
-  it("an answer that depends on QoS or RETAIN is not taken for another packet's", () => {
+  it("a result that depends on QoS or RETAIN is not taken for another packet's", () => {
     const permissions = permissionsOf([
       rulesOf(
         "toml",
@@ -132,7 +132,7 @@ describe("Permissions", () => {
     }
   })
 
-  it("more topics than are remembered for all: each answer is its own, for one client and the next", () => {
+  it("more topics than are remembered for all: each result is its own, for one client and the next", () => {
     const rules = Array.from({ length: 20 }, (_, n) => `{deny, all, publish, ["t/+/${n}"]}.`).join("\n")
     const file = rulesOf("acl_config", `${rules}\n{allow, all, publish, ["t/#"]}.`)
     const inForce = { authorization: new Authorization([file], { noMatch: "deny", denyCovers: true }) }

@@ -1,4 +1,4 @@
-// What the tests of the rules share: rules from a text, subjects, and answers as short texts.
+// What the tests of the rules share: rules from a text, subjects, and results as short texts.
 import { assert } from "@effect/vitest"
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
 import { type RuleTextType } from "../../../src/access/rules/loadRules.ts"

@@ -1,8 +1,8 @@
-// The table of decisions. A block has the rules and, below them, lines of questions with their answer:
+// The table of decisions. A block has the rules and, below them, lines of questions with their result:
 //
-//   <client id> <user or -> <address> <pub0..2|pubr0..2|sub0..2> <answer>: <topics, each a row>
+//   <client id> <user or -> <address> <pub0..2|pubr0..2|sub0..2> <result>: <topics, each a row>
 //
-// Answer: allow or deny and the line of the rule; "none" when no rule matches; line 0 is the file as a whole.
+// Result: allow or deny and the line of the rule; "none" when no rule matches; line 0 is the file as a whole.
 
 import type { RuleTextType } from "../../../src/access/rules/loadRules.ts"
 

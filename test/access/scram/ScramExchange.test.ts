@@ -56,7 +56,7 @@ const serverNonce = "servernonce"
 const keys = (mechanism: ScramMechanism = "SCRAM-SHA-256", iterations = 64) =>
   makeScramKeys(mechanism, "pencil", iterations, bytes("0123456789abcdef"))
 
-/** An exchange that has got its first message, and the answer to it. */
+/** An exchange that has got its first message, and the response to it. */
 const challenged = Effect.fnUntraced(function* (first = `n,,${bare}`, mechanism: ScramMechanism = "SCRAM-SHA-256") {
   const exchange = new ScramExchange(mechanism, always(yield* keys(mechanism)), serverNonce)
   const step = exchange.take(bytes(first))

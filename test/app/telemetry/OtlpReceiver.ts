@@ -9,7 +9,7 @@ export interface Received {
 
 export class OtlpReceiver {
   readonly received: Array<Received> = []
-  answer = (response: ServerResponse): unknown =>
+  respond = (response: ServerResponse): unknown =>
     response.writeHead(200, { "content-type": "application/json" }).end("{}")
   readonly #server: Server
   readonly #watchers = new Set<() => void>()
@@ -21,7 +21,7 @@ export class OtlpReceiver {
       request.on("end", () => {
         const type = request.headers["content-type"] ?? ""
         this.received.push({ path: request.url ?? "", type, body: Buffer.concat(chunks) })
-        this.answer(response)
+        this.respond(response)
         for (const watch of this.#watchers) watch()
       })
     })

@@ -66,16 +66,16 @@ const asking = (flags: string) => ({ userProperties: { traceparent: `00-${traceI
 describe("OpenTelemetry", () => {
   it("tells the log of a refusal", () =>
     withBroker((url) => ({ OTEL_EXPORTER_OTLP_ENDPOINT: url }), async (receiver, _client, broker) => {
-      receiver.answer = (response) => response.writeHead(401).end()
+      receiver.respond = (response) => response.writeHead(401).end()
       await broker.told(/the collector does not take the export.*signal=metrics.*status 401/)
     }))
 
-  it("waits for an answer only as long as its time-out says", () =>
+  it("waits for a response only as long as its time-out says", () =>
     withBroker(
       (url) => ({ OTEL_EXPORTER_OTLP_ENDPOINT: url, OTEL_EXPORTER_OTLP_METRICS_TIMEOUT: "1500" }),
       async (receiver, _client, broker) => {
-        receiver.answer = () => {}
-        await broker.told(/the collector does not take the export.*no answer in 1500 ms/)
+        receiver.respond = () => {}
+        await broker.told(/the collector does not take the export.*no response in 1500 ms/)
       }
     ))
 
@@ -83,12 +83,12 @@ describe("OpenTelemetry", () => {
     ["application/json", Buffer.from(`{"partialSuccess":{"rejectedDataPoints":"2"}}`)],
     ["application/x-protobuf", Buffer.from([0x0a, 0x02, 0x08, 0x02])]
   ])(
-    "tells the log of rejected points in an answer of type %s, and of the end of it",
+    "tells the log of rejected points in a response of type %s, and of the end of it",
     (type, body) =>
       withBroker((url) => ({ OTEL_EXPORTER_OTLP_ENDPOINT: url }), async (receiver, _client, broker) => {
-        receiver.answer = (response) => response.writeHead(200, { "content-type": type }).end(body)
+        receiver.respond = (response) => response.writeHead(200, { "content-type": type }).end(body)
         await broker.told(/the collector does not take the export.*it rejects a part/)
-        receiver.answer = (response) => response.writeHead(200).end(Buffer.from([0x0a, 0]))
+        receiver.respond = (response) => response.writeHead(200).end(Buffer.from([0x0a, 0]))
         await broker.told(/the collector takes the export again/)
       })
   )

@@ -55,7 +55,7 @@ export class Link {
   /** A connection breaks instead of carrying this chunk from the bridge to its remote broker. */
   breaksAt: (chunk: Buffer) => boolean = () => false
   /** The same for a chunk from the remote broker to the bridge. */
-  breaksAtAnswer: (chunk: Buffer) => boolean = () => false
+  breaksAtResponse: (chunk: Buffer) => boolean = () => false
   isStalled = false
   private isCut = false
   private readonly server: Server
@@ -121,7 +121,7 @@ export class Link {
       if (this.breaksAt(chunk)) this.end(pair)
     })
     far.on("data", (chunk: Buffer) => {
-      if (this.breaksAtAnswer(chunk)) this.end(pair)
+      if (this.breaksAtResponse(chunk)) this.end(pair)
     })
     this.carry(pair, out, near, far)
     this.carry(pair, back, far, near)

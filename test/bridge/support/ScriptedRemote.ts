@@ -17,10 +17,10 @@ export interface Played {
   readonly change?: Partial<Settings>
 }
 
-/** The test answers no PINGREQ, and may be slow with other answers. */
+/** The test responds to no PINGREQ, and may be slow with other responses. */
 const patient = { connectTimeoutMillis: 600_000, answerTimeoutMillis: 600_000, keepAliveMillis: 1_100_000 }
 
-type Answer = Partial<Omit<IConnackPacket, "cmd">>
+type Connack = Partial<Omit<IConnackPacket, "cmd">>
 
 export class ScriptedRemote {
   /** The CONNECT of the last connection. */
@@ -95,16 +95,16 @@ export class ScriptedRemote {
     return link
   }
 
-  /** Answers the next CONNECT, by default with success and without a session. */
-  async accept(answer: Answer = {}): Promise<TestClient> {
+  /** Responds to the next CONNECT, by default with success and without a session. */
+  async accept(connack: Connack = {}): Promise<TestClient> {
     const link = await this.next()
-    link.send({ cmd: "connack", sessionPresent: false, reasonCode: 0, returnCode: 0, ...answer })
+    link.send({ cmd: "connack", sessionPresent: false, reasonCode: 0, returnCode: 0, ...connack })
     return link
   }
 
   /** Also grants the SUBSCRIBE that follows. */
-  async subscribed(answer: Answer = {}): Promise<TestClient> {
-    const link = await this.accept(answer)
+  async subscribed(connack: Connack = {}): Promise<TestClient> {
+    const link = await this.accept(connack)
     const { messageId = 0, subscriptions } = await link.receive("subscribe")
     link.send({ cmd: "suback", messageId, granted: subscriptions.map(({ qos }) => qos) })
     return link

@@ -13,7 +13,7 @@ import { type Accepted, RemoteServers } from "../../platform/RemoteServers.ts"
 const servers = new RemoteServers()
 afterAll(() => servers.close())
 
-/** The answer to each packet by its first byte, in hex. "" = close the connection. */
+/** The response to each packet by its first byte, in hex. "" = close the connection. */
 type Script = Readonly<Record<string, string>>
 
 const play = async (remote: Accepted, script: Script): Promise<void> => {
@@ -24,9 +24,9 @@ const play = async (remote: Accepted, script: Script): Promise<void> => {
     await remote.until(() => remote.receivedBytes >= at + 2 + length)
     const packet = remote.bytes.subarray(at, at + 2 + length)
     at += packet.length
-    const answer = script[type === 0x10 ? `connect ${packet[8]}` : type.toString(16)]
-    if (answer === "") return remote.end("")
-    if (answer !== undefined) remote.write(Buffer.from(answer.replaceAll(" ", ""), "hex"))
+    const response = script[type === 0x10 ? `connect ${packet[8]}` : type.toString(16)]
+    if (response === "") return remote.end("")
+    if (response !== undefined) remote.write(Buffer.from(response.replaceAll(" ", ""), "hex"))
   }
 }
 
@@ -126,7 +126,7 @@ describe("tryRemote", () => {
     assert.deepStrictEqual(failed, ["suback", "the remote broker refuses in/#: Wildcard Subscriptions Not Supported"])
   })
 
-  it("does not wait forever for an answer", async () => {
+  it("does not wait forever for a response", async () => {
     const settings = {
       ...bridgeDefaults,
       name: "cloud",
@@ -134,6 +134,6 @@ describe("tryRemote", () => {
       connectTimeoutMillis: 2_000,
       protocol: "5"
     } as const
-    assert.deepStrictEqual((await tried({}, { settings })).failed, ["connack", "the remote broker does not answer"])
+    assert.deepStrictEqual((await tried({}, { settings })).failed, ["connack", "the remote broker does not respond"])
   })
 })

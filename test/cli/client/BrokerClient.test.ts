@@ -28,7 +28,7 @@ const oldBroker = async (onVersion5: (socket: net.Socket) => void): Promise<net.
 describe("the client of emqttd copy", () => {
   it.each([
     ["closes the connection", (socket: net.Socket) => socket.end()],
-    ["answers in the form of MQTT 3", (socket: net.Socket) => socket.end(connack(1))]
+    ["responds in the form of MQTT 3", (socket: net.Socket) => socket.end(connack(1))]
   ])("speaks 3.1.1 with a broker that %s at MQTT 5", async (_, onVersion5) => {
     const server = await oldBroker(onVersion5)
     const address = server.address()

@@ -35,7 +35,7 @@ describe.skipIf(isMissing)("emqttd sub prints what mosquitto_sub prints", () => 
         retain: true,
         properties: {
           contentType: "text/plain",
-          responseTopic: "answers",
+          responseTopic: "responses",
           correlationData: Buffer.from("c1"),
           payloadFormatIndicator: false,
           userProperties: { key: "value", other: "x:y" }

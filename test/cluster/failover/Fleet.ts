@@ -163,7 +163,7 @@ export class Fleet {
     for (const { line } of this.devices) line.wake()
     await this.served()
     clearInterval(this.ticks)
-    for (const sender of this.senders) await eventually(`${sender.name} has its answers`, () => sender.isIdle)
+    for (const sender of this.senders) await eventually(`${sender.name} has its acks`, () => sender.isIdle)
   }
 
   close(): void {
@@ -172,7 +172,7 @@ export class Fleet {
     for (const line of [...this.senderLines, this.atRemote.line, ...this.devices.map(({ line }) => line)]) line.sleep()
   }
 
-  /** One publisher sends a few messages at once. It waits for their answers, so a slow machine gets fewer messages. */
+  /** One publisher sends a few messages at once. It waits for their acks, so a slow machine gets fewer messages. */
   private publish(): void {
     const { hasAllKinds, random, tell } = this.parts
     const sender = this.senders[random(this.senders.length)]

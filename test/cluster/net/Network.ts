@@ -36,7 +36,7 @@ export interface WireQuality {
 
 export class Network {
   private readonly child: ChildProcess
-  private readonly waiting: Array<(answer: string) => void> = []
+  private readonly waiting: Array<(response: string) => void> = []
 
   constructor() {
     this.child = spawn("python3", [hub], { stdio: ["pipe", "pipe", "inherit"] })
@@ -44,7 +44,7 @@ export class Network {
     if (stdout === null) throw new Error("no output of the hub")
     createInterface({ input: stdout }).on("line", (line) => this.waiting.shift()?.(line))
     this.child.on("close", () => {
-      for (const answer of this.waiting.splice(0)) answer("error the hub has ended")
+      for (const respond of this.waiting.splice(0)) respond("error the hub has ended")
     })
   }
 
@@ -75,8 +75,8 @@ export class Network {
 
   private command(line: string): Promise<string> {
     return new Promise((resolve, reject) => {
-      this.waiting.push((answer) =>
-        answer.startsWith("ok") ? resolve(answer.slice(3)) : reject(new Error(`${line}: ${answer}`))
+      this.waiting.push((response) =>
+        response.startsWith("ok") ? resolve(response.slice(3)) : reject(new Error(`${line}: ${response}`))
       )
       this.child.stdin?.write(`${line}\n`)
     })

@@ -2,7 +2,7 @@
 """A network in user space: one network namespace a node, in each a tun device, and this process between them. What one node sends to
 another goes through that ordered pair's wire, which can be cut, slow, lossy and narrow.
 
-Commands come on standard input, one a line; each is answered on standard output with one line, `ok ...` or `error ...`, once it is in
+Commands come on standard input, one a line; each gets a response on standard output with one line, `ok ...` or `error ...`, once it is in
 force. The end of the input is the end of everything: namespaces and devices have no names and are gone with the processes in them.
 
   node ADDRESS                      a namespace whose only neighbours are those of this network; ok PATH (for nsenter --net=PATH)
@@ -162,10 +162,10 @@ class Hub:
         *lines, self.typed = (self.typed + chunk).split(b"\n")
         for line in lines:
             try:
-                answer = "ok " + self.command(line.decode())
+                response = "ok " + self.command(line.decode())
             except (OSError, ValueError, TypeError) as error:
-                answer = f"error {error}"
-            print(answer.strip(), flush=True)
+                response = f"error {error}"
+            print(response.strip(), flush=True)
         return len(chunk) > 0
 
     def taken(self, tun):

@@ -11,7 +11,7 @@ import type {
   SharedDatabase,
   Tenure
 } from "../../../src/store/shared/SharedDatabase.ts"
-import { type Answer, DatabaseConnection, DatabaseServer } from "./DatabaseServer.ts"
+import { DatabaseConnection, DatabaseServer, type QueryResult } from "./DatabaseServer.ts"
 import { StoreContent } from "./Disk.ts"
 import type { Network } from "./Network.ts"
 
@@ -104,7 +104,7 @@ export class Database {
   }
 
   private tenure(connection: DatabaseConnection, { name, token }: Member["row"]): Tenure {
-    const withLease = <A>(run: (member: Member) => A, otherwise: Answer<A> = takenOver): Answer<A> =>
+    const withLease = <A>(run: (member: Member) => A, otherwise: QueryResult<A> = takenOver): QueryResult<A> =>
       connection.query(() => {
         const member = this.members.get(name)
         return member?.row.token === token ? Effect.succeed(run(member)) : otherwise

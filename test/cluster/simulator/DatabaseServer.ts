@@ -11,7 +11,7 @@ export const databaseHost = "database"
 /** The server notices after this time that the machine of a client has lost its power, in ms. */
 const keepAliveMillis = 25_000
 
-export type Answer<A> = Effect.Effect<A, StoreFailure>
+export type QueryResult<A> = Effect.Effect<A, StoreFailure>
 
 export class DatabaseServer {
   readonly network: Network
@@ -77,27 +77,27 @@ export class DatabaseConnection {
   }
 
   /** `run` is one transaction on the server. */
-  query<A>(run: () => Answer<A>): Answer<A> {
+  query<A>(run: () => QueryResult<A>): QueryResult<A> {
     const { process, server, server: { network: { world } } } = this
     return Effect.callback((resume) => {
       const { contact } = this
       const { restarts } = server
-      const finish = (answer: Answer<A>) => {
+      const finish = (result: QueryResult<A>) => {
         if (timeout.run === null) return
         timeout.run = null
-        resume(answer)
+        resume(result)
       }
       const fail = (reason: string) => () => {
         if (timeout.run !== null) this.failures++
         finish(Effect.fail(storeFailure("unreachable", `the database ${reason}`)))
       }
-      const timeout = world.after(this.timeoutMillis, fail("does not answer"), process)
+      const timeout = world.after(this.timeoutMillis, fail("does not respond"), process)
       const reply = (then: () => void) => this.travel(databaseHost, process.name, () => world.after(0, then, process))
       const execute = () => {
         if (server.isDown || server.restarts !== restarts) return reply(fail("is down"))
         if (contact === this.contact) this.known = contact
-        const answer = Effect.runSyncExit(run())
-        reply(() => server.restarts === restarts ? finish(answer) : fail("has restarted")())
+        const result = Effect.runSyncExit(run())
+        reply(() => server.restarts === restarts ? finish(result) : fail("has restarted")())
       }
       const send = () => this.travel(process.name, databaseHost, execute)
       if (!world.chance(server.breakingShare)) return send()

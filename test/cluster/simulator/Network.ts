@@ -148,7 +148,7 @@ export class Network {
     const process = world.current
     const deadline = world.now + timeoutMillis
     const attempt = () => {
-      if (world.now >= deadline) return failed("no answer in time", "ETIMEDOUT")
+      if (world.now >= deadline) return failed("no response in time", "ETIMEDOUT")
       if (this.silent.has(host) || this.isCut(host, process.name) || this.isCut(process.name, host)) {
         next = world.after(1_000, attempt, process)
         return

@@ -109,7 +109,7 @@ export const hasLostDisk = ({ history: { lost } }: Run, { visits }: Client): boo
 export const checkSession = (run: Run, client: Client): ReadonlyArray<Finding> =>
   accepted(client).flatMap((visit, index, all) => {
     if (index === 0 || visit.sessionPresent) return []
-    // The session is on the node of the last connection, or on that of a CONNECT without an answer.
+    // The session is on the node of the last connection, or on that of a CONNECT without a response.
     const { visits } = client
     const isExcused = visits.slice(visits.indexOf(all[index - 1]), visits.indexOf(visit) + 1).some((one) =>
       isCutOff(run, client, one) || isDirectorySplit(run, one)

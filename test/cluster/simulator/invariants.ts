@@ -77,7 +77,7 @@ export const checkCluster = (brokers, database): void => {
       "charged connections"
     )
     same(counts.subscriptions.total, sum([...sessions.all()], (one) => one.subscriptions?.size ?? 0), "charged filters")
-    same(sessions.claiming.size, 0, `the number of unanswered claims on ${self}`)
+    same(sessions.claiming.size, 0, `the number of pending claims on ${self}`)
     for (const { clientId, connected, lazyOutgoing, move: { isOutdated }, movedMessages } of sessions.all()) {
       if (lazyOutgoing !== null) checkOutgoing(lazyOutgoing)
       rule(!(connected && isOutdated), `${clientId} has no outdated session`)

@@ -26,12 +26,12 @@ const start = ({ world }: Stage, ...machines: ReadonlyArray<Machine>): Promise<v
 }
 
 /** The client connects and leaves again. */
-const answerTo = async (stage: Stage, client: Client, machine: Machine, millis = 6_000) => {
+const responseTo = async (stage: Stage, client: Client, machine: Machine, millis = 6_000) => {
   await stage.visit(client, machine, millis)
   const { acceptedAt, endedAt, sessionPresent } = client.visit
   client.leave("disconnect")
   await stage.world.advance(100)
-  if (acceptedAt === Infinity) return endedAt === Infinity ? "no answer" : "refused"
+  if (acceptedAt === Infinity) return endedAt === Infinity ? "no response" : "refused"
   return sessionPresent ? "resumed" : "new"
 }
 
@@ -67,11 +67,11 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const { a, b, c } = stage
     const [own, other] = [await sleeper(stage, a), await sleeper(stage, b, "sub1")]
     await stop(stage, a)
-    assert.equal(await answerTo(stage, own, b, 100), "refused")
-    assert.equal(await answerTo(stage, other, c, 100), "resumed")
-    assert.equal(await answerTo(stage, stage.client("sub2"), c, 100), "new")
+    assert.equal(await responseTo(stage, own, b, 100), "refused")
+    assert.equal(await responseTo(stage, other, c, 100), "resumed")
+    assert.equal(await responseTo(stage, stage.client("sub2"), c, 100), "new")
     await start(stage, a)
-    assert.equal(await answerTo(stage, own, b), "resumed")
+    assert.equal(await responseTo(stage, own, b), "resumed")
   },
 
   "restart: a node that gets a link in its last moment does not count as crashed": async (stage) => {
@@ -87,7 +87,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await start(stage, b)
     a.kill()
     await world.advance(4_000)
-    assert.equal(await answerTo(stage, client, b), "refused")
+    assert.equal(await responseTo(stage, client, b), "refused")
   },
 
   "restart: the list of a stopped node outlasts the restarts of all others": async (stage) => {
@@ -98,8 +98,8 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
       await stop(stage, machine)
       await start(stage, machine)
     }
-    assert.equal(await answerTo(stage, client, b), "refused")
-    assert.equal(await answerTo(stage, stage.client("sub1"), c), "new")
+    assert.equal(await responseTo(stage, client, b), "refused")
+    assert.equal(await responseTo(stage, stage.client("sub1"), c), "new")
   },
 
   "restart: a clean start does not wait, and ends the session on the stopped node": async (stage) => {
@@ -107,9 +107,9 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const client = await sleeper(stage, a)
     await stop(stage, a)
     client.terms = { cleanStart: true, isDurable: false }
-    assert.equal(await answerTo(stage, client, b, 100), "new")
+    assert.equal(await responseTo(stage, client, b, 100), "new")
     client.terms = { cleanStart: false, isDurable: false }
-    assert.equal(await answerTo(stage, client, c), "new")
+    assert.equal(await responseTo(stage, client, c), "new")
     await start(stage, a)
     assert.equal(a.broker.sessions.size, 0)
   },
@@ -119,9 +119,9 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const [first, last] = [await sleeper(stage, a), await sleeper(stage, c, "sub1")]
     for (const machine of [a, b, c]) await stop(stage, machine)
     await start(stage, b, c)
-    assert.deepEqual([await answerTo(stage, first, c), await answerTo(stage, last, c)], ["refused", "refused"])
+    assert.deepEqual([await responseTo(stage, first, c), await responseTo(stage, last, c)], ["refused", "refused"])
     await start(stage, a)
-    assert.deepEqual([await answerTo(stage, first, c), await answerTo(stage, last, c)], ["resumed", "resumed"])
+    assert.deepEqual([await responseTo(stage, first, c), await responseTo(stage, last, c)], ["resumed", "resumed"])
   },
 
   "restart: a node does not wait for a member that has left meanwhile": async (stage) => {
@@ -131,7 +131,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     b.leave([], () => {})
     await world.advance(5_000)
     await start(stage, a)
-    assert.equal(await answerTo(stage, client, a, 100), "resumed")
+    assert.equal(await responseTo(stage, client, a, 100), "resumed")
   },
 
   "restart: a member that only the returning node remembers holds up nobody": async (stage) => {
@@ -141,8 +141,8 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     a.broker.clusteredNode.later.reconciler.awaited.restore("forgotten")
     await stop(stage, a)
     await start(stage, a)
-    assert.equal(await answerTo(stage, stage.client("sub1"), b, 100), "new")
-    assert.equal(await answerTo(stage, client, a, 100), "resumed")
+    assert.equal(await responseTo(stage, stage.client("sub1"), b, 100), "new")
+    assert.equal(await responseTo(stage, client, a, 100), "resumed")
   },
 
   "restart: the first node does not resume a session that has ended on a later one": async (stage) => {
@@ -150,13 +150,13 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const client = await sleeper(stage, a)
     await stop(stage, a)
     client.terms = { cleanStart: true, isDurable: false }
-    await answerTo(stage, client, b)
+    await responseTo(stage, client, b)
     await stop(stage, b, c)
     await start(stage, a)
     client.terms = { cleanStart: false, isDurable: true }
-    assert.equal(await answerTo(stage, client, a), "refused")
+    assert.equal(await responseTo(stage, client, a), "refused")
     await start(stage, b, c)
-    assert.equal(await answerTo(stage, client, a), "new")
+    assert.equal(await responseTo(stage, client, a), "new")
   },
 
   "restart: a CONNECT waits for nodes that start just after its own": async (stage) => {
@@ -166,7 +166,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     a.start()
     await world.advance(1_000)
     world.after(3_000, () => [b, c].forEach((machine) => machine.start()))
-    assert.equal(await answerTo(stage, client, a), "resumed")
+    assert.equal(await responseTo(stage, client, a), "resumed")
   },
 
   "restart: a client finds its session although the directory does not list it": async (stage) => {
@@ -176,7 +176,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const client = await sleeper(stage, b, id)
     await stop(stage, c)
     directory.table.drop(id)
-    assert.equal(await answerTo(stage, client, a), "resumed")
+    assert.equal(await responseTo(stage, client, a), "resumed")
   },
 
   "restart: after the deadline a client gets a new session, which is counted": async (stage) => {
@@ -184,9 +184,12 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const client = await sleeper(stage, a)
     await stop(stage, a)
     await world.advance(restartTimeoutMillis - 15_000)
-    assert.equal(await answerTo(stage, client, b), "refused")
+    assert.equal(await responseTo(stage, client, b), "refused")
     await world.advance(10_000)
-    assert.deepEqual([await answerTo(stage, client, b), await answerTo(stage, stage.client("sub1"), b)], ["new", "new"])
+    assert.deepEqual([await responseTo(stage, client, b), await responseTo(stage, stage.client("sub1"), b)], [
+      "new",
+      "new"
+    ])
     assert.equal(b.broker.counters.sessions_overdue_total, 1)
   },
 
@@ -195,11 +198,11 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const client = await sleeper(stage, a)
     await stop(stage, a, b, c)
     await start(stage, b, c)
-    assert.equal(await answerTo(stage, client, c), "refused")
+    assert.equal(await responseTo(stage, client, c), "refused")
     world.after(0, () => assert.equal(b.broker.clusteredNode.membership.remove(a.name), undefined), b.process)
     // Otherwise the CONNECT could reach c before the removal.
     await world.advance(100)
-    assert.equal(await answerTo(stage, client, c), "new")
+    assert.equal(await responseTo(stage, client, c), "new")
   },
 
   "restart: nobody waits for a crashed node, also after a restart": async (stage) => {
@@ -208,7 +211,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await stop(stage, b)
     a.kill()
     await start(stage, b)
-    assert.equal(await answerTo(stage, client, b, 1_000), "new")
+    assert.equal(await responseTo(stage, client, b, 1_000), "new")
   },
 
   "restart: with wait_after_crash, a crash during a CONNECT keeps the session": async (stage) => {
@@ -217,10 +220,10 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     for (const { broker } of machines) broker.clusteredNode.later.reconciler.absences.unsettle()
     const client = await sleeper(stage, a)
     a.disk.slowness = 60_000
-    assert.equal(await answerTo(stage, client, a, 20), "no answer")
+    assert.equal(await responseTo(stage, client, a, 20), "no response")
     a.disk.slowness = 0
     await stage.restart(a)
-    assert.equal(await answerTo(stage, client, b), "resumed")
+    assert.equal(await responseTo(stage, client, b), "resumed")
   },
 
   "restart: with wait_after_crash, clients wait for a frozen node and for a killed one": async (stage) => {
@@ -228,11 +231,11 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     for (const { broker } of [b, c]) broker.services.settings.cluster.waitAfterCrash = true
     const [own, other] = [await sleeper(stage, a), await sleeper(stage, b, "sub1")]
     a.process.frozen = []
-    assert.equal(await answerTo(stage, own, b, 11_000), "refused")
+    assert.equal(await responseTo(stage, own, b, 11_000), "refused")
     a.kill()
     await world.advance(10_000)
-    assert.deepEqual([await answerTo(stage, own, c), await answerTo(stage, other, c)], ["refused", "resumed"])
+    assert.deepEqual([await responseTo(stage, own, c), await responseTo(stage, other, c)], ["refused", "resumed"])
     await start(stage, a)
-    assert.equal(await answerTo(stage, own, c), "resumed")
+    assert.equal(await responseTo(stage, own, c), "resumed")
   }
 }

@@ -170,7 +170,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const device = stage.device()
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
     await stage.visit(device, a)
-    // After its pause, the node waits in vain for the answers of its peers.
+    // After its pause, the node waits in vain for the responses of its peers.
     a.broker.clusteredNode.later.reconciler.resync.onResponse = () => {}
     a.process.frozen = []
     await world.advance(2_000)
@@ -331,7 +331,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(client.visit.sessionPresent)
   },
 
-  "a CONNECT does not share the answer to a search from before its client's last move": async (stage) => {
+  "a CONNECT does not share the response to a search from before its client's last move": async (stage) => {
     const { a, b, c } = stage
     const client = stage.client()
     blindDirectory(stage)
@@ -394,7 +394,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "a CONNECT that its client has given up does not disconnect a later one": (stage) => serveLate(stage, false),
 
-  "a former member ends the move for its own claim that another member has answered": async (stage) => {
+  "a former member ends the move for its own claim that another member has responded": async (stage) => {
     const { a, b, world } = stage
     const { table, view } = a.broker.clusteredNode.later.takeover.ownership.directory
     const clientId = [..."stuvwxyz"].find((id) => view.memberFor(id) !== a.name)
@@ -441,14 +441,14 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     // The move fails at its end, so the copy on a comes back and is merged. In that move c is slow to confirm.
     const { departures } = a.broker.clusteredNode.later.takeover
     const taken = departures.taken.bind(departures)
-    let answers = 0
+    let responses = 0
     departures.taken = (clientId, token, routes) => {
-      if (++answers === 2) {
+      if (++responses === 2) {
         departures.barrierPassed = () => {}
         a.disk.slowness = 200
         return departures.refused(clientId, token)
       }
-      if (answers !== 3) return taken(clientId, token, routes)
+      if (responses !== 3) return taken(clientId, token, routes)
       publisher.publish("data", "first", 1)
       world.after(50, () => {
         taken(clientId, token, routes)
@@ -477,7 +477,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const { a, b, c, world } = stage
     const client = stage.client()
     await stage.visit(client, a)
-    // The claim of c is answered only after c has handed its sessions over.
+    // The claim of c gets a response only after c has handed its sessions over.
     const { claims } = c.broker.clusteredNode.later.takeover.ownership.directory
     const open = claims.open.bind(claims)
     claims.open = (...claim) => world.after(2_000, () => open(...claim), c.process)

@@ -69,7 +69,8 @@ export class BrokerProcess {
     let end: Ended | undefined
     void broker.ended.then((ended) => (end = ended), () => (end = { code: null, signal: null }))
     const deadline = Date.now() + 100_000
-    // The first port answers earlier. Then other listeners may still be closed, and after a signal no client gets 0x8B.
+    // The first port responds earlier. Then other listeners may still be closed, and after a signal no client gets
+    // 0x8B.
     while (!broker.errors.includes("is ready")) {
       if (end !== undefined || Date.now() > deadline) {
         await broker.stop()

@@ -13,7 +13,7 @@ const program = ["chromium", "chromium-browser", "google-chrome"]
 export const missing: string | undefined = program === undefined ? "chromium not found" : undefined
 
 const bundle = path.resolve(import.meta.dirname, "../../../node_modules/mqtt/dist/mqtt.min.js")
-/** A page has to answer within this time, ms: Chromium alone needs some seconds on a busy machine. */
+/** A page has to respond within this time, ms: Chromium alone needs some seconds on a busy machine. */
 const patience = 100_000
 
 const pageOf = (script: string): string =>

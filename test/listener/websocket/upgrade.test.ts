@@ -1,6 +1,6 @@
 // The request with which a WebSocket begins: what is accepted, and what everybody else reads.
 import { assert, describe, it } from "@effect/vitest"
-import { answerUpgrade, notHttp, type UpgradeRules } from "../../../src/listener/websocket/upgrade.ts"
+import { checkUpgrade, notHttp, type UpgradeRules } from "../../../src/listener/websocket/upgrade.ts"
 
 const rules: UpgradeRules = {
   paths: ["/mqtt"],
@@ -29,20 +29,20 @@ const request = (changes: Readonly<Record<string, string>> = {}, line = "GET /mq
   return Buffer.from(`${line}\r\n${[...headers].map(([name, value]) => `${name}: ${value}\r\n`).join("")}\r\n`)
 }
 
-const answer = (
+const upgrade = (
   head: Buffer,
   changed: Partial<UpgradeRules> = {},
   remoteAddress = "192.0.2.1",
   hasCertificate = false
 ) => {
-  const answer = answerUpgrade(head, { ...rules, ...changed }, { remoteAddress, hasCertificate })
-  return { ...answer, text: answer.response.toString() }
+  const result = checkUpgrade(head, { ...rules, ...changed }, { remoteAddress, hasCertificate })
+  return { ...result, text: result.response.toString() }
 }
 
-describe("answerUpgrade", () => {
-  it("answers the example of RFC 6455", () => {
+describe("checkUpgrade", () => {
+  it("responds to the example of RFC 6455", () => {
     assert.strictEqual(
-      answer(request()).text,
+      upgrade(request()).text,
       "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
         "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\nSec-WebSocket-Protocol: mqtt\r\n\r\n"
     )
@@ -56,7 +56,7 @@ describe("answerUpgrade", () => {
     ["soap, mqtt", "mqtt"]
   ])("[MQTT-6.0.0-3] [MQTT-6.0.0-4] [MQTT5-6.0.0-3] [MQTT5-6.0.0-4] offered %j, chosen %j", (offered, chosen) => {
     assert.include(
-      answer(request({ "Sec-WebSocket-Protocol": offered })).text,
+      upgrade(request({ "Sec-WebSocket-Protocol": offered })).text,
       `\r\nSec-WebSocket-Protocol: ${chosen}\r\n`
     )
   })
@@ -66,7 +66,7 @@ describe("answerUpgrade", () => {
       "Upgrade: websocket",
       "UPGRADE:WebSocket"
     )
-    assert.strictEqual(answer(Buffer.from(shouted))._tag, "Accepted")
+    assert.strictEqual(upgrade(Buffer.from(shouted))._tag, "Accepted")
   })
 
   it.each<readonly [what: string, head: Buffer, status: number, reason: string, text: RegExp]>([
@@ -108,7 +108,7 @@ describe("answerUpgrade", () => {
       /must offer .*"mqtt"/
     ]
   ])("%s", (_, head, status, reason, text) => {
-    const refused = answer(head)
+    const refused = upgrade(head)
     assert.deepInclude(refused, { _tag: "Refused", status, reason })
     assert.match(refused.text, new RegExp(`^HTTP/1.1 ${status} `))
     assert.match(refused.text, text)
@@ -119,25 +119,25 @@ describe("answerUpgrade", () => {
 
   it("without require_subprotocol, accepts a client without a subprotocol, but not with an unknown one", () => {
     const lenient = { requireSubprotocol: false }
-    const none = answer(request({ "Sec-WebSocket-Protocol": "" }), lenient)
+    const none = upgrade(request({ "Sec-WebSocket-Protocol": "" }), lenient)
     assert.strictEqual(none._tag, "Accepted")
     assert.notInclude(none.text, "Sec-WebSocket-Protocol")
-    assert.strictEqual(answer(request({ "Sec-WebSocket-Protocol": "soap" }), lenient)._tag, "Refused")
+    assert.strictEqual(upgrade(request({ "Sec-WebSocket-Protocol": "soap" }), lenient)._tag, "Refused")
   })
 
   it("refuses pages of other origins if origins are configured, and accepts clients that send no origin", () => {
     const strict = { allowedOrigins: ["https://example.com", "http://localhost:8080"] }
-    assert.strictEqual(answer(request({ Origin: "https://elsewhere.com" }))._tag, "Accepted")
-    assert.strictEqual(answer(request({ Origin: "https://Example.com" }), strict)._tag, "Accepted")
-    assert.strictEqual(answer(request(), strict)._tag, "Accepted")
+    assert.strictEqual(upgrade(request({ Origin: "https://elsewhere.com" }))._tag, "Accepted")
+    assert.strictEqual(upgrade(request({ Origin: "https://Example.com" }), strict)._tag, "Accepted")
+    assert.strictEqual(upgrade(request(), strict)._tag, "Accepted")
     for (const origin of ["https://elsewhere.com", "http://example.com", "https://example.com.evil", "null"]) {
-      assert.deepInclude(answer(request({ Origin: origin }), strict), { status: 403, reason: `origin ${origin}` })
+      assert.deepInclude(upgrade(request({ Origin: origin }), strict), { status: 403, reason: `origin ${origin}` })
     }
   })
 
   it("if local clients have more rights, refuses a browser on this machine for pages of other sites", () => {
     const from = (origin: string, address: string, changed: Partial<UpgradeRules> = {}): string =>
-      answer(request({ Origin: origin }), { favoursLoopback: true, ...changed }, address)._tag
+      upgrade(request({ Origin: origin }), { favoursLoopback: true, ...changed }, address)._tag
     const own = ["http://localhost:3000", "https://127.0.0.1", "http://[::1]:80", "http://app.localhost"]
     for (const origin of own) assert.strictEqual(from(origin, "127.0.0.1"), "Accepted", origin)
     const foreign = ["https://example.com", "null", "http://localhost.example.com", "http://127.0.0.1.example.com"]
@@ -149,14 +149,14 @@ describe("answerUpgrade", () => {
     }
     const proxied = request({ Origin: "https://example.com", "X-Forwarded-For": "192.0.2.1" })
     const trusting = { favoursLoopback: true, trustForwardedFor: true }
-    assert.strictEqual(answer(proxied, trusting, "127.0.0.1")._tag, "Accepted")
+    assert.strictEqual(upgrade(proxied, trusting, "127.0.0.1")._tag, "Accepted")
     // The proxy names somebody elsewhere, so this is no browser on the broker's machine, whether the header is trusted or not.
-    assert.strictEqual(answer(proxied, { favoursLoopback: true }, "127.0.0.1")._tag, "Accepted")
+    assert.strictEqual(upgrade(proxied, { favoursLoopback: true }, "127.0.0.1")._tag, "Accepted")
   })
 
   it("with a client certificate, only pages of the request's own origin connect", () => {
     const from = (origin: string, host: string, changed: Partial<UpgradeRules> = {}) =>
-      answer(request({ Origin: origin, Host: host }), changed, "192.0.2.1", true)
+      upgrade(request({ Origin: origin, Host: host }), changed, "192.0.2.1", true)
     const own = [["https://mqtt.example:8084", "mqtt.example:8084"], [
       "https://mqtt.example",
       "mqtt.example:443"
@@ -176,8 +176,8 @@ describe("answerUpgrade", () => {
       assert.include(refused._tag === "Refused" ? refused.reason : "", "ws_allowed_origins")
       assert.strictEqual(from(origin, "mqtt.example:8084", { allowedOrigins: [origin] })._tag, "Accepted", origin)
     }
-    assert.strictEqual(answer(request({ Host: "" }), {}, "192.0.2.1", true)._tag, "Accepted", "no browser")
-    assert.strictEqual(answer(request({ Host: "", Origin: "https://" }), {}, "192.0.2.1", true)._tag, "Refused")
+    assert.strictEqual(upgrade(request({ Host: "" }), {}, "192.0.2.1", true)._tag, "Accepted", "no browser")
+    assert.strictEqual(upgrade(request({ Host: "", Origin: "https://" }), {}, "192.0.2.1", true)._tag, "Refused")
   })
 
   it.each<readonly [string, string]>([
@@ -189,20 +189,20 @@ describe("answerUpgrade", () => {
     ["192.0.2.1, ", "192.0.2.1"]
   ])("trusted X-Forwarded-For: %s is %s", (value, address) => {
     const head = request({ "X-Forwarded-For": value })
-    assert.deepInclude(answer(head, { trustForwardedFor: true }, "127.0.0.1"), { _tag: "Accepted", address })
+    assert.deepInclude(upgrade(head, { trustForwardedFor: true }, "127.0.0.1"), { _tag: "Accepted", address })
   })
 
   it("trusted X-Forwarded-For: a loopback address belongs to the proxy's machine", () => {
     const head = request({ "X-Forwarded-For": "127.0.0.1" })
     for (const proxy of ["127.0.0.1", "192.0.2.9"]) {
-      assert.deepInclude(answer(head, { trustForwardedFor: true }, proxy), { _tag: "Accepted", address: undefined })
+      assert.deepInclude(upgrade(head, { trustForwardedFor: true }, proxy), { _tag: "Accepted", address: undefined })
     }
   })
 
   it.each(["", "unknown", "192.0.2.1, unknown", "192.0.2.1, <script>", "_hidden", ","])(
     "trusted X-Forwarded-For: with %j the client is refused",
     (value) => {
-      const refused = answer(request({ "X-Forwarded-For": value }), { trustForwardedFor: true }, "127.0.0.1")
+      const refused = upgrade(request({ "X-Forwarded-For": value }), { trustForwardedFor: true }, "127.0.0.1")
       assert.match(refused.text, /^HTTP\/1.1 400 [^]*X-Forwarded-For/)
     }
   )
@@ -217,8 +217,8 @@ describe("answerUpgrade", () => {
     ["X-Forwarded-For", "127.0.0.1, ::1", undefined],
     ["Forwarded", `by=192.0.2.1;for="[::1]:4711"`, undefined]
   ])("untrusted %s: %s makes a client of a proxy on this machine %s", (name, value, address) => {
-    assert.deepInclude(answer(request({ [name]: value }), {}, "127.0.0.1"), { _tag: "Accepted", address })
-    assert.deepInclude(answer(request({ [name]: value })), { _tag: "Accepted", address: undefined })
+    assert.deepInclude(upgrade(request({ [name]: value }), {}, "127.0.0.1"), { _tag: "Accepted", address })
+    assert.deepInclude(upgrade(request({ [name]: value })), { _tag: "Accepted", address: undefined })
   })
 
   it("recognises other protocols by their first byte", () => {

@@ -85,10 +85,10 @@ describe("the failure of a request", () => {
             url: `${origin}/hook?key=SESAME%2F2&v=\${v}`,
             headers: [Redacted.make(`X-Key: ${header}`)]
           } as const
-          const { answer = "", message = "" } = await writeOnce(sink, "", { v: "private" }) ?? {}
+          const { response = "", message = "" } = await writeOnce(sink, "", { v: "private" }) ?? {}
           assert.match(message, /^sinks\.s: /)
           assert.notMatch(message, /SESAME|private/)
-          assert.notInclude(answer, "SESAME")
+          assert.notInclude(response, "SESAME")
         }
       }
     ))

@@ -206,7 +206,7 @@ const contract = (product: MysqlProduct) => () => {
       ]
     ) {
       const failure = await writeOnce(executor, statement, { v })
-      assert.strictEqual(verdictOf(failure), verdict, `${statement} ${v.slice(0, 20)}: ${failure?.answer}`)
+      assert.strictEqual(verdictOf(failure), verdict, `${statement} ${v.slice(0, 20)}: ${failure?.response}`)
     }
   })
 }

@@ -126,13 +126,13 @@ describe.skipIf(missingPostgres !== undefined)("the sink for PostgreSQL", () => 
       ]
     ) {
       const failure = await writeOnce(sink(user), statement ?? "", { v: v ?? "" })
-      assert.strictEqual(verdictOf(failure), verdict, `${statement} ${v?.slice(0, 20)}: ${failure?.answer}`)
+      assert.strictEqual(verdictOf(failure), verdict, `${statement} ${v?.slice(0, 20)}: ${failure?.response}`)
     }
   })
 
   it("keeps the words of the server, which quote the value, out of its message", async () => {
     const failure = await writeOnce(sink(), "INSERT INTO words (n) VALUES (${v})", { v: "private" })
     assert.strictEqual(failure?.message, "sinks.s: a value does not fit (error 22P02)")
-    assert.include(failure?.answer, "private")
+    assert.include(failure?.response, "private")
   })
 })

@@ -272,9 +272,9 @@ describe.skipIf(missingInflux !== undefined)("a round trip through InfluxDB", ()
       { template: "m4,k=${k} v=1 ${v}", same: instant, takes: [bigId, `"2025-03-01T08:30:15.123456789-03:30"`] }
     ]
     const read = async (target: number) => {
-      const answer = await server.query(`SELECT * FROM m${target} WHERE k != '' AND time < 9223372036854775806`)
+      const response = await server.query(`SELECT * FROM m${target} WHERE k != '' AND time < 9223372036854775806`)
       // JSON.parse would round the numbers.
-      const exact = answer.replace(
+      const exact = response.replace(
         /"(?:\\.|[^"\\])*"|-?\d[\d.e+-]*/g,
         (part) => part.startsWith(`"`) ? part : `"${part}"`
       )

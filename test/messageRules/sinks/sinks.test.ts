@@ -152,8 +152,8 @@ describe("a web service", () => {
         assert.strictEqual((await write(results({ status: 401 })))?.kind, "setting")
         const refused = await write(results({ status: 200 }, { status: 422 }, { status: 400 }))
         assert.deepStrictEqual(reasonsOf(refused), [
-          [1, "sinks.s: the answer has status 422: because"],
-          [2, "sinks.s: the answer has status 400: because"]
+          [1, "sinks.s: the response has status 422: because"],
+          [2, "sinks.s: the response has status 400: because"]
         ])
         const busy = await write(results({ status: 200 }, { status: 422 }, { status: 429 }, { status: 200 }))
         assert.deepStrictEqual([busy?.kind, busy?.done, ...busy?.refused?.keys() ?? []], ["passing", 2, 1])

@@ -42,7 +42,7 @@ describe("FrameDecoder", () => {
     }
   })
 
-  it("accepts control frames between fragments, and keeps the last Ping for the answer", () => {
+  it("accepts control frames between fragments, and keeps the last Ping for the response", () => {
     const decoder = new FrameDecoder(1000)
     const stream = [
       clientFrame(2, "ab", false),
@@ -67,7 +67,7 @@ describe("FrameDecoder", () => {
   })
 
   it.each<readonly [string, number]>([["", 1000], ["03e8", 1000], ["03e9 676f6e65", 1001], ["0fa0", 4000]])(
-    "a Close frame with %j is answered with %i; what comes after it is not looked at",
+    "a Close frame with %j gets %i; what comes after it is not looked at",
     (payload, code) => {
       const stream = Buffer.concat([clientFrame(2, "last"), clientFrame(8, hex(payload)), clientFrame(2, "late")])
       assert.deepStrictEqual(endOf(stream), ["last", code, false])

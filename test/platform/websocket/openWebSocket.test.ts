@@ -17,14 +17,14 @@ const requested = async (path = "", timeoutMillis?: number) => {
   return { dialed, remote, port, request: remote.bytes.toString() }
 }
 
-const answerTo = (request: string, more = ""): string =>
+const responseTo = (request: string, more = ""): string =>
   "HTTP/1.1 101 Switching Protocols\r\nupgrade: WebSocket\r\nconnection: keep-alive, Upgrade\r\n" +
   `Sec-WebSocket-Accept: ${acceptanceOf(/Sec-WebSocket-Key: (.+)/.exec(request)?.[1] ?? "")}\r\n${more}\r\n`
 
-/** A connection whose request the remote broker has answered. The received bytes begin behind the request. */
+/** A connection whose request the remote broker has responded. The received bytes begin behind the request. */
 const opened = async () => {
   const { dialed, remote, request } = await requested()
-  remote.write(answerTo(request, "Sec-WebSocket-Protocol: mqtt\r\n"))
+  remote.write(responseTo(request, "Sec-WebSocket-Protocol: mqtt\r\n"))
   const socket = await dialed.opened()
   const frames = async (length: number): Promise<Buffer> => {
     await remote.until(() => remote.receivedBytes >= request.length + length)
@@ -54,10 +54,10 @@ describe("the client's side of a WebSocket", () => {
     assert.isEmpty(given.dialed.calls)
   })
 
-  it("reads frames that come with the answer, in fragments, and cut anywhere", async () => {
+  it("reads frames that come with the response, in fragments, and cut anywhere", async () => {
     const { dialed, remote, request } = await requested()
     const stream = Buffer.concat([
-      Buffer.from(answerTo(request)),
+      Buffer.from(responseTo(request)),
       serverFrame(2, "one ", false),
       serverFrame(9, "ping"),
       serverFrame(0, "two "),
@@ -69,7 +69,7 @@ describe("the client's side of a WebSocket", () => {
     assert.strictEqual(dialed.all.toString(), `one two ${"x".repeat(70_000)}`)
   })
 
-  it("answers a Ping with its payload", async () => {
+  it("responds to a Ping with its payload", async () => {
     const { frames, remote, socket } = await opened()
     remote.write(serverFrame(9, "are you there?"))
     assert.deepStrictEqual(control(await frames(20)), [0xa, "are you there?"])
@@ -96,7 +96,7 @@ describe("the client's side of a WebSocket", () => {
     ],
     ["a frame with a mask", clientFrame(2, "x"), 1002, "the remote broker sent a frame with a mask"],
     ["a text frame", serverFrame(1, "x"), 1003, "the remote broker sent a text frame, but MQTT needs binary frames"]
-  ])("%s: answers with its code, and says the reason", async (_, frame, code, reason) => {
+  ])("%s: responds with its code, and says the reason", async (_, frame, code, reason) => {
     const { dialed, frames, remote } = await opened()
     remote.write(frame)
     await dialed.until(() => dialed.calls.includes("close"))
@@ -110,53 +110,53 @@ describe("the client's side of a WebSocket", () => {
       "another page",
       (remote) => remote.write("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"),
       "404",
-      "the remote broker answers 404 Not Found"
+      "the remote broker responds with 404 Not Found"
     ],
     [
       "a redirect",
       (remote) => remote.write("HTTP/1.1 301 Moved Permanently\r\nLocation: https://127.0.0.1/\r\n\r\n"),
       "301",
-      "the remote broker answers 301 Moved Permanently, which names https://127.0.0.1/ instead"
+      "the remote broker responds with 301 Moved Permanently, which names https://127.0.0.1/ instead"
     ],
     [
       "no HTTP",
       (remote) => remote.write("220 hello\r\n\r\n"),
       "ERR_WEBSOCKET",
-      "the remote broker does not answer with HTTP"
+      "the remote broker does not respond with HTTP"
     ],
     [
       "no end",
       (remote) => remote.write("x".repeat(20_000)),
       "ERR_WEBSOCKET",
-      "the remote broker does not answer with HTTP"
+      "the remote broker does not respond with HTTP"
     ],
     [
       "another key",
-      (remote) => remote.write(answerTo("Sec-WebSocket-Key: x")),
+      (remote) => remote.write(responseTo("Sec-WebSocket-Key: x")),
       "ERR_WEBSOCKET",
-      "the answer of the remote broker opens no WebSocket: Sec-WebSocket-Accept is wrong"
+      "the response of the remote broker opens no WebSocket: Sec-WebSocket-Accept is wrong"
     ],
     [
       "another subprotocol",
-      (remote, request) => remote.write(answerTo(request, "Sec-WebSocket-Protocol: chat\r\n")),
+      (remote, request) => remote.write(responseTo(request, "Sec-WebSocket-Protocol: chat\r\n")),
       "ERR_WEBSOCKET",
-      "the answer of the remote broker opens no WebSocket: its subprotocol is chat"
+      "the response of the remote broker opens no WebSocket: its subprotocol is chat"
     ],
-    ["nothing", (remote) => remote.end(""), "ECONNRESET", "the remote broker closes the connection without an answer"]
-  ])("%s is a failure with a reason", async (_, answer, code, reason) => {
+    ["nothing", (remote) => remote.end(""), "ECONNRESET", "the remote broker closes the connection without a response"]
+  ])("%s is a failure with a reason", async (_, respond, code, reason) => {
     const { dialed, remote, request } = await requested()
-    answer(remote, request)
+    respond(remote, request)
     assert.deepStrictEqual(await dialed.failed(), { step: "websocket", code, reason })
     await remote.until(() => remote.closed)
     assert.deepStrictEqual(dialed.calls, ["failed"])
   })
 
-  it("does not wait forever for the answer", async () => {
+  it("does not wait forever for the response", async () => {
     const { dialed } = await requested("", 300)
     assert.deepStrictEqual(await dialed.failed(), {
       step: "websocket",
       code: "ETIMEDOUT",
-      reason: "the remote broker does not answer the WebSocket request"
+      reason: "the remote broker does not respond to the WebSocket request"
     })
   })
 })

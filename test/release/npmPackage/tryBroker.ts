@@ -64,9 +64,9 @@ export const tryBroker = async (project: Project, store: object, command: Comman
   })
   const get = async (path: string): Promise<string> => {
     const headers = { authorization: `Basic ${btoa(apiKey)}`, connection: "close" }
-    const answer = await fetch(`http://127.0.0.1:${httpPort}${path}`, { headers })
-    assert.strictEqual(answer.status, 200, path)
-    return answer.text()
+    const response = await fetch(`http://127.0.0.1:${httpPort}${path}`, { headers })
+    assert.strictEqual(response.status, 200, path)
+    return response.text()
   }
 
   await whileRunning(project, start, async () => {

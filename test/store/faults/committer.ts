@@ -1,12 +1,12 @@
 // A process with a store of its own: opens the file that it is given, and for each number that it reads commits a batch of that number.
 // A negative number acknowledges the messages of that batch, and 0 does all maintenance.
-// Answers one line of JSON each: what came of it.
+// Prints one line of JSON each: what came of it.
 import { Effect } from "effect"
 import * as readline from "node:readline"
 import { openSqlite } from "../../../src/store/sqlite/SqliteEngine.ts"
 import { changes, delivery, message, session } from "../rows.ts"
 
-const answer = (value: unknown) => Effect.sync(() => console.log(JSON.stringify(value)))
+const respond = (value: unknown) => Effect.sync(() => console.log(JSON.stringify(value)))
 
 const lines: Array<string> = []
 let wake = () => {}
@@ -32,7 +32,7 @@ await Effect.runPromise(
       durability: "fsync",
       log: (level, text) => console.log(JSON.stringify({ level, text }))
     })
-    yield* answer({ opened: true })
+    yield* respond({ opened: true })
     while (true) {
       const number = Number(yield* next)
       const numbers = Array.from(
@@ -48,13 +48,13 @@ await Effect.runPromise(
         })
       const work = number === 0 ? Effect.repeat(engine.tidy, { while: (more) => more }) : engine.commit(batch, number)
       yield* Effect.matchEffect(Effect.asVoid(work), {
-        onSuccess: () => answer({ committed: number }),
-        onFailure: ({ kind, message: text }) => answer({ failed: number, kind, text })
+        onSuccess: () => respond({ committed: number }),
+        onFailure: ({ kind, message: text }) => respond({ failed: number, kind, text })
       })
     }
   }).pipe(
     Effect.scoped,
-    Effect.catch(({ kind, message: text }) => answer({ kind, text }))
+    Effect.catch(({ kind, message: text }) => respond({ kind, text }))
   )
 )
 process.exit(0)

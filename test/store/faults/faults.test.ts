@@ -36,12 +36,12 @@ afterAll(() => {
   if (built !== "") fs.rmSync(built, { recursive: true, force: true })
 })
 
-type Answer = Readonly<Record<string, unknown>>
+type Outcome = Readonly<Record<string, unknown>>
 
 class Committer {
   private readonly child: ChildProcess
   private readonly control: string
-  private answers: Array<Answer | null> = []
+  private responses: Array<Outcome | null> = []
   private wake: () => void = () => {}
 
   constructor(file: string, fault: string) {
@@ -56,11 +56,11 @@ class Committer {
     this.child.stdout?.setEncoding("utf8").on("data", (text: string) => {
       const lines = (rest + text).split("\n")
       rest = lines.pop() ?? ""
-      for (const line of lines) this.answers.push(JSON.parse(line))
+      for (const line of lines) this.responses.push(JSON.parse(line))
       this.wake()
     })
     this.child.on("close", () => {
-      this.answers.push(null)
+      this.responses.push(null)
       this.wake()
     })
   }
@@ -70,18 +70,18 @@ class Committer {
     fs.writeFileSync(this.control, mode)
   }
 
-  commit(number: number): Effect.Effect<Answer | null> {
+  commit(number: number): Effect.Effect<Outcome | null> {
     this.child.stdin?.write(`${number}\n`)
     return this.next
   }
 
   /** null: it has ended. */
-  readonly next = Effect.callback<Answer | null>((resume) => {
+  readonly next = Effect.callback<Outcome | null>((resume) => {
     const take = () => {
-      const answer = this.answers.shift()
-      if (answer === undefined) return
+      const response = this.responses.shift()
+      if (response === undefined) return
       this.wake = () => {}
-      resume(Effect.succeed(answer))
+      resume(Effect.succeed(response))
     }
     this.wake = take
     take()
@@ -145,9 +145,9 @@ describe("the disk", () => {
           process.fault(fault)
           // A checkpoint follows when the commits pause. It may meet the fault too, and then logs one line.
           const commit = Effect.fnUntraced(function* (number: number) {
-            const answer = yield* process.commit(number)
-            if (answer?.["level"] === undefined) return answer
-            assert.match(String(answer["text"]), /\(maintenance\)$/)
+            const response = yield* process.commit(number)
+            if (response?.["level"] === undefined) return response
+            assert.match(String(response["text"]), /\(maintenance\)$/)
             return yield* process.next
           })
           for (let attempt = 0; attempt < 3; attempt++) {
@@ -228,25 +228,25 @@ describe("the disk", () => {
       assert.deepStrictEqual(yield* well.next, { opened: true })
       assert.deepStrictEqual(yield* well.commit(1), { committed: 1 })
     }))
-    const answer = yield* Effect.scoped(Effect.flatMap(
+    const response = yield* Effect.scoped(Effect.flatMap(
       committer(folder.file, fault),
       ({ next }) => Effect.repeat(next, { until: (line) => line?.["level"] === undefined })
     ))
     assert.deepStrictEqual(yield* groupsIn(folder.open()), [1])
-    return answer
+    return response
   })
 
   test(
     "readonly from the start: the store is refused with one line, and whole when the disk is well",
-    Effect.map(startWith("readonly"), (answer) => {
-      assert.strictEqual(answer?.["kind"], "read_only")
-      assert.match(String(answer?.["text"]), /^store .*store\.sqlite: it cannot be written \(read-only\)$/)
+    Effect.map(startWith("readonly"), (response) => {
+      assert.strictEqual(response?.["kind"], "read_only")
+      assert.match(String(response?.["text"]), /^store .*store\.sqlite: it cannot be written \(read-only\)$/)
     })
   )
 
   test(
     "full from the start: the store opens, and is whole when the disk is well",
-    Effect.map(startWith("full"), (answer) => assert.deepStrictEqual(answer, { opened: true }))
+    Effect.map(startWith("full"), (response) => assert.deepStrictEqual(response, { opened: true }))
   )
 
   it.live("read-only, really: a new store in a file system that is mounted so", (context) =>

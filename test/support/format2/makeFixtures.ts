@@ -17,7 +17,7 @@ import { format2Settings, largePayload } from "./format2.ts"
 const executable = path.resolve(process.argv[2] ?? "")
 const never = 0xffff_ffff
 
-/** A client that answers nothing by itself. */
+/** A client that acknowledges nothing by itself. */
 const connect = async (port: number, clientId: string, more: object = {}) => {
   const socket = net.connect(port, "127.0.0.1").on("error", () => {})
   const incoming = parser({ protocolVersion: 5 })
@@ -29,9 +29,9 @@ const connect = async (port: number, clientId: string, more: object = {}) => {
     while (!packets.some((packet) => packet.cmd === cmd)) await new Promise((resolve) => socket.once("data", resolve))
     return packets.splice(packets.findIndex((packet) => packet.cmd === cmd), 1)[0]
   }
-  const ask = (packet, answer: string) => {
+  const ask = (packet, response: string) => {
     send({ messageId: 1, ...packet })
-    return next(answer)
+    return next(response)
   }
   const properties = { sessionExpiryInterval: never }
   await ask(

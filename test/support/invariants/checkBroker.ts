@@ -86,8 +86,8 @@ const checkConnection = (connection, journal): void => {
   if (aliases !== undefined) rule(aliases.aliases.size <= aliases.maximum, "Topic Alias Maximum holds")
   const oldest = connection.incoming?.gate?.held[0]
   if (oldest === undefined) return
-  rule(oldest.batch > journal.committed, "an answer leaves when its batch is committed")
-  rule(journal.waiters.has(connection), "the journal wakes a connection whose answers wait")
+  rule(oldest.batch > journal.committed, "an ack leaves when its batch is committed")
+  rule(journal.waiters.has(connection), "the journal wakes a connection whose acks wait")
 }
 
 const checkRouter = (router, sessions): void => {

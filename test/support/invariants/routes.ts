@@ -34,7 +34,7 @@ const checkMembers = ({ positions, routes }): void => {
   routes.forEach((route, at) => same(positions.get(route.subscriber), at, "the position of a subscriber"))
 }
 
-const checkAnswer = (topic, answer, entries): void => {
+const checkMatches = (topic, result, entries): void => {
   const qosBySubscriber = new Map()
   const groups = new Set()
   for (const { filter, route: { group, qos, subscriber } } of entries) {
@@ -42,10 +42,10 @@ const checkAnswer = (topic, answer, entries): void => {
     if (group !== undefined) groups.add(group)
     else qosBySubscriber.set(subscriber, Math.max(qos, qosBySubscriber.get(subscriber) ?? 0))
   }
-  same(answer.routes.length, qosBySubscriber.size, "the number of routes in a cached answer")
-  for (const { qos, subscriber } of answer.routes) same(qos, qosBySubscriber.get(subscriber), "a cached QoS")
-  same(answer.groups.length, groups.size, "the number of groups in a cached answer")
-  rule(answer.groups.every((group) => groups.has(group)), "a cached answer has the current groups")
+  same(result.routes.length, qosBySubscriber.size, "the number of routes in a cached result")
+  for (const { qos, subscriber } of result.routes) same(qos, qosBySubscriber.get(subscriber), "a cached QoS")
+  same(result.groups.length, groups.size, "the number of groups in a cached result")
+  rule(result.groups.every((group) => groups.has(group)), "a cached result has the current groups")
 }
 
 /** Returns all routes of the table. */
@@ -70,10 +70,10 @@ export const checkRouteTable = (table): Array<Route> => {
   same(table.size, routes.length, "the number of subscriptions")
   same(table.sharedSize, routes.filter(({ group }) => group !== undefined).length, "the number of shared subscriptions")
   same(table.wantsSystem, entries.some(({ filter }) => isSystemTopic(filter)), "wantsSystem")
-  rule(table.answers.size <= table.topicCache, "the topic cache keeps its limit")
-  for (const [topic, answer] of table.answers) {
-    rule(answer.table === table, "a cached answer is valid")
-    checkAnswer(topic, answer, entries)
+  rule(table.cache.size <= table.topicCache, "the topic cache keeps its limit")
+  for (const [topic, result] of table.cache) {
+    rule(result.table === table, "a cached result is valid")
+    checkMatches(topic, result, entries)
   }
   return routes
 }

@@ -1,4 +1,4 @@
-// What provisioning scripts call: login, users and access rules, with the requests and answers of EMQX.
+// What provisioning scripts call: login, users and access rules, with the requests and responses of EMQX.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"

@@ -1,4 +1,5 @@
-// What fleet pages, abuse scripts and exporters call: clients, bans, nodes and rates, with the requests and answers of EMQX.
+// What fleet pages, abuse scripts and exporters call: clients, bans, nodes and rates, with the requests and responses
+// of EMQX.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
 import { MessageRates } from "../../../src/web/emqx/MessageRates.ts"
@@ -125,7 +126,7 @@ describe("EMQX's calls for clients, bans and nodes", () => {
       assert.strictEqual(status, 404, path)
       const near = / (\/api\/v1\/\S*)\.$/.exec(json.message)?.[1] ?? ""
       const found = await broker.curl(near, "-u", admin)
-      // A node in no cluster refuses to answer for one.
+      // A node in no cluster refuses to respond for one.
       assert.include([200, 409], found.status, `${path}: ${near}`)
     }
   })
@@ -185,7 +186,7 @@ it("one node shows and disconnects the clients of all", { timeout: 120_000 }, as
   }
 })
 
-it("a client's node forgets the answers about access rules", { timeout: 120_000 }, async () => {
+it("a client's node forgets the responses about access rules", { timeout: 120_000 }, async () => {
   const scope = Scope.makeUnsafe()
   const service = await Effect.runPromise(Effect.provideService(TestServer.start(), Scope.Scope, scope))
   const cluster = new BrokerCluster((settings) => ({

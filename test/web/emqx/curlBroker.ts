@@ -7,12 +7,12 @@ import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts
 
 export interface CurlBroker extends InnerBroker {
   /** `path` begins with "/". The other arguments are those of curl. */
-  readonly curl: (path: string, ...args: ReadonlyArray<string>) => Promise<CurlAnswer>
+  readonly curl: (path: string, ...args: ReadonlyArray<string>) => Promise<CurlResponse>
   /** `name:secret` of a new key. */
   readonly key: (name: string, role?: string) => Promise<string>
 }
 
-export interface CurlAnswer {
+export interface CurlResponse {
   readonly status: number
   readonly headers: string
   readonly text: string

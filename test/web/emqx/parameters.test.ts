@@ -156,14 +156,14 @@ describe("the parameters of EMQX", () => {
 
   it("users, rules and metrics refuse what they cannot apply", async () => {
     const rule = { topic: "a", permission: "allow", action: "all" }
-    const answers = [
+    const responses = [
       await call("/authentication/password_based:built_in_database/users?is_superuser=1"),
       await call("/prometheus/stats?mode=all"),
       await post(`${rules}/all`, { rules: [{ ...rule, ipaddr: "10.0.0.1" }] }),
       await post(`${rules}/all`, { rules: [{ ...rule, topic: "a/%u" }] }),
       await post(`${rules}/users/ann`, { username: "bob", rules: [rule] }, "-X", "PUT")
     ]
-    assert.deepStrictEqual(answers.map(({ status }) => status), [400, 400, 400, 400, 400])
+    assert.deepStrictEqual(responses.map(({ status }) => status), [400, 400, 400, 400, 400])
   })
 
   it("rules that are added before others do not write all rules again and again", async () => {

@@ -90,7 +90,7 @@ describe("/api/v5/prometheus", () => {
       }
     }))
 
-  it("answers /auth and /data_integration", () =>
+  it("responds to /auth and /data_integration", () =>
     withBroker(async (broker) => {
       await broker.connect(5)
       const { text } = await broker.get("/api/v5/prometheus/auth")

@@ -3,7 +3,7 @@ import { request } from "node:http"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number
   readonly type: string | undefined
   readonly text: string
@@ -11,7 +11,7 @@ export interface Answer {
 
 export interface MetricsBroker extends InnerBroker {
   readonly httpPort: number
-  readonly get: (path: string, headers?: Readonly<Record<string, string>>, method?: string) => Promise<Answer>
+  readonly get: (path: string, headers?: Readonly<Record<string, string>>, method?: string) => Promise<HttpResponse>
 }
 
 /** By node:http, because fetch does not let a test choose the header Host. */
@@ -20,7 +20,7 @@ export const get = (
   path: string,
   headers: Readonly<Record<string, string>> = {},
   method = "GET"
-): Promise<Answer> =>
+): Promise<HttpResponse> =>
   new Promise((resolve, reject) => {
     request({ host: "127.0.0.1", port, path, headers, method, agent: false }, (incoming) => {
       let text = ""

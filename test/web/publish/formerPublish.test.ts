@@ -1,4 +1,4 @@
-// Calls as old programs and tutorials send them, with the answers that they look at.
+// Calls as old programs and tutorials send them, with the responses that they look at.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import type { TestClient } from "../../support/TestClient.ts"
 import { type HttpBroker, startHttpBroker } from "../../support/httpBroker.ts"

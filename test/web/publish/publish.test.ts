@@ -141,7 +141,7 @@ describe("readMessage", () => {
   })
 })
 
-it("http.max_publish_rate holds for each key, with a clear answer and one line in the log", async () => {
+it("http.max_publish_rate holds for each key, with a clear response and one line in the log", async () => {
   const broker = await startHttpBroker((settings) => ({ ...settings, http: { ...settings.http, maxPublishRate: 2 } }))
   try {
     const message = { topic: "t", payload: "1" }
@@ -156,11 +156,11 @@ it("http.max_publish_rate holds for each key, with a clear answer and one line i
     assert.closeTo(Number(refused.headers.get("retry-after")), 480, 20)
     for (const path of ["/api/v5/publish", "/mqtt/publish"]) {
       const headers = { ...broker.as.publisher, "content-type": "application/x-www-form-urlencoded" }
-      const answer = path === "/mqtt/publish"
+      const response = path === "/mqtt/publish"
         ? await fetch(broker.url + path, { method: "POST", headers, body: "topic=t&message=1" })
         : await publish(path, message)
-      assert.strictEqual(answer.status, 429, path)
-      assert.isAbove(Number(answer.headers.get("retry-after")), 400, path)
+      assert.strictEqual(response.status, 429, path)
+      assert.isAbove(Number(response.headers.get("retry-after")), 400, path)
     }
     assert.strictEqual(broker.broker.counters.messages_rate_refused_total, 3)
     const lines = broker.lines.filter((line) => line.includes("http.max_publish_rate"))

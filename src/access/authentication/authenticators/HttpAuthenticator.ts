@@ -5,14 +5,14 @@
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { HttpBackend } from "../../http/HttpBackend.ts"
-import { type HttpVerdict, verdictOf } from "../../http/httpAnswer.ts"
+import { type HttpVerdict, verdictOf } from "../../http/httpResponse.ts"
 import type { RequestTemplate, RequestValues } from "../../http/RequestTemplate.ts"
 import { rulesFromJson } from "../../rules/rulesFromJson.ts"
 import {
-  type Answer,
   type Authenticator,
   type AuthenticatorFailure,
   authenticatorFailure,
+  type AuthResult,
   checkedUserName,
   type Credentials,
   type Deny,
@@ -24,9 +24,9 @@ export class HttpAuthenticator implements Authenticator {
   readonly cacheable = true
   private readonly backend: HttpBackend
   private readonly authRequest: RequestTemplate
-  /** Undefined if the answer to auth_req also says whether the client is a superuser, or if there are no superusers. */
+  /** Undefined if the response to auth_req also says whether the client is a superuser, or if there are none. */
   private readonly superRequest: RequestTemplate | undefined
-  /** True if the request contains the user name, so the answer is about that user. */
+  /** True if the request contains the user name, so the response is about that user. */
   private readonly asksName: boolean
   private readonly wantsNames: boolean
 
@@ -38,7 +38,7 @@ export class HttpAuthenticator implements Authenticator {
     this.wantsNames = this.asksName || authRequest.uses("password")
   }
 
-  check(credentials: Credentials): Answer | Effect.Effect<Answer, AuthenticatorFailure> {
+  check(credentials: Credentials): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure> {
     const { password } = credentials
     // The client has given neither a user name nor a password, so there is nothing to ask.
     if (this.wantsNames && credentials.userName === undefined && password === undefined) return ignore
@@ -52,13 +52,13 @@ export class HttpAuthenticator implements Authenticator {
       if (result === "deny") return Effect.succeed(denied("the service denies it"))
       const rules = acl === undefined ? undefined : rulesFromJson("http acl", acl)
       if (typeof rules === "string") return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules}`))
-      // The name in the answer takes precedence. The client's own name counts only if auth_req has asked about it.
+      // The name in the response takes precedence. The client's own name counts only if auth_req has asked about it.
       const checked = userName ?? (this.asksName ? credentials.userName : undefined)
       return Effect.map(
         superuser
           ? Effect.succeed(true)
           : this.isSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) ?? "" }),
-        (isSuperuser): Answer => ({ _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt })
+        (isSuperuser): AuthResult => ({ _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt })
       )
     })
   }
@@ -77,8 +77,8 @@ export class HttpAuthenticator implements Authenticator {
   ): Effect.Effect<HttpVerdict | Deny, AuthenticatorFailure> {
     const request = template.fill(values)
     if (request === undefined) return Effect.succeed(denied("a name that cannot be in the path"))
-    return Effect.flatMap(this.backend.send(request), (answer) => {
-      const verdict = verdictOf(answer)
+    return Effect.flatMap(this.backend.send(request), (response) => {
+      const verdict = verdictOf(response)
       return typeof verdict === "string"
         ? Effect.fail(authenticatorFailure(`auth_http: ${verdict}`))
         : Effect.succeed(verdict)

@@ -12,7 +12,7 @@ import { directoryText, directoryValue, parseDirectoryTemplate } from "../../bac
 import type { LdapConnection, LdapEntry } from "../../backends/openLdap.ts"
 import { readReachSettings } from "../../backends/transport.ts"
 import { ConnectionPool } from "../../backends/ConnectionPool.ts"
-import { type Answer, type Authenticator, type Credentials, type Deny, ignore } from "../Authenticator.ts"
+import { type Authenticator, type AuthResult, type Credentials, type Deny, ignore } from "../Authenticator.ts"
 import { denyWhenBusy, namesOf } from "./databaseAuthenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 
@@ -67,7 +67,7 @@ class LdapAuthenticator implements Authenticator {
     filter: string,
     password: string,
     credentials: Credentials
-  ): Asked<Answer> {
+  ): Asked<AuthResult> {
     const { searchBase, searchFilter, userNameAttribute } = this.settings
     const attributes = [userNameAttribute, attributeOf(searchFilter, "%u"), attributeOf(searchFilter, "%c")]
       .flatMap((one) => one === undefined || one === "" ? [] : [one])
@@ -94,7 +94,7 @@ class LdapAuthenticator implements Authenticator {
     password: string,
     { clientId, userName }: Credentials,
     found?: Spelled
-  ): Asked<Answer> {
+  ): Asked<AuthResult> {
     return Effect.gen({ self: this }, function* () {
       if (!(yield* connection.bind(dn, password))) return denied("wrong name or password")
       const spelled = found ?? (yield* this.boundAs(connection, dn))

@@ -26,9 +26,9 @@ export const clientIdFileAuthenticator = (
     name,
     cacheable: false,
     check: ({ address, clientId }) => {
-      const answer = lets(clientId, address)
-      if (answer === undefined) return unknown === "deny" ? notThere : ignore
-      return answer ? allow : elsewhere
+      const result = lets(clientId, address)
+      if (result === undefined) return unknown === "deny" ? notThere : ignore
+      return result ? allow : elsewhere
     },
     stillAllows: ({ address, clientId }) => lets(clientId, address) === true
   }

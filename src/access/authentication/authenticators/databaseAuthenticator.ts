@@ -15,9 +15,9 @@ import {
   verifyStoredPassword
 } from "../../backends/PasswordForm.ts"
 import {
-  type Answer,
   type Authenticator,
   authenticatorFailure,
+  type AuthResult,
   checkedUserName,
   type Credentials,
   type Deny,
@@ -48,10 +48,10 @@ const otherClientId: Deny = {
 const serverBusy = (reason: string): Deny => ({ _tag: "Deny", reasonCode: ReasonCode.ServerBusy, reason })
 
 /** If the back end is busy, the client is told so. `authentication.on_failure` decides about all other failures. */
-export const denyWhenBusy = (answer: Effect.Effect<Answer, BackendFailure | AuthenticatorFailure>) =>
+export const denyWhenBusy = (result: Effect.Effect<AuthResult, BackendFailure | AuthenticatorFailure>) =>
   Effect.catch(
-    answer,
-    (failure): Effect.Effect<Answer, AuthenticatorFailure> =>
+    result,
+    (failure): Effect.Effect<AuthResult, AuthenticatorFailure> =>
       failure._tag === "AuthenticatorFailure"
         ? Effect.fail(failure)
         : failure.kind === "busy"

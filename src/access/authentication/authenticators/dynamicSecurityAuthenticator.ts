@@ -5,7 +5,7 @@ import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { type Client, parseDynamicSecurity } from "../../dynamicSecurity/parseDynamicSecurity.ts"
 import { readText } from "../../readText.ts"
 import { inSlices } from "../../rules/steps.ts"
-import type { Answer, Authenticator } from "../Authenticator.ts"
+import type { Authenticator, AuthResult } from "../Authenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
 import { unsupported } from "../passwords/verifyPassword.ts"
@@ -34,16 +34,16 @@ export const dynamicSecurityAuthenticator = (
     cacheable: true,
     check: (credentials) => {
       const client = credentials.userName === undefined ? undefined : clients.get(credentials.userName)
-      const restrict = (answer: Answer): Answer => {
-        if (client === undefined || answer._tag === "Deny") return answer
-        if (answer._tag === "Ignore") {
+      const restrict = (result: AuthResult): AuthResult => {
+        if (client === undefined || result._tag === "Deny") return result
+        if (result._tag === "Ignore") {
           return { _tag: "Deny", reasonCode: ReasonCode.BadUserNameOrPassword, reason: "the user has no password" }
         }
         const reason = refusalOf(client, credentials.clientId)
-        return reason === undefined ? answer : { _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason }
+        return reason === undefined ? result : { _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason }
       }
-      const answer = byPassword.check(credentials)
-      return Effect.isEffect(answer) ? Effect.map(answer, restrict) : restrict(answer)
+      const result = byPassword.check(credentials)
+      return Effect.isEffect(result) ? Effect.map(result, restrict) : restrict(result)
     },
     stillAllows: ({ clientId, userName }) => {
       const client = userName === undefined ? undefined : clients.get(userName)

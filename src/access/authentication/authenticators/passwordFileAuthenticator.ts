@@ -1,9 +1,15 @@
 // The authenticator "password_file": users and password hashes of a file.
-// Invariants: checking an unknown user takes as long as checking a wrong password. The client gets the same answer to
+// Invariants: checking an unknown user takes as long as checking a wrong password. The client gets the same response to
 // both.
 import { Effect } from "effect"
 import type { EventLog } from "../../../metrics/EventLog.ts"
-import { type Answer, type Authenticator, type AuthenticatorFailure, ignore, wrongPassword } from "../Authenticator.ts"
+import {
+  type Authenticator,
+  type AuthenticatorFailure,
+  type AuthResult,
+  ignore,
+  wrongPassword
+} from "../Authenticator.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
 import { type PasswordEntry, passwordFileParser } from "./passwordFileParser.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
@@ -41,7 +47,7 @@ export const passwordFileAuthenticator = (
   return {
     name,
     cacheable: true,
-    check: ({ address, password, userName }): Answer | Effect.Effect<Answer, AuthenticatorFailure> => {
+    check: ({ address, password, userName }): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure> => {
       if (userName === undefined) return ignore
       const entry = users.get(userName)
       if (password === undefined) return entry === undefined ? ignore : wrongPassword

@@ -6,7 +6,7 @@ import type { AuthenticationSettings } from "../../../config/Settings.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { networkKey } from "../../../platform/addresses.ts"
-import type { Answer, AuthenticatorFailure, Deny } from "../Authenticator.ts"
+import type { AuthenticatorFailure, AuthResult, Deny } from "../Authenticator.ts"
 import { FairQueue } from "./FairQueue.ts"
 import type { PasswordHash } from "./PasswordHash.ts"
 import { verifyAtOnce, verifyPassword } from "./verifyPassword.ts"
@@ -18,7 +18,7 @@ export type PasswordLimits =
 /** The whole queue is full, or this address has used its share. */
 export type Busy = "busy" | "address busy"
 
-/** The answer of an authenticator when the queue is full. */
+/** The result of an authenticator when the queue is full. */
 export const tooBusy = (why: Busy): Deny => ({
   _tag: "Deny",
   reasonCode: ReasonCode.ServerBusy,
@@ -29,7 +29,7 @@ export const tooBusy = (why: Busy): Deny => ({
 
 interface Waiter {
   begun: boolean
-  readonly answer: (answer: "begin" | Busy) => void
+  readonly resume: (admission: "begin" | Busy) => void
 }
 
 export class PasswordChecks {
@@ -67,12 +67,12 @@ export class PasswordChecks {
     hash: PasswordHash,
     password: Uint8Array,
     address: string,
-    answerFor: (isRight: boolean) => Answer
-  ): Answer | Effect.Effect<Answer, AuthenticatorFailure> {
+    resultFor: (isRight: boolean) => AuthResult
+  ): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure> {
     const isRight = this.checkAtOnce(hash, password)
-    if (isRight !== undefined) return answerFor(isRight)
+    if (isRight !== undefined) return resultFor(isRight)
     const checked = this.check(hash, password, address)
-    return Effect.map(checked, (result) => typeof result === "string" ? tooBusy(result) : answerFor(result))
+    return Effect.map(checked, (result) => typeof result === "string" ? tooBusy(result) : resultFor(result))
   }
 
   private checkAtOnce(hash: PasswordHash, password: Uint8Array): boolean | undefined {
@@ -87,8 +87,8 @@ export class PasswordChecks {
     return Effect.uninterruptibleMask((restore) =>
       Effect.flatMap(
         restore(this.turn(networkKey(address))),
-        (answer): Effect.Effect<A | Busy, AuthenticatorFailure> => {
-          if (answer !== "begin") return Effect.succeed(answer)
+        (admission): Effect.Effect<A | Busy, AuthenticatorFailure> => {
+          if (admission !== "begin") return Effect.succeed(admission)
           this.counters.password_checks_total++
           return Effect.ensuring(work, done)
         }
@@ -98,7 +98,7 @@ export class PasswordChecks {
 
   private turn(address: string): Effect.Effect<"begin" | Busy> {
     return Effect.callback((resume) => {
-      const waiter: Waiter = { begun: false, answer: (answer) => resume(Effect.succeed(answer)) }
+      const waiter: Waiter = { begun: false, resume: (admission) => resume(Effect.succeed(admission)) }
       const { hashesAtATime, hashesWaiting, hashesWaitingPerAddress = Infinity } = this.limits
       if (this.running < hashesAtATime) return this.begin(waiter)
       if (this.waiting.countOf(address) >= hashesWaitingPerAddress) return this.refuse(waiter, "address busy")
@@ -118,13 +118,13 @@ export class PasswordChecks {
   private begin(waiter: Waiter): void {
     this.running++
     waiter.begun = true
-    waiter.answer("begin")
+    waiter.resume("begin")
   }
 
   private refuse(waiter: Waiter, why: Busy): void {
     this.counters.password_checks_refused_total++
     if (why === "address busy") this.counters.password_checks_refused_address_total++
-    waiter.answer(why)
+    waiter.resume(why)
   }
 
   private done(): void {

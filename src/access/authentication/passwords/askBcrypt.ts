@@ -1,6 +1,6 @@
 // Checks bcrypt hashes in a thread of its own, because bcrypt is computed in JavaScript and would block the event loop.
 // The thread starts with the first question, and the process does not wait for it to end.
-// Invariant: every question is answered, even if the thread dies.
+// Invariant: every question gets a response, even if the thread dies.
 import { Effect } from "effect"
 import type { Worker } from "node:worker_threads"
 import { threads } from "../../../platform/threads.ts"
@@ -12,7 +12,7 @@ export interface BcryptQuestion {
   readonly password: Uint8Array
 }
 
-export interface BcryptAnswer {
+export interface BcryptResult {
   readonly id: number
   readonly right: boolean
 }
@@ -20,7 +20,7 @@ export interface BcryptAnswer {
 class BcryptThread {
   private thread: Worker | undefined
   private lastId = 0
-  private readonly asked = new Map<number, (answer: Effect.Effect<boolean, AuthenticatorFailure>) => void>()
+  private readonly asked = new Map<number, (result: Effect.Effect<boolean, AuthenticatorFailure>) => void>()
 
   verify(hash: string, password: Uint8Array): Effect.Effect<boolean, AuthenticatorFailure> {
     return Effect.callback((resume) => {
@@ -34,7 +34,7 @@ class BcryptThread {
 
   private start(): Worker {
     const thread = threads.start(import.meta.url, "./bcryptThread.ts")
-    thread.on("message", ({ id, right }: BcryptAnswer) => {
+    thread.on("message", ({ id, right }: BcryptResult) => {
       const resume = this.asked.get(id)
       this.asked.delete(id)
       resume?.(Effect.succeed(right))

@@ -1,7 +1,7 @@
-// The entry point of the thread that checks bcrypt hashes. It answers every question once, in order.
+// The entry point of the thread that checks bcrypt hashes. It responds to every question once, in order.
 import { compareSync } from "bcryptjs"
 import { parentPort } from "node:worker_threads"
-import type { BcryptAnswer, BcryptQuestion } from "./askBcrypt.ts"
+import type { BcryptQuestion, BcryptResult } from "./askBcrypt.ts"
 
 const decoder = new TextDecoder("utf-8", { fatal: true })
 
@@ -15,6 +15,6 @@ const isRight = ({ hash, password }: BcryptQuestion): boolean => {
 }
 
 parentPort?.on("message", (question: BcryptQuestion) => {
-  const answer: BcryptAnswer = { id: question.id, right: isRight(question) }
-  parentPort?.postMessage(answer, [])
+  const result: BcryptResult = { id: question.id, right: isRight(question) }
+  parentPort?.postMessage(result, [])
 })

@@ -32,8 +32,8 @@ export const unsupported = (hash: PasswordHash): string | undefined =>
   hash._tag === "Argon2id" && !hasArgon2id ? "argon2id is not known to this runtime" : undefined
 
 /**
- * True for hashes that cost about 0.1 ms at most, such as the 101 iterations of mosquitto_passwd. A thread would answer
- * only once in each turn of the event loop, which is too slow for thousands of clients that connect together.
+ * True for hashes that cost about 0.1 ms at most, such as the 101 iterations of mosquitto_passwd. A thread would
+ * respond only once in each turn of the event loop, which is too slow for thousands of clients that connect together.
  */
 const isCheap = (hash: PasswordHash): hash is Extract<PasswordHash, { readonly _tag: "Sha512" | "Pbkdf2" }> =>
   hash._tag === "Sha512" || (hash._tag === "Pbkdf2" && hash.iterations <= 128)

@@ -14,7 +14,7 @@ import type { ClusteredNode } from "../ClusteredNode.ts"
 import { Invitations } from "./Invitations.ts"
 import { JoinRequest, JoinResponse, newInvitationHint } from "./joining.ts"
 
-/** One peer that answers is enough for a start. */
+/** One peer that responds is enough for a start. */
 const mostPeers = 64
 const keepMillis = 500
 

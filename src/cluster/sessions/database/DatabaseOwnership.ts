@@ -79,12 +79,12 @@ export class DatabaseOwnership implements Ownership {
     return 0
   }
 
-  claim(request: ClaimRequest, answer: (claimed: Claimed) => void): void {
+  claim(request: ClaimRequest, respond: (claimed: Claimed) => void): void {
     const { clientId } = request
     this.takeover.whenResynced(clientId, () => {
       // The CONNECT may have waited in its socket during a pause. Its claim would close the client's later connection.
-      if (isSuperseded(this.options.reconciler, request)) answer({ _tag: "Superseded" })
-      else this.serveWithoutDatabase(this.open(clientId, { _tag: "Connect", request, answer }))
+      if (isSuperseded(this.options.reconciler, request)) respond({ _tag: "Superseded" })
+      else this.serveWithoutDatabase(this.open(clientId, { _tag: "Connect", request, respond }))
     })
   }
 
@@ -139,7 +139,7 @@ export class DatabaseOwnership implements Ownership {
 
   /**
    * A clean session needs no store. So the node asks all present members to end the client's other sessions, and enters
-   * the new one when the database is back. It waits for their answers, because it may be cut off without knowing it.
+   * the new one when the database is back. It waits for their responses, because it may be cut off without knowing it.
    */
   private serveWithoutDatabase(claim: OwnerClaim): void {
     const { batches, checks, endOrdered, options: { bus, clock, isAmongOthers, members }, takeover } = this
@@ -154,7 +154,7 @@ export class DatabaseOwnership implements Ownership {
       unconfirmed.delete(name)
       if (unconfirmed.size > 0 || claim.connect === undefined) return
       checks.unentered.add(clientId)
-      claim.answer({ _tag: "Granted", token, state: null, isFinal: true })
+      claim.respond({ _tag: "Granted", token, state: null, isFinal: true })
     }
     endOrdered.add(claim)
     this.options.reconciler.absences.unsettle()
@@ -169,7 +169,7 @@ export class DatabaseOwnership implements Ownership {
 
   decideOrder(order: Order): ReturnType<Ownership["decideOrder"]> {
     const { clientId, wanted } = order
-    // The answer "no session" would be wrong, because the registry is about to open one.
+    // The response "no session" would be wrong, because the registry is about to open one.
     if (this.claims.get(clientId)?.[0]?.mayOwn === true) return "blocked"
     if (this.isOverruled(order)) return "overruled"
     if (wanted !== Wanted.End) this.checks.held.delete(clientId)
@@ -212,10 +212,10 @@ export class DatabaseOwnership implements Ownership {
   private onOrder(to: string, order: OwnerOrder): void {
     const { options: { bus, clock }, takeover } = this
     clock.observe(order.token)
-    const answer = (may: boolean) =>
+    const respond = (may: boolean) =>
       may ? takeover.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, writeOwnerOrder(order))
-    if (order.mark === null) answer(true)
-    else takeover.authorizeUser(order.clientId, order.mark, answer)
+    if (order.mark === null) respond(true)
+    else takeover.authorizeUser(order.clientId, order.mark, respond)
   }
 
   /** A move between the two nodes may have broken off, or a clean start may have ended a session here. */

@@ -1,5 +1,5 @@
-// Sends the changes of owners to the database in batches, and repeats a batch until it is answered. The fiber `run`
-// makes the calls. Changes are added, and their answers handled, in the cluster's turns.
+// Sends the changes of owners to the database in batches, and repeats a batch until it gets a response. The fiber `run`
+// makes the calls. Changes are added, and their responses handled, in the cluster's turns.
 // Invariant: the changes of one client id reach the database in their order.
 import { Effect } from "effect"
 import type { StoreFailure } from "../../../store/Engine.ts"
@@ -10,7 +10,7 @@ export interface OwnerBatchesOptions extends ClusterContext {
   readonly table: OwnerTable
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
-  /** Called for the first failure in a row, and with undefined for the next answer. */
+  /** Called for the first failure in a row, and with undefined for the next response. */
   readonly onFailure: (failure: StoreFailure | undefined) => void
   readonly counts: { cluster_owner_batches_total: number; cluster_owner_changes_total: number }
 }
@@ -38,7 +38,7 @@ export class OwnerBatches {
     this.options = options
   }
 
-  /** How long this node has been waiting for an answer of the database, in ms. */
+  /** How long this node has been waiting for a response of the database, in ms. */
   get silentMillis(): number {
     return Math.max(0, this.options.now() - this.askingSince)
   }
@@ -77,13 +77,13 @@ export class OwnerBatches {
     return table.change(batch.map(({ change }) => change), clock.next()).pipe(
       Effect.onError(() => Effect.sync(() => (this.waiting = [...batch, ...this.waiting]))),
       Effect.matchEffect({
-        onSuccess: (rows) => Effect.sync(() => this.answered(batch, rows)),
+        onSuccess: (rows) => Effect.sync(() => this.onResponse(batch, rows)),
         onFailure: (failure) => Effect.andThen(Effect.sync(() => this.report(failure)), Effect.sleep(retryMillis))
       })
     )
   }
 
-  private answered(batch: ReadonlyArray<Waiting>, rows: ReadonlyArray<OwnerRow | undefined>): void {
+  private onResponse(batch: ReadonlyArray<Waiting>, rows: ReadonlyArray<OwnerRow | undefined>): void {
     const { clock, counts, post } = this.options
     this.askingSince = Infinity
     this.report(undefined)

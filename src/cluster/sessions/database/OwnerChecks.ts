@@ -106,7 +106,7 @@ export class OwnerChecks {
     const change = this.changeFor(clientId)
     open.set(clientId, change)
     const done = (row: OwnerRow | undefined) => {
-      this.answered(change, row)
+      this.onResponse(change, row)
       if (open.size === 0 && this.due.size >= mostChanges) this.startDue()
     }
     batches.add(change, done, () => open.get(clientId) !== change)
@@ -123,7 +123,7 @@ export class OwnerChecks {
     return { _tag: "Enter", clientId, token: session.move.token, begins: true }
   }
 
-  private answered({ _tag, clientId }: OwnerChange, row: OwnerRow | undefined): void {
+  private onResponse({ _tag, clientId }: OwnerChange, row: OwnerRow | undefined): void {
     const { bus, sessions, takeover } = this.options
     this.open.delete(clientId)
     if (_tag === "Enter") this.unentered.delete(clientId)

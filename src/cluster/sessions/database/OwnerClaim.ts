@@ -31,7 +31,7 @@ export interface ClaimParts extends ClusterContext {
 
 /** A CONNECT that waits, or a session that a leaving node offers. */
 export type ClaimCause =
-  | { readonly _tag: "Connect"; readonly request: ClaimRequest; readonly answer: (claimed: Claimed) => void }
+  | { readonly _tag: "Connect"; readonly request: ClaimRequest; readonly respond: (claimed: Claimed) => void }
   | { readonly _tag: "Offer"; readonly from: string }
 
 type Phase =
@@ -39,7 +39,7 @@ type Phase =
   | "queued"
   /** The row is read, and its node says whether the session belongs to this user. */
   | "checking"
-  /** The database has not answered yet. */
+  /** The database has not responded yet. */
   | "asking"
   /** The owner has no link to this node, or this node is still sending the session to a former claimant. */
   | "waiting"
@@ -63,7 +63,7 @@ export class OwnerClaim {
   phase: Phase = "queued"
   /** True if the session on this node is known to be the current one. */
   wasGranted = false
-  /** The CONNECT that has not been answered yet. */
+  /** The CONNECT that has no response yet. */
   connect: Extract<ClaimCause, { _tag: "Connect" }> | undefined
 
   private readonly parts: ClaimParts
@@ -221,7 +221,7 @@ export class OwnerClaim {
     })
   }
 
-  /** The change is never withdrawn. Only its answer says which of two copies is the current one. */
+  /** The change is never withdrawn. Only its response says which of two copies is the current one. */
   private take(begins: boolean, onTaken: () => void, onOwned?: () => void): void {
     const { clientId, move, parts: { batches, bus, checks, takeover }, token } = this
     this.phase = "taking"
@@ -250,7 +250,7 @@ export class OwnerClaim {
   }
 
   private finish(claimed?: Claimed): void {
-    if (claimed !== undefined) this.connect?.answer(claimed)
+    if (claimed !== undefined) this.connect?.respond(claimed)
     this.connect = undefined
     if (this.phase === "done") return
     this.phase = "done"
@@ -263,10 +263,10 @@ export class OwnerClaim {
 
   // --- events from outside -----------------------------------------------------------------------------------------
 
-  /** Answers the CONNECT ahead of the steps. A session that is on its way still arrives, and its row is taken. */
-  answer(claimed: Claimed): void {
+  /** Responds to the CONNECT ahead of the steps. A session that is on its way still arrives, and its row is taken. */
+  respond(claimed: Claimed): void {
     if (!["fetching", "storing", "taking"].includes(this.phase)) return this.finish(claimed)
-    this.connect?.answer(claimed)
+    this.connect?.respond(claimed)
     this.connect = undefined
   }
 
@@ -294,8 +294,8 @@ export class OwnerClaim {
     if (phase === "storing" && !takeover.arrivals.has(clientId)) return this.finish(this.unavailable)
     // A move has its own time limit for each step.
     const isLate = now - this.waitsSince >= this.patienceMillis && phase !== "fetching" && phase !== "storing"
-    if (connect?.request.isAbandoned() === true) this.answer({ _tag: "Superseded" })
-    else if (isLate) this.answer(this.unavailable)
+    if (connect?.request.isAbandoned() === true) this.respond({ _tag: "Superseded" })
+    else if (isLate) this.respond(this.unavailable)
     else if (phase === "waiting" && now >= this.nextStepAt) this.readAgain()
   }
 
@@ -317,7 +317,7 @@ export class OwnerClaim {
 
   private get unavailable(): Claimed {
     const reason = this.awaitsDatabase
-      ? "the database does not answer"
+      ? "the database does not respond"
       : `its session is on ${this.owner}, which is out of reach`
     return { _tag: "Unavailable", reason }
   }

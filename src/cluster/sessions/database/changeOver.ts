@@ -23,7 +23,7 @@ export interface Changeover {
   readonly others: () => ReadonlyArray<string> | undefined
   /** True for a member that may refuse this node as foreign. */
   readonly mayRefuse: (name: string) => boolean
-  /** True while gossip still answers a claim of this node. */
+  /** True while gossip still responds to a claim of this node. */
   readonly isGossipBusy: () => boolean
   /** Ends the gossip directory, in a turn of the cluster. */
   readonly endGossip: () => void
@@ -69,7 +69,7 @@ const awaitMembers = Effect.fnUntraced(function* (
   awaited: (stages: ReadonlyMap<string, Stage>) => ReadonlyArray<string> | undefined
 ) {
   for (let looks = 0;; looks++) {
-    const stages = yield* untilAnswered(table.reach(stage))
+    const stages = yield* untilSuccess(table.reach(stage))
     const names = awaited(stages)
     if (names?.length === 0) return
     // A foreign node has logged its refusal instead.
@@ -104,7 +104,7 @@ const enterSessions = Effect.fnUntraced(function* ({ clock, database: { batches 
 /** A crash leaves the rows of sessions that were in no store. */
 const checkOwnRows = Effect.fnUntraced(function* ({ database, sessions, takeover }: Changeover, table: OwnerTable) {
   for (let after = "";;) {
-    const rows = yield* untilAnswered(table.readOwn(after, mostChanges))
+    const rows = yield* untilSuccess(table.readOwn(after, mostChanges))
     const last = rows.at(-1)
     if (last === undefined) return
     after = last.clientId
@@ -115,8 +115,8 @@ const checkOwnRows = Effect.fnUntraced(function* ({ database, sessions, takeover
   }
 })
 
-/** The lease reports a database that does not answer. */
-const untilAnswered = <A>(call: Effect.Effect<A, StoreFailure>): Effect.Effect<A> =>
+/** The lease reports a database that does not respond. */
+const untilSuccess = <A>(call: Effect.Effect<A, StoreFailure>): Effect.Effect<A> =>
   Effect.orDie(Effect.retry(call, Schedule.spaced(lookMillis)))
 
 const inClusterTurn = (takeover: Takeover, run: () => void): Effect.Effect<void> =>

@@ -1,6 +1,6 @@
-// The claims of this node that are not answered yet, with the member that was asked and the deadline. Plain state.
-// Invariants: a claim is removed once, when it is answered. If its member is out of reach, the claim goes to the member
-// that is responsible now.
+// The claims of this node that have no response yet, with the member that was asked and the deadline. Plain state.
+// Invariants: a claim is removed once, when it gets a response. If its member is out of reach, the claim goes to the
+// member that is responsible now.
 import { invariant } from "../../../otp/invariant.ts"
 import type { Wanted } from "../orderFrames.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
@@ -25,18 +25,18 @@ export interface OpenClaim {
   deadline: number
   /** A search can get more time, up to this deadline. */
   readonly lastDeadline?: number
-  /** When all peers are asked, because the member has not answered. Infinity: never. */
+  /** When all peers are asked, because the member has not responded. Infinity: never. */
   searchAt: number
   readonly done: (granted: Granted) => void
 }
 
-/** The ways in which a claim gets its answer. Directory.ts implements them. */
+/** The ways in which a claim gets its response. Directory.ts implements them. */
 export interface ClaimRoutes {
   askMember(request: number, member: string): void
-  /** Sends the claim to all peers. The one that holds the client id answers it. */
+  /** Sends the claim to all peers. The one that holds the client id responds to it. */
   askAll(request: number): void
-  /** Answers the claim on this node, at once. */
-  answerHere(request: number): void
+  /** Responds to the claim on this node, at once. */
+  respondHere(request: number): void
 }
 
 export interface ClaimsOptions extends ClusterContext {
@@ -44,16 +44,16 @@ export interface ClaimsOptions extends ClusterContext {
   readonly directory: ClaimRoutes
 }
 
-/** If a member does not answer within this time, in ms, it may be frozen although the holder still works. */
+/** If a member does not respond within this time, in ms, it may be frozen although the holder still works. */
 const usualPatienceMillis = 500
-/** The time limit for a claim that only the holder can answer, in ms. */
+/** The time limit for a claim that only the holder can respond to, in ms. */
 const searchMillis = 300
-/** A search goes to all peers. Without a limit, searches would add to an overload that delays the answers. */
+/** A search goes to all peers. Without a limit, searches would add to an overload that delays the responses. */
 const searchesPerTick = 20
 
 export class Claims {
-  /** The number of claims that this node answered itself, because the member did not. */
-  unanswered = 0
+  /** The number of claims that this node decided itself, because the member did not. */
+  timedOut = 0
   private readonly options: ClaimsOptions
   private readonly claims = new Map<number, OpenClaim>()
   /** The number of open claims of each client id. */
@@ -139,7 +139,7 @@ export class Claims {
   tick(now: number): void {
     this.searchesLeft = searchesPerTick
     for (const [request, claim] of this.claims) {
-      if (now >= claim.deadline) this.options.directory.answerHere(request)
+      if (now >= claim.deadline) this.options.directory.respondHere(request)
       else if (now >= claim.searchAt && this.searchesLeft-- > 0) {
         claim.searchAt = now + 2 * this.patienceMillis
         this.options.directory.askAll(request)

@@ -1,6 +1,6 @@
-// In an unsettled cluster, one claim can cause several orders, and some of them come after its CONNECT is answered. So
-// a node asks before it closes a connection for an order. This file answers: does this node still want the session?
-// Plain code in the cluster's turns. Invariant: the answer is yes only if a claim waits for this move, or if this
+// In an unsettled cluster, one claim can cause several orders, and some of them come after its CONNECT is acknowledged.
+// So a node asks before it closes a connection for an order. This file decides: does this node still want the session?
+// Plain code in the cluster's turns. Invariant: the response is yes only if a claim waits for this move, or if this
 // node has a newer session. So an order that nobody needs any more closes no connection.
 import type { Sessions } from "../../../session/Sessions.ts"
 import { BodyReader } from "../../BodyReader.ts"
@@ -21,7 +21,7 @@ export interface WantedQuestion {
 export interface ConfirmationsOptions {
   /** The name of this node. */
   readonly self: string
-  readonly answer: (peer: string, question: WantedQuestion, isWanted: boolean) => void
+  readonly respond: (peer: string, question: WantedQuestion, isWanted: boolean) => void
   readonly sessions: Pick<Sessions, "get">
   readonly directory: Pick<Directory, "isClaiming" | "isClaimingForUser">
   readonly arrivals: Pick<Arrivals, "isAwaited">
@@ -44,7 +44,7 @@ export const readWantedQuestion = (bytes: Buffer): WantedQuestion => {
 
 export class Confirmations {
   private readonly options: ConfirmationsOptions
-  /** Questions that wait for the answer to a claim of this node. The claim's time limit ends this wait too. */
+  /** Questions that wait for the response to a claim of this node. The claim's time limit ends this wait too. */
   private waiting: Array<readonly [peer: string, question: WantedQuestion]> = []
 
   constructor(options: ConfirmationsOptions) {
@@ -52,13 +52,13 @@ export class Confirmations {
   }
 
   onQuestion(peer: string, question: WantedQuestion): void {
-    const { answer, arrivals, directory } = this.options
+    const { respond, arrivals, directory } = this.options
     const { clientId, isForClaim, token } = question
     const isWanted = arrivals.isAwaited({ clientId, token, peer }) || this.hasNewerSession(peer, question) ||
       (isForClaim && directory.isClaimingForUser(clientId))
-    // The question can overtake the answer to the claim, because that answer comes from a third node.
+    // The question can overtake the response to the claim, because that response comes from a third node.
     if (!isWanted && isForClaim && directory.isClaiming(clientId)) return void this.waiting.push([peer, question])
-    answer(peer, question, isWanted)
+    respond(peer, question, isWanted)
   }
 
   /** Two nodes can make the same token. Then the greater name wins, as in the directory. */
@@ -69,7 +69,7 @@ export class Confirmations {
     return session.move.token === connection ? self > peer : session.move.token > connection
   }
 
-  /** Checks the waiting questions again. Call this after the answer to a claim, and at each tick. */
+  /** Checks the waiting questions again. Call this after the response to a claim, and at each tick. */
   look(): void {
     const { waiting } = this
     if (waiting.length === 0) return

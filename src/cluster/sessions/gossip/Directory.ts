@@ -1,8 +1,8 @@
 // Knows which node has the session of a client. This node claims a client id before it opens a session, hands sessions
 // over on request, and announces what it holds. One member is responsible for each client id (DirectoryView.ts), and
-// its table answers. This file has both sides: the claimant and the responsible member. Plain code, called in turns of
-// the registry and of the cluster. Invariants: each claim is answered once, within `claimMillis`. If the member does
-// not answer, this node serves the client, and announces the session as soon as there is a link.
+// its table responds. This file has both sides: the claimant and the responsible member. Plain code, called in turns of
+// the registry and of the cluster. Invariants: each claim gets one response, within `claimMillis`. If the member does
+// not respond, this node serves the client, and announces the session as soon as there is a link.
 import { invariant } from "../../../otp/invariant.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
@@ -12,18 +12,18 @@ import { type Claim, type DirectoryOrders, DirectoryTable } from "./DirectoryTab
 import { readNames, readYield, Wanted, writeYield, type Yield } from "../orderFrames.ts"
 import { DirectoryView } from "./DirectoryView.ts"
 import {
-  type Answer,
+  type ClaimResponse,
   type Question,
-  readAnswer,
   readClaim,
   readHoldings,
   readQuestion,
-  readQuestionAnswer,
-  writeAnswer,
+  readQuestionResponse,
+  readResponse,
   writeClaim,
   writeHolding,
   writeQuestion,
-  writeQuestionAnswer
+  writeQuestionResponse,
+  writeResponse
 } from "./directoryFrames.ts"
 import { ReassignedIds } from "./ReassignedIds.ts"
 import { WaitingClaims } from "./WaitingClaims.ts"
@@ -39,7 +39,7 @@ export interface DirectoryOptions extends ClusterContext {
   readonly hasSession?: (clientId: string) => boolean
   /** True if such a session is on its way to this node or from it. */
   readonly isInTransit?: (clientId: string) => boolean
-  /** This node answers a search. The responsible member may give another answer to the same claim. */
+  /** This node responds to a search. The responsible member may give another response to the same claim. */
   readonly onFound?: () => void
   /** Checks whether the session here belongs to this user or to none. `reply` is called in a turn of the cluster. */
   readonly authorizeUser: (clientId: string, mark: string, reply: (may: boolean) => void) => void
@@ -58,14 +58,14 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     FrameKind.Claim,
     FrameKind.Search,
     FrameKind.SearchAgain,
-    FrameKind.ClaimAnswer,
+    FrameKind.ClaimResponse,
     FrameKind.Yield,
     FrameKind.Announce,
     FrameKind.AllAnnounced,
     FrameKind.Release,
     FrameKind.Settled,
     FrameKind.Question,
-    FrameKind.QuestionAnswer
+    FrameKind.QuestionResponse
   ]
   readonly table: DirectoryTable
   readonly view: DirectoryView
@@ -122,7 +122,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     return token !== undefined && token > this.sureFrom && !this.doubted.has(clientId)
   }
 
-  /** Returns true while a claim of this node is not answered. The session may arrive before the answer. */
+  /** Returns true while a claim of this node has no response yet. The session may arrive before the response. */
   isClaiming(clientId: string): boolean {
     return this.claims.has(clientId)
   }
@@ -164,7 +164,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     }
     this.options.onFound?.()
     const token = this.options.clock.next()
-    this.answer(claim, token, this.self)
+    this.respond(claim, token, this.self)
     this.yielding({ clientId, token, to: claimant, wanted })
   }
 
@@ -182,7 +182,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     const { clientId, member, wanted } = claim
     if (member === this.self) return this.ask({ clientId, claimant: this.self, request, wanted })
     if (this.frames.send(member, FrameKind.Claim, writeClaim({ request, clientId, wanted }))) return
-    this.answerHere(request)
+    this.respondHere(request)
   }
 
   /** The session is here, or this node continues without it. The next claim may be served. */
@@ -255,28 +255,28 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
 
   // --- the user of a session ---------------------------------------------------------------------------------------
 
-  /** The question goes through the responsible member. The answer is yes if no node with the session can be reached. */
+  /** The question goes through the responsible member. The result is yes if no node with the session can be reached. */
   private askAboutUser(question: Question, node: string): void {
     if (node === this.self) this.onQuestion(question)
-    else if (!this.frames.send(node, FrameKind.Question, writeQuestion(question))) this.answerQuestion(question, true)
+    else if (!this.frames.send(node, FrameKind.Question, writeQuestion(question))) this.sendVerdict(question, true)
   }
 
   private onQuestion(question: Question): void {
     const { claimant, clientId, mark, passedOn } = question
     if (passedOn || this.holds(clientId)) {
-      return this.options.authorizeUser(clientId, mark, (may) => this.answerQuestion(question, may))
+      return this.options.authorizeUser(clientId, mark, (may) => this.sendVerdict(question, may))
     }
     // Like a claim, the question waits until a node has announced the session.
     this.waitingClaims.whenKnown(clientId, claimant, () => {
       const holder = this.table.holder(clientId) ?? this.self
-      if (holder === this.self || holder === claimant || !this.reachable(holder)) this.answerQuestion(question, true)
+      if (holder === this.self || holder === claimant || !this.reachable(holder)) this.sendVerdict(question, true)
       else this.askAboutUser({ ...question, passedOn: true }, holder)
     })
   }
 
-  private answerQuestion({ claimant, request }: Question, may: boolean): void {
+  private sendVerdict({ claimant, request }: Question, may: boolean): void {
     if (claimant === this.self) this.onUserChecked(request, may)
-    else this.frames.send(claimant, FrameKind.QuestionAnswer, writeQuestionAnswer(request, may))
+    else this.frames.send(claimant, FrameKind.QuestionResponse, writeQuestionResponse(request, may))
   }
 
   private onUserChecked(request: number, may: boolean): void {
@@ -286,10 +286,10 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
 
   // --- orders of the table -----------------------------------------------------------------------------------------
 
-  answer(claim: Claim, token: number, from: string): void {
+  respond(claim: Claim, token: number, from: string): void {
     const { claimant, clientId, request } = claim
-    if (claimant === this.self) return this.answered({ request, clientId, token, from }, this.self)
-    this.frames.send(claimant, FrameKind.ClaimAnswer, writeAnswer({ request, clientId, token, from }))
+    if (claimant === this.self) return this.onResponse({ request, clientId, token, from }, this.self)
+    this.frames.send(claimant, FrameKind.ClaimResponse, writeResponse({ request, clientId, token, from }))
   }
 
   yieldTo(holder: string, clientId: string, token: number, to: string, wanted: Wanted): void {
@@ -339,17 +339,17 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
         return this.onSearch({ ...readClaim(body), claimant: peer.name })
       case FrameKind.SearchAgain:
         return this.claims.searchAgain(readClaim(body).request)
-      case FrameKind.ClaimAnswer: {
-        const { clientId, from, request, token } = readAnswer(body)
-        this.answered({ request, clientId, token, from }, peer.name)
-        // The responsible member does not know of an answer to a search.
+      case FrameKind.ClaimResponse: {
+        const { clientId, from, request, token } = readResponse(body)
+        this.onResponse({ request, clientId, token, from }, peer.name)
+        // The responsible member does not know of a response to a search.
         if (token > 0 && peer.name !== this.memberFor(clientId)) this.announce(clientId)
         return
       }
       case FrameKind.Question:
         return this.onQuestion(readQuestion(body))
-      case FrameKind.QuestionAnswer: {
-        const { may, request } = readQuestionAnswer(body)
+      case FrameKind.QuestionResponse: {
+        const { may, request } = readQuestionResponse(body)
         return this.onUserChecked(request, may)
       }
       case FrameKind.Yield:
@@ -412,8 +412,8 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     this.reassigned.lookAtAll()
   }
 
-  /** `by` is the node that has answered. */
-  private answered({ clientId, from, request, token }: Answer, by: string): void {
+  /** `by` is the node that has responded. */
+  private onResponse({ clientId, from, request, token }: ClaimResponse, by: string): void {
     const claim = this.claims.take(request)
     if (token > 0) {
       this.options.clock.observe(token)
@@ -432,8 +432,8 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
       return claim.done({ token, from })
     }
     if (token === 0) return
-    // The answer is too late, and this node has continued without it. If the former holder still sends its session, it
-    // is merged.
+    // The response is too late, and this node has continued without it. If the former holder still sends its session,
+    // it is merged.
     this.settled(clientId, token)
     // That node may not be responsible any more. Its table still waits for the move.
     if (by !== this.memberFor(clientId)) this.saySettled(clientId, token, by)
@@ -443,13 +443,13 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   }
 
   /** The member cannot be asked. This node serves the client, and announces the session when it can. */
-  answerHere(request: number): void {
+  respondHere(request: number): void {
     const claim = this.claims.get(request)
     if (claim === undefined) return
-    if (claim.member !== "") this.claims.unanswered++
+    if (claim.member !== "") this.claims.timedOut++
     const { clientId } = claim
     const token = this.options.clock.next()
-    this.answered({ request, clientId, token, from: "" }, this.self)
+    this.onResponse({ request, clientId, token, from: "" }, this.self)
     this.announce(clientId)
   }
 

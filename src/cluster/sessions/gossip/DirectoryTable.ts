@@ -1,8 +1,8 @@
 // The table of the member that is responsible for a client id. It says which node has the session, and with which
-// token. A plain state machine that sends its answers and orders through `DirectoryOrders` (Directory.ts). Invariants:
-// the tokens of a client id only grow. A client id has at most one move at a time. When the move ends, the newest
-// waiting claim is granted, the older ones are superseded, and then merges follow. An entry is void at once if its node
-// has gone or did not announce it again. `sweep` removes void entries later, in slices.
+// token. A plain state machine that sends its responses and orders through `DirectoryOrders` (Directory.ts).
+// Invariants: the tokens of a client id only grow. A client id has at most one move at a time. When the move ends, the
+// newest waiting claim is granted, the older ones are superseded, and then merges follow. An entry is void at once if
+// its node has gone or did not announce it again. `sweep` removes void entries later, in slices.
 import { invariant } from "../../../otp/invariant.ts"
 import type { HybridClock } from "../../HybridClock.ts"
 import { Wanted } from "../orderFrames.ts"
@@ -17,10 +17,10 @@ export interface Claim {
 
 export interface DirectoryOrders {
   /**
-   * Answers a claim. `from` is the node that sends the session, or "" if there is none. The claimant reports the end of
-   * the move (`settled`). Token 0: a newer claim has replaced this one.
+   * Responds to a claim. `from` is the node that sends the session, or "" if there is none. The claimant reports the
+   * end of the move (`settled`). Token 0: a newer claim has replaced this one.
    */
-  answer(claim: Claim, token: number, from: string): void
+  respond(claim: Claim, token: number, from: string): void
   /** Orders the holder to send its session to `to`. */
   yieldTo(holder: string, clientId: string, token: number, to: string, wanted: Wanted): void
   /** Returns true if there is a link to the node, or if it is this node. */
@@ -108,7 +108,7 @@ export class DirectoryTable {
     const older = move.waiting.find(({ claimant }) => claimant === claim.claimant)
     if (older !== undefined) {
       move.waiting = move.waiting.filter((one) => one !== older)
-      this.orders.answer(older, 0, "")
+      this.orders.respond(older, 0, "")
     }
     move.waiting.push(claim)
   }
@@ -163,7 +163,7 @@ export class DirectoryTable {
     this.forgetBefore(this.holderOf(node))
   }
 
-  /** The node does not answer any more. When it is back, it announces its sessions again. */
+  /** The node does not respond any more. When it is back, it announces its sessions again. */
   nodeGone(node: string, now: number): void {
     const holder = this.holderOf(node)
     holder.generation++
@@ -172,7 +172,7 @@ export class DirectoryTable {
   }
 
   /**
-   * Without a link, the node cannot report the end of a move or get answers to its claims. When it is back, it
+   * Without a link, the node cannot report the end of a move or get responses to its claims. When it is back, it
    * announces its sessions again.
    */
   linkDown(node: string, now: number): void {
@@ -235,7 +235,7 @@ export class DirectoryTable {
   private finish(clientId: string, move: Move, now: number): void {
     this.moves.delete(clientId)
     const newest = move.waiting.pop()
-    for (const older of move.waiting) this.orders.answer(older, 0, "")
+    for (const older of move.waiting) this.orders.respond(older, 0, "")
     if (newest !== undefined) this.grant(newest, now)
     // The first rival may start a move. Then the others wait for its end.
     for (const [node, token] of move.rivals) this.announce(clientId, node, token, now)
@@ -247,7 +247,7 @@ export class DirectoryTable {
     const token = this.clock.next()
     this.enter(clientId, claimant, token, token)
     if (former === undefined || former === claimant || !this.orders.reachable(former)) {
-      return this.orders.answer(claim, token, "")
+      return this.orders.respond(claim, token, "")
     }
     this.move(clientId, former, { to: claimant, token, wanted, now }, claim)
   }
@@ -269,9 +269,9 @@ export class DirectoryTable {
       waiting: [],
       rivals: new Map()
     })
-    // The answer goes before the order, so that the claimant expects the session when it arrives. The move must be in
-    // the table before the answer. If this node has abandoned its own claim, the answer ends the move at once.
-    if (claim !== undefined) this.orders.answer(claim, token, from)
+    // The response goes before the order, so that the claimant expects the session when it arrives. The move must be in
+    // the table before the response. If this node has abandoned its own claim, the response ends the move at once.
+    if (claim !== undefined) this.orders.respond(claim, token, from)
     this.orders.yieldTo(from, clientId, token, to, wanted)
   }
 }

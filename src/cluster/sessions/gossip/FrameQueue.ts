@@ -1,4 +1,4 @@
-// Sends frames of the directory that are not repeated later: answers, orders and releases. If the queue of a peer is
+// Sends frames of the directory that are not repeated later: responses, orders and releases. If the queue of a peer is
 // full, its frames wait here, and later frames queue behind them. Plain code in the cluster's turns.
 // Invariants: while its link is up, a peer gets the frames in the order in which they were sent. At most `mostWaiting`
 // frames wait for one peer. Further frames are dropped and counted.

@@ -1,7 +1,7 @@
-// The ownership without a database. One member is responsible for each client id, and answers the claims (Directory.ts).
-// If it does not answer, this node serves the client alone, and two sessions are merged later (../reconcile/).
-// The registry calls the methods of RemoteSessions in its own turn. They read, or post their work, except that
-// `attached` and `ended` first note their change. All other code runs in the cluster's turns.
+// The ownership without a database. One member is responsible for each client id, and responds to the claims
+// (Directory.ts). If it does not respond, this node serves the client alone, and two sessions are merged later
+// (../reconcile/). The registry calls the methods of RemoteSessions in its own turn. They read, or post their work,
+// except that `attached` and `ended` first note their change. All other code runs in the cluster's turns.
 import { isSuperseded, isTooLateToSearch } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
@@ -22,10 +22,10 @@ import { UnlistedSessions } from "./UnlistedSessions.ts"
 /** How often one CONNECT follows a session that other claims take away. */
 const mostSearches = 4
 /**
- * A complete session waits this long for the answer to a claim, in ms. The responsible member may hold that answer back
- * until this same move has ended.
+ * A complete session waits this long for the response to a claim, in ms. The responsible member may hold that response
+ * back until this same move has ended.
  */
-const answerMillis = 500
+const responseMillis = 500
 
 const confirmationKinds = [FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
 
@@ -52,7 +52,7 @@ export class GossipOwnership implements Ownership {
   /** Client ids whose sessions have ended, but the directory does not know it yet. */
   private readonly ending = new Set<string>()
   /** The tokens of moves that have continued while a claim for their client id was open. */
-  private readonly unanswered = new Map<string, number>()
+  private readonly pending = new Map<string, number>()
 
   constructor(takeover: Takeover, options: GossipOwnershipOptions) {
     this.takeover = takeover
@@ -80,7 +80,7 @@ export class GossipOwnership implements Ownership {
       sessions,
       directory,
       arrivals: takeover.arrivals,
-      answer: (peer, question, isWanted) =>
+      respond: (peer, question, isWanted) =>
         takeover.signal(isWanted ? FrameKind.SessionWanted : FrameKind.SessionUnwanted, { ...question, peer })
     })
     this.unlisted = new UnlistedSessions({
@@ -149,14 +149,14 @@ export class GossipOwnership implements Ownership {
     if (isSuperseded(this.options.reconciler ?? null, claim)) return done({ _tag: "Superseded" })
     if (this.resumptions?.admits(claim) === false) return
     const { directory } = this
-    const { unanswered } = directory.claims
+    const { timedOut } = directory.claims
     directory.claim(clientId, resume ? Wanted.State : Wanted.End, mark, (granted) => {
-      if (granted.token > 0 && directory.claims.unanswered > unanswered) this.unsettle()
-      this.answered({ ...claim, searches: 0 }, granted)
+      if (granted.token > 0 && directory.claims.timedOut > timedOut) this.unsettle()
+      this.onResponse({ ...claim, searches: 0 }, granted)
     })
   }
 
-  private answered(search: Search, granted: Granted): void {
+  private onResponse(search: Search, granted: Granted): void {
     if (granted.refused === true) return search.done({ _tag: "Refused" })
     if (granted.token === 0) return search.done({ _tag: "Superseded" })
     this.awaitSession(search.clientId, granted, (outcome, token) => {
@@ -166,16 +166,16 @@ export class GossipOwnership implements Ownership {
   }
 
   private awaitSession(clientId: string, { from, token }: Granted, onArrival: OnArrival): void {
-    if (this.unanswered.get(clientId) === token) onArrival("none", token)
+    if (this.pending.get(clientId) === token) onArrival("none", token)
     else this.takeover.arrivals.granted(clientId, token, from, onArrival)
   }
 
   private arrived(search: Search, { from, token }: Granted, state: SessionState | null): void {
     const { directory, takeover } = this
     const { clientId, done, searches } = search
-    const searchAnswered = (granted: Granted) => this.answered({ ...search, searches: searches + 1 }, granted)
+    const onSearched = (granted: Granted) => this.onResponse({ ...search, searches: searches + 1 }, granted)
     const isSearching = this.needsSearch(search, from, state) &&
-      directory.claims.search(clientId, Wanted.State, searchAnswered)
+      directory.claims.search(clientId, Wanted.State, onSearched)
     if (!isSearching && state !== null && state.row.outdated !== true) {
       const installed = (batch: number) => this.installed({ clientId, token, peer: state.from.node }, batch)
       return done({ _tag: "Granted", token, state, from, installed })
@@ -203,7 +203,7 @@ export class GossipOwnership implements Ownership {
   private needsSearch(search: Search, from: string, state: SessionState | null): boolean {
     const { clientId, mark, resume, searches } = search
     const isMissing = state === null || state.row.outdated === true || this.hasSuccessor(search, state)
-    // The node that has answered a search may have given the session to another claimant first.
+    // The node that has responded to a search may have given the session to another claimant first.
     const hasTries = searches === 0 || (from !== "" && searches < mostSearches)
     const maySearch = hasTries && (state !== null || !isTooLateToSearch(this.options.reconciler ?? null, search))
     return isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
@@ -246,12 +246,12 @@ export class GossipOwnership implements Ownership {
     return this.orders.decide(order)
   }
 
-  /** A complete session waits for the answer to a claim, because it may be the session that was claimed. */
+  /** A complete session waits for the response to a claim, because it may be the session that was claimed. */
   decideArrival({ clientId, isAwaited, token, waitedMillis }: ArrivedSession): "wait" | "complete" {
     const { directory } = this
     if (isAwaited || !directory.isClaiming(clientId) || token <= directory.tokenOf(clientId)) return "complete"
-    if (waitedMillis < answerMillis) return "wait"
-    this.unanswered.set(clientId, token)
+    if (waitedMillis < responseMillis) return "wait"
+    this.pending.set(clientId, token)
     return "complete"
   }
 
@@ -301,7 +301,7 @@ export class GossipOwnership implements Ownership {
     if (kind !== FrameKind.SessionWanted && kind !== FrameKind.SessionUnwanted) {
       return this.directory.receive(peer, kind, bytes)
     }
-    this.orders.answered({ ...readSignal(bytes), peer: peer.name }, kind === FrameKind.SessionWanted)
+    this.orders.onResponse({ ...readSignal(bytes), peer: peer.name }, kind === FrameKind.SessionWanted)
   }
 
   linkUp(peer: Peer): void {
@@ -322,8 +322,8 @@ export class GossipOwnership implements Ownership {
 
   tick(now: number): void {
     this.directory.tick(now)
-    for (const clientId of this.unanswered.keys()) {
-      if (!this.directory.isClaiming(clientId)) this.unanswered.delete(clientId)
+    for (const clientId of this.pending.keys()) {
+      if (!this.directory.isClaiming(clientId)) this.pending.delete(clientId)
     }
     this.confirmations.look()
     this.resumptions?.tick(now)

@@ -22,8 +22,8 @@ export class Orders {
   private readonly options: OrdersOptions
   /** The token of the connection that the other node was asked about. */
   private readonly askedAbout = new WeakMap<Order, number>()
-  /** Whether the other node still wants the session. It holds only while the answer is handled. */
-  private readonly answers = new Map<Order, boolean>()
+  /** Whether the other node still wants the session. It holds only while the response is handled. */
+  private readonly responses = new Map<Order, boolean>()
 
   constructor(options: OrdersOptions) {
     this.options = options
@@ -36,27 +36,27 @@ export class Orders {
       this.tellNewer(order)
       return "overruled"
     }
-    if (!this.answers.has(order) && this.askIfDoubtful(order)) return "doubtful"
+    if (!this.responses.has(order) && this.askIfDoubtful(order)) return "doubtful"
     if (wanted === Wanted.Merge) this.cancelOutdatedWill(clientId)
     directory.gaveUp(clientId)
     return wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link"
   }
 
-  /** The other node has answered whether it still wants the session. */
-  answered({ clientId, peer, token }: MoveName, isWanted: boolean): void {
+  /** The other node has said whether it still wants the session. */
+  onResponse({ clientId, peer, token }: MoveName, isWanted: boolean): void {
     const { departures } = this.options.takeover
     for (const order of departures.asking(clientId)) {
       if (order.peer !== peer || order.token !== token) continue
-      // The answer does not hold for a later connection.
-      if (this.connectionAtRisk(clientId) === this.askedAbout.get(order)) this.answers.set(order, isWanted)
-      departures.answered(order)
-      this.answers.delete(order)
+      // The response does not hold for a later connection.
+      if (this.connectionAtRisk(clientId) === this.askedAbout.get(order)) this.responses.set(order, isWanted)
+      departures.onResponse(order)
+      this.responses.delete(order)
     }
   }
 
   private isOverruled(order: Order): boolean {
     const { clientId, token, wanted } = order
-    const sparesClient = wanted === Wanted.Idle || this.answers.get(order) === false
+    const sparesClient = wanted === Wanted.Idle || this.responses.get(order) === false
     if (sparesClient && this.keepIfConnected(clientId)) return true
     // A client may still wait for its session, even if it has connected here after its claim.
     const isClaimed = wanted === Wanted.State || wanted === Wanted.Idle

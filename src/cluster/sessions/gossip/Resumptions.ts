@@ -26,7 +26,7 @@ const meetMillis = 10_000
 const sessionQuery = requestKind<{ readonly clientId: string; readonly absent: ReadonlyArray<string> }, boolean>(
   "roll call",
   {
-    frames: shortFrames(FrameKind.SessionQuery, FrameKind.SessionQueryAnswer),
+    frames: shortFrames(FrameKind.SessionQuery, FrameKind.SessionQueryResponse),
     request: {
       write: ({ absent, clientId }) => new BodyWriter().text(clientId).texts(absent).written(),
       read: (bytes) => {
@@ -64,7 +64,7 @@ export class Resumptions {
   constructor(options: ResumptionsOptions) {
     this.options = options
     options.requests.serveAtOnce(sessionQuery, ({ absent, clientId }, respond) => {
-      respond(this.answerQuery(clientId) || absent.some((name) => options.bus.peers.has(name)))
+      respond(this.queryResponse(clientId) || absent.some((name) => options.bus.peers.has(name)))
     })
   }
 
@@ -139,7 +139,7 @@ export class Resumptions {
   /** True if the session may be where a session query does not find it. */
   private mayBeOutOfSight(clientId: string): boolean {
     const { bus, directory, members, takeover } = this.options
-    // A peer of an earlier release answers no session query, so the directory has to know its sessions.
+    // A peer of an earlier release responds to no session query, so the directory has to know its sessions.
     const isKnown = (peer: string) => members.takesPart(peer) || directory.view.hasAnnounced(peer)
     return members.holderOf(clientId) !== undefined || takeover.isMoving(clientId) ||
       ![...bus.peers.keys()].every(isKnown)
@@ -159,7 +159,7 @@ export class Resumptions {
     serve()
   }
 
-  private answerQuery(clientId: string): boolean {
+  private queryResponse(clientId: string): boolean {
     const { directory, takeover } = this.options
     if (!this.isResumable(clientId)) return takeover.isMoving(clientId)
     // The next attempt finds the session only if the directory lists it.

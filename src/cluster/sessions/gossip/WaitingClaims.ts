@@ -51,7 +51,7 @@ export class WaitingClaims {
     if (this.waiting.length === 0) return
     const { claimMillis, now } = this.options
     const at = now()
-    // The answer has to arrive before the claimant stops waiting.
+    // The response has to arrive before the claimant stops waiting.
     const most = at - this.heardAt < progressMillis ? Math.max(waitMillis, claimMillis * 0.9) : waitMillis
     const isComplete = this.haveAllAnnounced
     const { waiting } = this

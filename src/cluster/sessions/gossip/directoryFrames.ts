@@ -9,7 +9,7 @@ export interface Holding {
   readonly token: number
 }
 
-export interface Answer {
+export interface ClaimResponse {
   readonly request: number
   readonly clientId: string
   /** 0: a newer claim has replaced this one. */
@@ -28,10 +28,10 @@ export const readClaim = (bytes: Buffer) => {
   return { request: reader.uint32(), wanted: wantedOf(reader.uint8()), clientId: reader.text() }
 }
 
-export const writeAnswer = ({ clientId, from, request, token }: Answer) =>
+export const writeResponse = ({ clientId, from, request, token }: ClaimResponse) =>
   body.reset().uint32(request).uint64(token).text(from).text(clientId).written()
 
-export const readAnswer = (bytes: Buffer): Answer => {
+export const readResponse = (bytes: Buffer): ClaimResponse => {
   const reader = new BodyReader(bytes)
   return { request: reader.uint32(), token: reader.uint64(), from: reader.text(), clientId: reader.text() }
 }
@@ -56,7 +56,7 @@ export interface Question {
   readonly mark: string
   /**
    * True if the responsible member has passed the question on to the node that has the session. That node always
-   * answers it.
+   * responds to it.
    */
   readonly passedOn: boolean
 }
@@ -75,10 +75,10 @@ export const readQuestion = (bytes: Buffer): Question => {
   }
 }
 
-export const writeQuestionAnswer = (request: number, may: boolean) =>
+export const writeQuestionResponse = (request: number, may: boolean) =>
   body.reset().uint32(request).uint8(may ? 1 : 0).written()
 
-export const readQuestionAnswer = (bytes: Buffer) => {
+export const readQuestionResponse = (bytes: Buffer) => {
   const reader = new BodyReader(bytes)
   return { request: reader.uint32(), may: reader.uint8() === 1 }
 }

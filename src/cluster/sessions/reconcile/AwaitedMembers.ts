@@ -145,7 +145,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
     if (this.settings.waitAfterCrash || this.notice !== undefined) this.store(name)
     // The absences go first, so a peer that knows of this node's part has them too.
     for (const absence of this.absences.values()) this.tell(name, absence)
-    // This node may be gone before the peer answers. The peer would take that for a crash.
+    // This node may be gone before the peer responds. The peer would take that for a crash.
     if (this.notice !== undefined) this.tell(name, this.notice)
     this.frames.send(name, FrameKind.AwaitsMembers, empty)
   }

@@ -1,5 +1,5 @@
 // After its start and after a pause of its process, a node asks its peers for the connection records that it has
-// missed. Until they have answered, it publishes no will, and neither resumes a session nor gives one away.
+// missed. Until they have responded, it publishes no will, and neither resumes a session nor gives one away.
 // Invariant: a resync ends after `longestMillis`, so a node without peers still serves its clients.
 import { tickMillisAt } from "../../../config/crowding.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
@@ -17,7 +17,7 @@ const rereadMillis = 200
 
 /** The response follows all connection records of the peer. */
 const recordsRequest = requestKind<void, void>("facts", {
-  frames: shortFrames(FrameKind.ConnectionsQuestion, FrameKind.ConnectionsAnswer),
+  frames: shortFrames(FrameKind.ConnectionsQuestion, FrameKind.ConnectionsResponse),
   // The resync ends first.
   limitMillis: 2 * longestMillis,
   isUrgent: true
@@ -31,20 +31,20 @@ export interface ResyncOptions extends ClusterContext {
 export class Resync implements BusPart {
   readonly kinds = []
   private readonly options: ResyncOptions
-  /** Numbers the resyncs, because an answer from before a pause does not count. */
+  /** Numbers the resyncs, because a response from before a pause does not count. */
   private round = 0
   /** 0: there is no resync. Infinity: its time runs from the next tick. */
   private endsAt = Infinity
   private tickedAt = Infinity
   private pause = { from: 0, until: -Infinity }
-  private readonly answered = new Set<string>()
+  private readonly responded = new Set<string>()
   /** The responses that wait until their peers have all connection records. */
   private readonly owed = new Map<string, () => void>()
   private waiting: Array<() => void> = []
 
   constructor(options: ResyncOptions) {
     this.options = options
-    options.requests.serveAtOnce(recordsRequest, (_, respond, peer) => this.answer(peer, respond))
+    options.requests.serveAtOnce(recordsRequest, (_, respond, peer) => this.respond(peer, respond))
   }
 
   get isOpen(): boolean {
@@ -88,16 +88,16 @@ export class Resync implements BusPart {
     this.noticePause()
     // A node without links has nobody to ask after a pause.
     this.tickedAt = this.options.bus.peers.size > 0 ? now : Infinity
-    for (const [peer, respond] of this.owed) this.answer(peer, respond)
+    for (const [peer, respond] of this.owed) this.respond(peer, respond)
     if (this.endsAt === Infinity) this.endsAt = now + longestMillis
-    if (this.endsAt > 0 && (now >= this.endsAt || this.hasAllAnswers)) this.end()
+    if (this.endsAt > 0 && (now >= this.endsAt || this.hasAllResponses)) this.end()
   }
 
-  private get hasAllAnswers(): boolean {
-    const { answered, options: { absences, bus, members } } = this
-    if (answered.size === 0 && absences.missesMembers) return false
-    return [...bus.peers.keys()].every((name) => answered.has(name)) &&
-      [...absences.absent].every((name) => answered.has(name) || members.status(name) === "dead")
+  private get hasAllResponses(): boolean {
+    const { responded, options: { absences, bus, members } } = this
+    if (responded.size === 0 && absences.missesMembers) return false
+    return [...bus.peers.keys()].every((name) => responded.has(name)) &&
+      [...absences.absent].every((name) => responded.has(name) || members.status(name) === "dead")
   }
 
   /** Sockets are read before the first tick after a pause. So each question about the resync checks the time. */
@@ -108,12 +108,12 @@ export class Resync implements BusPart {
     this.pause = { from: this.tickedAt + tickMillisAt(slowdown), until: now() }
     this.tickedAt = this.endsAt = Infinity
     this.round++
-    this.answered.clear()
+    this.responded.clear()
     for (const peer of bus.peers.values()) this.ask(peer)
   }
 
   private ask(peer: Peer): void {
-    if (!reconciles(peer)) return void this.answered.add(peer.name)
+    if (!reconciles(peer)) return void this.responded.add(peer.name)
     const { round } = this
     this.options.requests.send(recordsRequest, peer.name, undefined, (result) => {
       if ("response" in result) this.onResponse(peer.name, round)
@@ -122,11 +122,11 @@ export class Resync implements BusPart {
 
   private onResponse(peer: string, round: number): void {
     if (!this.isOpen || round !== this.round) return
-    this.answered.add(peer)
-    if (this.hasAllAnswers) this.end()
+    this.responded.add(peer)
+    if (this.hasAllResponses) this.end()
   }
 
-  private answer(peer: string, respond: () => void): void {
+  private respond(peer: string, respond: () => void): void {
     if (!this.options.records.hasSentAll(peer)) return void this.owed.set(peer, respond)
     this.owed.delete(peer)
     respond()

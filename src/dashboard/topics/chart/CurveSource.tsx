@@ -18,7 +18,7 @@ interface Props extends ChartedField {
 const mostLivePoints = 20_000
 
 export const LiveCurve = ({ field, report, topic }: Props) => {
-  const { answer: { error, value }, values } = useValues(topic, true)
+  const { response: { error, value }, values } = useValues(topic, true)
   const points = useRef(new Map<string, Point>()).current
   useEffect(() => {
     if (value === undefined && error === undefined) return

@@ -17,7 +17,7 @@ const meanText = ({ max, mean, min }: Point): string => {
 
 export interface Entry {
   readonly field: ChartedField
-  /** Undefined until the broker has answered. */
+  /** Undefined until the broker has responded. */
   readonly curve: Curve | undefined
   readonly axis: Axis | undefined
 }

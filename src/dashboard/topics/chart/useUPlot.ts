@@ -2,17 +2,17 @@
 import { useEffect, useState } from "preact/hooks"
 import type uPlot from "uplot"
 import { messageOf } from "../../state/api.ts"
-import type { Answer } from "../../state/live.ts"
+import type { Fetched } from "../../state/live.ts"
 
 export type UPlot = typeof uPlot
 
-export const useUPlot = (): Answer<UPlot> => {
-  const [answer, setAnswer] = useState<Answer<UPlot>>({})
+export const useUPlot = (): Fetched<UPlot> => {
+  const [response, setResponse] = useState<Fetched<UPlot>>({})
   useEffect(() => {
     import(new URL("dashboard/uplot.js", location.href).href).then(
-      (module: { readonly default: UPlot }) => setAnswer({ value: module.default }),
-      (error: unknown) => setAnswer({ error: messageOf(error) })
+      (module: { readonly default: UPlot }) => setResponse({ value: module.default }),
+      (error: unknown) => setResponse({ error: messageOf(error) })
     )
   }, [])
-  return answer
+  return response
 }

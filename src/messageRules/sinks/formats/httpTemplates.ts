@@ -11,7 +11,7 @@ const percent = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex"
 const inUrl = (value: Value): string =>
   value instanceof Uint8Array ? percent(value) : encodeURIComponent(exactText(value))
 
-/** Servers end the connection of a longer request without an answer, which would look like an outage. */
+/** Servers end the connection of a longer request without a response, which would look like an outage. */
 const longestHead = 60_000
 
 const withinHead = (text: string): string => {

@@ -3,7 +3,7 @@ import type { Budget } from "../Budget.ts"
 import { integerValue } from "../numbers.ts"
 import type { Literals } from "../RuleFunction.ts"
 import { textOrBytes } from "../Value.ts"
-import { type Answer, define, type Functions, optional, overloaded, type Parameter } from "./define.ts"
+import { define, type Functions, type MaybeValue, optional, overloaded, type Parameter } from "./define.ts"
 import { bytes, count, oneOf } from "./parameters.ts"
 
 /** Bits that do not fill their last byte. Zeros stand before them, so they are whole bytes for all other functions. */
@@ -67,7 +67,11 @@ interface Field {
 }
 
 /** As in EMQX, a field that reaches beyond the end consists of the bits that are there. */
-const fieldOf = (from: Bits, { isLittle, isSigned, length: wanted, start, type }: Field, budget: Budget): Answer => {
+const fieldOf = (
+  from: Bits,
+  { isLittle, isSigned, length: wanted, start, type }: Field,
+  budget: Budget
+): MaybeValue => {
   if (start > sizeOf(from)) return undefined
   const length = Math.min(wanted, sizeOf(from) - start + 1)
   budget.spend(100 + length)

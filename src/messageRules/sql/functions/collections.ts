@@ -3,7 +3,7 @@ import { type Budget, partSteps } from "../Budget.ts"
 import { isNumeric } from "../numbers.ts"
 import type { Scope } from "../Scope.ts"
 import { areEqual, isList, lengthOf, newMap, partOf, setPart, type Value, type ValueMap } from "../Value.ts"
-import { type Answer, define, type Functions, lookup, optional, overloaded, type Parameter } from "./define.ts"
+import { define, type Functions, lookup, type MaybeValue, optional, overloaded, type Parameter } from "./define.ts"
 import { anything, count, list, map, position, text } from "./parameters.ts"
 
 /** Unlike `=`, this tells a number from its text. */
@@ -26,10 +26,10 @@ const keysOf = (from: ValueMap, budget: Budget): ReadonlyArray<string> => {
   return names.sort()
 }
 
-export const elementAt = (from: ReadonlyArray<Value>, at: number): Answer => partOf(from, at)
+export const elementAt = (from: ReadonlyArray<Value>, at: number): MaybeValue => partOf(from, at)
 
 /** A text along the path is read as JSON. */
-export const valueBy = (path: ReadonlyArray<string>, from: Answer, scope: Scope): Answer => {
+export const valueBy = (path: ReadonlyArray<string>, from: MaybeValue, scope: Scope): MaybeValue => {
   let found = from
   for (const name of path) {
     const inner = map.read(found, scope)
@@ -81,7 +81,7 @@ const nthOfList = define([position, list], ([at, from]) => elementAt(from, at), 
 const listThenNth = define([list, position], ([from, at]) => elementAt(from, at), lookup)
 
 /** `nth(list, n)` works too. */
-const nthFor = ([a, b]: ReadonlyArray<Answer>) => {
+const nthFor = ([a, b]: ReadonlyArray<MaybeValue>) => {
   const isSecondPosition = isNumeric(b) || (typeof b === "string" && /^-?\d{1,15}$/.test(b))
   return isList(a) || (isSecondPosition && !isNumeric(a)) ? listThenNth : nthOfList
 }

@@ -3,19 +3,19 @@ import { type Budget, partSteps } from "../Budget.ts"
 import { Decimal, doubleOf, isNumeric } from "../numbers.ts"
 import { isList, isMap, textOrBytes, type Value } from "../Value.ts"
 import { asStrings, type Binary, jsonText } from "./binary.ts"
-import { type Answer, define, type Functions, lookup, ofAny, optional, overloaded } from "./define.ts"
+import { define, type Functions, lookup, type MaybeValue, ofAny, optional, overloaded } from "./define.ts"
 import { compactText, fixedText } from "./floatText.ts"
 import { wholeBy } from "./math.ts"
 import { anything, binary, count, double, list, map, numeric } from "./parameters.ts"
 
-export const isInteger = (value: Answer): boolean =>
+export const isInteger = (value: MaybeValue): boolean =>
   Number.isSafeInteger(value) || typeof value === "bigint" || (value instanceof Decimal && /^-?\d+$/.test(value.text))
 
 /** Writing a double with a fixed number of decimals takes about this many steps, and more for many digits. */
 const floatSteps = (value: number, decimals: number): number => decimals > 18 || Math.abs(value) > 2 ** 53 ? 6000 : 300
 
 /** The text that EMQX makes of a value. */
-export const stringOf = (value: Answer, budget: Budget): Binary => {
+export const stringOf = (value: MaybeValue, budget: Budget): Binary => {
   if (typeof value === "string" || value instanceof Uint8Array) return value
   if (isList(value) || isMap(value)) return jsonText(value, budget)
   if (!isNumeric(value) || isInteger(value)) return String(value)
@@ -29,7 +29,7 @@ export const stringOf = (value: Answer, budget: Budget): Binary => {
 }
 
 /** Joins the texts of values. Bytes stay bytes. */
-export const concatenated = (values: ReadonlyArray<Answer>, budget: Budget, separator: Binary = ""): Binary => {
+export const concatenated = (values: ReadonlyArray<MaybeValue>, budget: Budget, separator: Binary = ""): Binary => {
   budget.spend(values.length * (partSteps * 2 + separator.length))
   const parts = values.map((value) => {
     const part = stringOf(value, budget)
@@ -41,10 +41,10 @@ export const concatenated = (values: ReadonlyArray<Answer>, budget: Budget, sepa
   return back(strings.join(between))
 }
 
-const is = (test: (value: Answer) => boolean) => ({ ...ofAny(1, 1, ([value]) => test(value)), ...lookup })
+const is = (test: (value: MaybeValue) => boolean) => ({ ...ofAny(1, 1, ([value]) => test(value)), ...lookup })
 
 /** A list holds null for a missing value. */
-const firstThat = (isPresent: (value: Answer) => boolean) => ({
+const firstThat = (isPresent: (value: MaybeValue) => boolean) => ({
   ...ofAny(1, 64, (values, { budget }) => {
     const [only] = values
     if (values.length > 1 || !isList(only)) return values.find(isPresent)

@@ -4,14 +4,14 @@ import type { ExactFunction, Literals } from "../RuleFunction.ts"
 import type { Scope } from "../Scope.ts"
 import { textOf, type Value } from "../Value.ts"
 
-/** Undefined: the value is missing, or a function has no answer. */
-export type Answer = Value | undefined
+/** Undefined: the value is missing, or a function has no result. */
+export type MaybeValue = Value | undefined
 
 export interface Parameter<T> {
   /** Completes "… must be", as in "a number". */
   readonly wanted: string
   /** Undefined: the value does not fit. There is no scope while the rule is read. */
-  readonly read: (value: Answer, scope?: Scope) => T | undefined
+  readonly read: (value: MaybeValue, scope?: Scope) => T | undefined
   /** True for a unit, a position and the like, in contrast to the data that the function works on. */
   readonly isOption?: boolean
   /** Stands in for an argument that the call leaves out. */
@@ -42,10 +42,10 @@ const wrongConstant = (parameters: ReadonlyArray<Parameter<unknown>>, literals: 
   return undefined
 }
 
-/** The function has no answer if an argument does not fit its parameter. */
+/** The function has no result if an argument does not fit its parameter. */
 export const define = <const P extends ReadonlyArray<Parameter<unknown>>>(
   parameters: P,
-  body: (values: Arguments<P>, scope: Scope) => Answer,
+  body: (values: Arguments<P>, scope: Scope) => MaybeValue,
   traits: Traits = {}
 ): ExactFunction => ({
   ...traits,

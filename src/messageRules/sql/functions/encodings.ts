@@ -5,7 +5,7 @@ import { RuleLimit } from "../Budget.ts"
 import { textOrBytes } from "../Value.ts"
 import { jsonText } from "./binary.ts"
 import { bits } from "./bits.ts"
-import { type Answer, define, type Functions, ofAny, optional } from "./define.ts"
+import { define, type Functions, type MaybeValue, ofAny, optional } from "./define.ts"
 import { anything, bytes, oneOf, text } from "./parameters.ts"
 
 const hashing = (algorithm: string) =>
@@ -57,7 +57,7 @@ const decompressing = (decompress: (buffer: Buffer, options: { maxOutputLength: 
 const base64Option = optional(oneOf("urlsafe", "no_padding"), null)
 
 /** Takes both alphabets. The runtime would skip any other character, and so make bytes of every text. */
-const fromBase64 = (string: string, isUnpadded: boolean): Answer => {
+const fromBase64 = (string: string, isUnpadded: boolean): MaybeValue => {
   const compact = string.replace(/[\t\n\r ]+/g, "")
   const padding = compact.endsWith("==") ? 2 : compact.endsWith("=") ? 1 : 0
   const digits = compact.slice(0, compact.length - padding)

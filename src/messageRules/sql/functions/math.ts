@@ -1,11 +1,11 @@
 // The functions of message rules that calculate. Integers stay exact, and other numbers are doubles.
 import { RuleLimit } from "../Budget.ts"
 import { bigintOf, Decimal, doubleOf, integerValue, type Numeric } from "../numbers.ts"
-import { type Answer, define, type Functions, optional, volatile } from "./define.ts"
+import { define, type Functions, type MaybeValue, optional, volatile } from "./define.ts"
 import { count, double, integer, numeric } from "./parameters.ts"
 
 /** Adding 0 turns -0 into 0. */
-const finite = (result: number): Answer => Number.isFinite(result) ? result + 0 : undefined
+const finite = (result: number): MaybeValue => Number.isFinite(result) ? result + 0 : undefined
 
 const ofDouble = (calculate: (x: number) => number) => define([double], ([x]) => finite(calculate(x)))
 
@@ -31,7 +31,7 @@ const shifted = (value: number, digits: number): number => {
   return Number(`${mantissa}e${Number(exponent) + digits}`)
 }
 
-const rounded = (value: Numeric, digits: number): Answer => {
+const rounded = (value: Numeric, digits: number): MaybeValue => {
   if (digits === 0) return wholeBy(halfAwayFromZero, value)
   if (typeof value === "bigint") {
     const unit = 10n ** BigInt(Math.max(0, -digits))
@@ -56,7 +56,7 @@ const dividing = (exactly: (a: bigint, b: bigint) => bigint, roughly: (a: number
 /** No integer of the rules has this many bits. */
 const longestShift = 2048n
 
-const shiftedLeft = (value: bigint, bits: bigint): Answer => {
+const shiftedLeft = (value: bigint, bits: bigint): MaybeValue => {
   if (value === 0n) return 0
   if (bits > longestShift) throw new RuleLimit(`a shift has more than ${longestShift} bits`)
   return integerValue(value << (bits < -longestShift ? -longestShift : bits))

@@ -4,15 +4,15 @@ import { matches, validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { partSteps } from "../Budget.ts"
 import type { Scope } from "../Scope.ts"
 import { dottedPath, elementAt, valueBy } from "./collections.ts"
-import { type Answer, define, type Functions, lookup, optional, volatile } from "./define.ts"
+import { define, type Functions, lookup, type MaybeValue, optional, volatile } from "./define.ts"
 import { splitAt } from "./occurrences.ts"
 import { position, text } from "./parameters.ts"
 
-const fieldOf = (scope: Scope, name: string): Answer => scope.get(name) ?? undefined
+const fieldOf = (scope: Scope, name: string): MaybeValue => scope.get(name) ?? undefined
 
 const field = (name: string) => define([], (_, scope) => fieldOf(scope, name), lookup)
 
-const levelsOf = (topic: Answer, { budget }: Scope): ReadonlyArray<string> | undefined =>
+const levelsOf = (topic: MaybeValue, { budget }: Scope): ReadonlyArray<string> | undefined =>
   typeof topic === "string" ? splitAt(topic, "/", "all", budget) : undefined
 
 export const messageFunctions: Functions = {

@@ -4,7 +4,7 @@ import { bigintOf, doubleOf, type Numeric, numericOf } from "../numbers.ts"
 import type { Scope } from "../Scope.ts"
 import { bytesOf, isList, isMap, numberOf, parseJson, sizeOf, textOf, type Value, type ValueMap } from "../Value.ts"
 import { type Binary, jsonText } from "./binary.ts"
-import type { Answer, Parameter } from "./define.ts"
+import type { MaybeValue, Parameter } from "./define.ts"
 
 /** A missing value is null. */
 export const anything: Parameter<Value> = { wanted: "a value", read: (value) => value ?? null }
@@ -70,7 +70,7 @@ export const bytes: Parameter<Buffer> = {
   }
 }
 
-const structured = (value: Answer, scope: Scope | undefined): Answer => {
+const structured = (value: MaybeValue, scope: Scope | undefined): MaybeValue => {
   if (scope !== undefined) return scope.structured(value ?? null)
   return typeof value === "string" ? parseJson(value) : value
 }

@@ -4,7 +4,7 @@ import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
 import type { Literals } from "../RuleFunction.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
 import { type Binary, byteString } from "./binary.ts"
-import { type Answer, define, type Functions, isConstantCall } from "./define.ts"
+import { define, type Functions, isConstantCall, type MaybeValue } from "./define.ts"
 import { binary } from "./parameters.ts"
 import { compileRegex, longestPattern, mostStates, type Regex } from "../../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../../platform/regex/parseRegex.ts"
@@ -82,7 +82,7 @@ const replacementOf = (template: Binary): Replacement =>
       whole === undefined ? (group === undefined ? Buffer.from(escaped ?? all, "latin1") : Number(group)) : 0
   )
 
-const replaced = (subject: Buffer, search: RegexSearch, replacement: Replacement, budget: Budget): Answer => {
+const replaced = (subject: Buffer, search: RegexSearch, replacement: Replacement, budget: Budget): MaybeValue => {
   let result = Buffer.allocUnsafe(subject.length)
   let length = 0
   const append = (from: Buffer, start: number, end: number): void => {
@@ -109,7 +109,7 @@ const replaced = (subject: Buffer, search: RegexSearch, replacement: Replacement
 }
 
 /** Groups that took no part are empty texts. Those at the end are left out. */
-const groupsOf = (subject: Buffer, { edges }: RegexSearch, budget: Budget): Answer => {
+const groupsOf = (subject: Buffer, { edges }: RegexSearch, budget: Budget): MaybeValue => {
   const groups: Array<Binary> = []
   for (let edge = 2; edge <= edges.findLastIndex((at) => at >= 0); edge += 2) {
     const group = subject.subarray(Math.max(0, edges[edge] as number), Math.max(0, edges[edge + 1] as number))

@@ -6,7 +6,7 @@ import type { Literals } from "../RuleFunction.ts"
 import { isList, isMap } from "../Value.ts"
 import { byteString, chargeWhole, fromByteString } from "./binary.ts"
 import { isInteger, stringOf } from "./conversions.ts"
-import { type Answer, define, type Functions, ofAny } from "./define.ts"
+import { define, type Functions, type MaybeValue, ofAny } from "./define.ts"
 import { decimalText, exponentText, shortestText } from "./floatText.ts"
 import { binary, double, integer, list, text } from "./parameters.ts"
 
@@ -56,7 +56,7 @@ const escapes: ReadonlyMap<string, string> = new Map(
 )
 
 /** Writes a value as a term of Erlang. `~p` shows a text as `<<"ab">>`, and `~w` as `<<97,98>>`. */
-const termOf = (value: Answer, isPretty: boolean, budget: Budget): string => {
+const termOf = (value: MaybeValue, isPretty: boolean, budget: Budget): string => {
   budget.spend(partSteps * 24)
   if (isList(value)) return `[${value.map((element) => termOf(element, isPretty, budget)).join(",")}]`
   if (isMap(value)) {
@@ -99,7 +99,7 @@ const repeatedField = (character: string, control: Control): string | undefined 
   return count > (control.width ?? count) ? undefined : adjusted(character.repeat(count), count, control)
 }
 
-const numberField = (control: Control, [value, prefix = ""]: ReadonlyArray<Answer>): string | undefined => {
+const numberField = (control: Control, [value, prefix = ""]: ReadonlyArray<MaybeValue>): string | undefined => {
   if ("feg".includes(control.letter)) {
     const number = double.read(value)
     return number !== undefined && Number.isFinite(number)
@@ -111,7 +111,7 @@ const numberField = (control: Control, [value, prefix = ""]: ReadonlyArray<Answe
 }
 
 /** Undefined: the value does not fit the control. */
-const fieldOf = (control: Control, values: ReadonlyArray<Answer>, budget: Budget): string | undefined => {
+const fieldOf = (control: Control, values: ReadonlyArray<MaybeValue>, budget: Budget): string | undefined => {
   const { isUnicode, letter, precision, width = precision } = control
   const [value] = values
   budget.spend(controlSteps + (width ?? 0) * 2 + (precision ?? 0) * 8)
@@ -147,7 +147,7 @@ const fieldOf = (control: Control, values: ReadonlyArray<Answer>, budget: Budget
   }
 }
 
-const formatted = (format: string, values: ReadonlyArray<Answer>, budget: Budget): Answer => {
+const formatted = (format: string, values: ReadonlyArray<MaybeValue>, budget: Budget): MaybeValue => {
   let [result, copied, used] = ["", 0, 0]
   // A star takes the number from the values.
   const numberOf = (given: string | undefined): number | undefined =>
@@ -170,7 +170,7 @@ const formatted = (format: string, values: ReadonlyArray<Answer>, budget: Budget
 }
 
 /** `given` is the number of values, if the rule shows it. */
-const formatWarning = (format: Answer, given: number | undefined): string | undefined => {
+const formatWarning = (format: MaybeValue, given: number | undefined): string | undefined => {
   if (typeof format !== "string") return undefined
   let wanted = 0
   for (const [all, , width, precision, pad, , letter = ""] of format.matchAll(controls)) {

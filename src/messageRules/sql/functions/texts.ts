@@ -2,7 +2,7 @@
 import { type Budget, partSteps } from "../Budget.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
 import { asStrings, type Binary, ensureRoom } from "./binary.ts"
-import { type Answer, define, type Functions, optional } from "./define.ts"
+import { define, type Functions, type MaybeValue, optional } from "./define.ts"
 import { afterCharacters, characterCount, reversed } from "./graphemes.ts"
 import { occurrences, replaceAt, splitAt } from "./occurrences.ts"
 import { binary, count, integer, oneOf, text } from "./parameters.ts"
@@ -64,7 +64,7 @@ const escapes: ReadonlyMap<string, string> = new Map(
   [..."ntrbfva\\'\"?"].map((letter, index) => [letter, "\n\t\r\b\f\v\x07\\'\"?"[index] ?? ""])
 )
 
-const unescaped = (string: string, budget?: Budget): Answer => {
+const unescaped = (string: string, budget?: Budget): MaybeValue => {
   const hexDigits = /[\dA-Fa-f]+/y
   let result = ""
   let start = 0

@@ -14,7 +14,7 @@ import {
   parseRfc3339,
   second
 } from "./dates.ts"
-import { type Answer, define, type Functions, optional, overloaded, type Parameter, volatile } from "./define.ts"
+import { define, type Functions, type MaybeValue, optional, overloaded, type Parameter, volatile } from "./define.ts"
 import { numeric, oneOf, text } from "./parameters.ts"
 
 const units = {
@@ -64,21 +64,21 @@ const timeOf = (value: Numeric, name: Unit): bigint => {
   return BigInt(whole + fraction.padEnd(9, "0").slice(0, 9)) * nanos / second
 }
 
-const inUnit = (time: bigint, name: Unit): Answer => integerValue(floorDivided(time, units[name].nanos))
+const inUnit = (time: bigint, name: Unit): MaybeValue => integerValue(floorDivided(time, units[name].nanos))
 
-const written = (time: bigint, zone: Offset, format: string, budget: Budget): Answer => {
+const written = (time: bigint, zone: Offset, format: string, budget: Budget): MaybeValue => {
   budget.spend(dateSteps + format.length * partSteps)
   return formatDate(time, offsetAt(zone, time), format)
 }
 
-const rfc3339 = (time: bigint, name: Unit, budget: Budget): Answer => {
+const rfc3339 = (time: bigint, name: Unit, budget: Budget): MaybeValue => {
   // RFC 3339 has no seconds in an offset, but old local times have.
   const zone = Math.trunc(offsetAt("local", time) / 60) * 60
   return written(time, zone, `%Y-%m-%dT%H:%M:%S${units[name].fraction}%:z`, budget)
 }
 
 /** As in EMQX, `zone` counts in addition to an offset in the text. */
-const read = (name: Unit, zone: Offset, [format, date]: readonly [string, string], budget: Budget): Answer => {
+const read = (name: Unit, zone: Offset, [format, date]: readonly [string, string], budget: Budget): MaybeValue => {
   budget.spend(dateSteps + format.length * partSteps * 2)
   const shown = parseDate(byteString(date), byteString(format))
   if (shown === undefined) return undefined

@@ -36,8 +36,8 @@ export const clusterSchemaOf = (cluster: string): string => schemaName("cluster"
 export const derivedSchemaOf = (cluster: string, node: string): string => schemaName("node", node, [cluster, node])
 
 /**
- * Applies the changes of shared/OwnerTable.ts to many rows. It commits before the server sends the answer. So
- * a frozen node holds no lock. The answer is null if the caller has lost its lease, and "ahead" if its clock is wrong.
+ * Applies the changes of shared/OwnerTable.ts to many rows. It commits before the server sends the result. So
+ * a frozen node holds no lock. The result is null if the caller has lost its lease, and "ahead" if its clock is wrong.
  */
 const changeOwners = (schema: string): string =>
   `CREATE OR REPLACE PROCEDURE ${schema}.change_owners(holder bigint, least_token bigint, kinds text[], ids bytea[],

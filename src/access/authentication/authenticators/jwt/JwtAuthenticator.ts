@@ -7,7 +7,7 @@ import { type AuthJwtSettings, keyAlgorithms, secretAlgorithms } from "../../../
 import { ReasonCode } from "../../../../mqtt/ReasonCode.ts"
 import { JsonError, readJson } from "../../../../platform/json/readJson.ts"
 import { rulesFromJson } from "../../../rules/rulesFromJson.ts"
-import type { Allow, Answer, Authenticator, AuthenticatorFailure, Credentials, Deny } from "../../Authenticator.ts"
+import type { Allow, Authenticator, AuthenticatorFailure, AuthResult, Credentials, Deny } from "../../Authenticator.ts"
 import { ignore } from "../../Authenticator.ts"
 import { claimAt, type Claims } from "./claimAt.ts"
 import type { KeySet, VerifyingKey } from "./KeySet.ts"
@@ -58,7 +58,7 @@ export class JwtAuthenticator implements Authenticator {
     return this.algorithms.size > 0
   }
 
-  check(credentials: Credentials): Answer | Effect.Effect<Answer, AuthenticatorFailure> {
+  check(credentials: Credentials): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure> {
     const { from, maxTokenLength } = this.options
     const bytes = from === "password" ? credentials.password : undefined
     const length = bytes?.length ?? credentials.userName?.length ?? 0
@@ -82,7 +82,7 @@ export class JwtAuthenticator implements Authenticator {
     token: string,
     header: ProtectedHeaderParameters & { readonly alg: string },
     credentials: Credentials
-  ): Effect.Effect<Answer, AuthenticatorFailure> {
+  ): Effect.Effect<AuthResult, AuthenticatorFailure> {
     const verified = Effect.gen({ self: this }, function* () {
       const key = yield* this.keyFor(header)
       if (key === undefined) return wrong("no key for this token")
@@ -91,7 +91,7 @@ export class JwtAuthenticator implements Authenticator {
         try: () => jwtVerify(token, key, this.claimsWanted(header.alg, now)).then(({ payload }) => payload),
         catch: (error) => wrong(reasonOf(error))
       })
-      return this.answer(claims, credentials)
+      return this.resultOf(claims, credentials)
     })
     return Effect.catchTags(verified, {
       Deny: (deny) => Effect.succeed(deny),
@@ -117,7 +117,7 @@ export class JwtAuthenticator implements Authenticator {
     }
   }
 
-  private answer(claims: Claims, { assigned, clientId }: Credentials): Answer {
+  private resultOf(claims: Claims, { assigned, clientId }: Credentials): AuthResult {
     const { claimAcl, claimClientId, claimSuperuser, claimUserName, leewayMillis } = this.options
     const ownId = claimAt(claims, claimClientId)
     const ownName = claimAt(claims, claimUserName)

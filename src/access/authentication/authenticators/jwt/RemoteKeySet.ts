@@ -79,7 +79,7 @@ export class RemoteKeySet implements KeySet {
       onFailure: failed,
       onSuccess: (text) => {
         const set = parseKeySet(text)
-        if (set === undefined) return failed("the answer is not a JWKS")
+        if (set === undefined) return failed("the response is not a JWKS")
         return Effect.sync(() => {
           this.keys = new FixedKeySet(set)
           this.fetchedAt = now

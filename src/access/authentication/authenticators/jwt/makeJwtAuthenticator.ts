@@ -82,7 +82,7 @@ const remoteKeys = Effect.fnUntraced(function* (settings: AuthJwtSettings, { cou
   if (!URL.canParse(jwksUrl)) return yield* Effect.fail("auth_jwt.jwks_url: no address")
   const { hostname, protocol } = new URL(jwksUrl)
   if (protocol === "http:" && hostname !== "localhost" && !isLoopback(hostname.replace(/^\[|\]$/g, ""))) {
-    log.warning("auth_jwt.jwks_url is not https: an attacker who changes the answer can let any client in", {
+    log.warning("auth_jwt.jwks_url is not https: an attacker who changes the response can let any client in", {
       host: hostname
     })
   }
@@ -93,7 +93,7 @@ const remoteKeys = Effect.fnUntraced(function* (settings: AuthJwtSettings, { cou
     timeoutMillis: settings.jwksTimeoutMillis,
     connections: 1,
     waiting: 1,
-    maxAnswer: maxKeySetBytes,
+    maxResponse: maxKeySetBytes,
     counters,
     // No breaker is needed, because RemoteKeySet already limits the requests to the URL.
     breaker: { failures: 0, restMillis: 0, onOpen: () => {}, onClose: () => {} }

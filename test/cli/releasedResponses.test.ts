@@ -1,5 +1,5 @@
-// Scripts read the answers of `emqttd ctl … --json`. releasedAnswers.json has the fields of released answers with their
-// types: each of them stays, and keeps its type. New fields need no entry.
+// Scripts read the responses of `emqttd ctl … --json`. releasedResponses.json has the fields of released responses with
+// their types: each of them stays, and keeps its type. New fields need no entry.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -9,12 +9,12 @@ import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 import { runInProcess } from "./runInProcess.ts"
 import { WorkerNode } from "./WorkerNode.ts"
-import released from "./releasedAnswers.json" with { type: "json" }
+import released from "./releasedResponses.json" with { type: "json" }
 
 /** The types of each field, such as "clients[].user_name": "null string". */
 type Fields = Readonly<Record<string, string>>
 
-const fieldsOf = (answer: unknown): Fields => {
+const fieldsOf = (response: unknown): Fields => {
   const found = new Map<string, Set<string>>()
   const look = (value: unknown, keyPath: string): void => {
     const type = value === null ? "null" : Array.isArray(value) ? "array" : typeof value
@@ -26,7 +26,7 @@ const fieldsOf = (answer: unknown): Fields => {
       for (const [key, one] of Object.entries(value)) look(one, keyPath === "" ? key : `${keyPath}.${key}`)
     }
   }
-  look(answer, "")
+  look(response, "")
   return Object.fromEntries([...found].map(([name, types]) => [name, [...types].toSorted().join(" ")]))
 }
 

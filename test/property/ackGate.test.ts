@@ -1,6 +1,6 @@
-// Random histories of answers that wait for the store and for other nodes, compared with two plain queues.
+// Random histories of acks that wait for the store and for other nodes, compared with two plain queues.
 import { describe, it } from "@effect/vitest"
-import { AnswerGate } from "../../src/connection/publish/AnswerGate.ts"
+import { AckGate } from "../../src/connection/publish/AckGate.ts"
 import { PacketType } from "../../src/mqtt/Packet.ts"
 import { Forward } from "../../src/router/Forward.ts"
 import { Random } from "../mqtt/generators.ts"
@@ -9,13 +9,13 @@ import { assert } from "../support/quickAssert.ts"
 
 const { Puback, Pubcomp, Pubrec } = PacketType
 
-describe("AnswerGate against two queues", () => {
-  it("answers leave in order, as soon as their message is safe and no earlier (200 runs)", () => {
+describe("AckGate against two queues", () => {
+  it("acks leave in order, as soon as their message is safe and no earlier (200 runs)", () => {
     for (let seed = 0; seed < 200; seed++) {
       const r = new Random(seed)
       const journal = new FakeJournal()
       let isWoken = false
-      const gate = new AnswerGate(journal, { wake: () => isWoken = true }, 100)
+      const gate = new AckGate(journal, { wake: () => isWoken = true }, 100)
       const queues = [[], []]
       const queueOf = (type) => queues[Number(type === Pubcomp)]
       const forwards = []
@@ -29,13 +29,13 @@ describe("AnswerGate against two queues", () => {
         if (action < 2) {
           const forward = r.chance(3) ? Object.assign(new Forward(), { open: 1 }) : null
           if (forward !== null) forwards.push(forward)
-          const answer = { type: r.one([Puback, Pubrec, Pubcomp]), packetIdentifier: step, batch, forward }
-          queueOf(answer.type).push(answer)
-          gate.hold({ ...answer, reasonCode: 0, recorded: undefined, arrivedAt: 0 })
+          const ack = { type: r.one([Puback, Pubrec, Pubcomp]), packetIdentifier: step, batch, forward }
+          queueOf(ack.type).push(ack)
+          gate.hold({ ...ack, reasonCode: 0, recorded: undefined, arrivedAt: 0 })
           isWoken = true
         } else if (action === 2) journal.commit()
         else forwards.splice(r.below(forwards.length), 1)[0]?.settle(batch)
-        // A connection runs only if it is woken, so a missing wake-up leaves a safe answer behind.
+        // A connection runs only if it is woken, so a missing wake-up leaves a safe ack behind.
         if (isWoken) {
           gate.release((type, packetIdentifier) => {
             const oldest = queueOf(type).shift()

@@ -1,8 +1,8 @@
-// Holds back the answer of a session to the next connection that attaches to it, as a slow store does.
+// Holds back the ack of a session to the next connection that attaches to it, as a slow store does.
 import type { Session } from "../../src/session/Session.ts"
 
 /** Resolves when the connection is attached. Call the result to let the client have its CONNACK. */
-export const heldAnswer = (session: Session): Promise<() => void> =>
+export const heldAck = (session: Session): Promise<() => void> =>
   new Promise((resolve) => {
     const command = session.command.bind(session)
     session.command = (given) => {

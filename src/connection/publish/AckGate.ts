@@ -8,36 +8,36 @@ import type { Forward } from "../../router/Forward.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 
 /** PUBACK, PUBREC or PUBCOMP. */
-export type AnswerType = 4 | 5 | 7
+export type AckType = 4 | 5 | 7
 
-export interface WaitingAnswer {
-  readonly type: AnswerType
+export interface WaitingAck {
+  readonly type: AckType
   readonly packetIdentifier: number
   reasonCode: number
   /** The batch of the store that has to be committed first; 0: none. */
   batch: number
   /** The message as the store gets it; undefined: it is not stored. */
   readonly recorded: Recorded | undefined
-  /** The answers of other nodes that have to come first; null: none. */
+  /** The acks of other nodes that have to come first; null: none. */
   forward: Forward | null
   /** When the PUBLISH arrived, if its time is measured (metrics/PublishTimes.ts); otherwise 0. */
   readonly arrivedAt: number
 }
 
-type WriteAnswer = (type: AnswerType, packetIdentifier: number, reasonCode: number, arrivedAt: number) => void
+type WriteAck = (type: AckType, packetIdentifier: number, reasonCode: number, arrivedAt: number) => void
 
 type GateJournal = Pick<Journal, "committed" | "failing" | "isFull" | "wait" | "withdraw">
 
-/** A connection that holds no answers has this array. It is never pushed to. */
-const none: Array<WaitingAnswer> = []
+/** A connection that holds no acks has this array. It is never pushed to. */
+const none: Array<WaitingAck> = []
 
-export class AnswerGate {
+export class AckGate {
   private readonly journal: GateJournal
   private readonly owner: Waiter
   private readonly capacity: number
   private held = none
 
-  /** `capacity`: how many answers may wait before the broker stops reading from the client. */
+  /** `capacity`: how many acks may wait before the broker stops reading from the client. */
   constructor(journal: GateJournal, owner: Waiter, capacity: number) {
     this.journal = journal
     this.owner = owner
@@ -48,17 +48,17 @@ export class AnswerGate {
     return this.held.length === 0
   }
 
-  /** While the store fails, no answer waits for long: the client is told that its messages are refused. */
+  /** While the store fails, no ack waits for long: the client is told that its messages are refused. */
   get isFull(): boolean {
     return this.held.length >= this.capacity || (this.journal.isFull && this.journal.failing === null)
   }
 
-  hold(answer: WaitingAnswer): void {
+  hold(ack: WaitingAck): void {
     if (this.held === none) this.held = []
-    this.held.push(answer)
-    answer.forward?.wait(this.owner)
-    if (answer.batch > this.journal.committed) this.journal.wait(this.owner)
-    // The journal has already reported the failure. So the owner turns this answer into a refusal in its next turn.
+    this.held.push(ack)
+    ack.forward?.wait(this.owner)
+    if (ack.batch > this.journal.committed) this.journal.wait(this.owner)
+    // The journal has already reported the failure. So the owner turns this ack into a refusal in its next turn.
     if (this.journal.failing !== null) this.owner.wake()
   }
 
@@ -71,8 +71,8 @@ export class AnswerGate {
     })
   }
 
-  /** Calls `write` for each answer that may leave now. While `awaitsLease`, only refusals may. */
-  release(write: WriteAnswer, awaitsLease = false): void {
+  /** Calls `write` for each ack that may leave now. While `awaitsLease`, only refusals may. */
+  release(write: WriteAck, awaitsLease = false): void {
     const { held } = this
     const { committed } = this.journal
     let kept = 0
@@ -94,7 +94,7 @@ export class AnswerGate {
     if (kept === 0) this.held = none
     else {
       held.length = kept
-      // An answer that waits for another node is woken by its Forward.
+      // An ack that waits for another node is woken by its Forward.
       if (storeWaits) this.journal.wait(this.owner)
     }
   }
@@ -125,10 +125,10 @@ export class AnswerGate {
 }
 
 /**
- * If another node did not answer in time, the journal stores the message for that node. The answer then waits for this
+ * If another node did not respond in time, the journal stores the message for that node. The ack then waits for this
  * batch.
  */
-const isReady = (one: WaitingAnswer, committed: number): boolean => {
+const isReady = (one: WaitingAck, committed: number): boolean => {
   if (one.forward !== null) {
     if (!one.forward.settled) return false
     if (one.forward.batch > one.batch) one.batch = one.forward.batch

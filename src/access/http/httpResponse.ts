@@ -1,17 +1,17 @@
-// Reads the answer of an HTTP service. The modern form is JSON: {"result": "allow" | "deny" | "ignore", …}. The form of
-// the original emqttd is the status alone, with the body "ignore" for an unknown client.
-// Invariant: an answer that is not understood is a failure, never an allow.
+// Reads the response of an HTTP service. The modern form is JSON: {"result": "allow" | "deny" | "ignore", …}. The form
+// of the original emqttd is the status alone, with the body "ignore" for an unknown client.
+// Invariant: a response that is not understood is a failure, never an allow.
 import { Predicate } from "effect"
 import { deepestJson, JsonError } from "../../platform/json/readJson.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
-import type { HttpAnswer } from "./HttpBackend.ts"
+import type { HttpResponse } from "./HttpBackend.ts"
 
 export interface HttpVerdict {
   readonly result: "allow" | "deny" | "ignore"
   readonly superuser: boolean
-  /** The user name as the service spells it. Undefined if the answer has none. */
+  /** The user name as the service spells it. Undefined if the response has none. */
   readonly userName: string | undefined
-  /** The access rules as they came. Undefined if the answer has none. */
+  /** The access rules as they came. Undefined if the response has none. */
   readonly acl: unknown
   /** In ms since 1970. Undefined means never. */
   readonly expiresAt: number | undefined
@@ -26,27 +26,27 @@ const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
 })
 
 /** Returns the verdict, or a text that says what is wrong. HttpBackend has handled the statuses that mean a failure. */
-export const verdictOf = ({ body: given, isJson, status }: HttpAnswer): HttpVerdict | string => {
+export const verdictOf = ({ body: given, isJson, status }: HttpResponse): HttpVerdict | string => {
   if (status >= 400) return plain("deny")
   // This also removes a byte-order mark.
   const body = given.trim()
   if (isJson || looksModern(body)) {
-    const answer = readRoundedJson(body)
-    if (answer instanceof JsonError) {
-      if (answer.isTooDeep) return `the JSON answer is nested deeper than ${deepestJson} levels`
+    const json = readRoundedJson(body)
+    if (json instanceof JsonError) {
+      if (json.isTooDeep) return `the JSON response is nested deeper than ${deepestJson} levels`
       // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
-      return /^[{["]/.test(body) ? "the answer is no JSON" : plain(wordOf(body))
+      return /^[{["]/.test(body) ? "the response is no JSON" : plain(wordOf(body))
     }
-    if (Predicate.isObject(answer) && !Array.isArray(answer) && modernKeys.some((key) => Object.hasOwn(answer, key))) {
-      return ofJson(answer)
+    if (Predicate.isObject(json) && !Array.isArray(json) && modernKeys.some((key) => Object.hasOwn(json, key))) {
+      return ofJson(json)
     }
-    return plain(wordOf(typeof answer === "string" ? answer : ""))
+    return plain(wordOf(typeof json === "string" ? json : ""))
   }
   return plain(wordOf(body))
 }
 
 /**
- * The keys of the modern form. If an answer has none of them, such as {"ok": true}, only its status counts.
+ * The keys of the modern form. If a response has none of them, such as {"ok": true}, only its status counts.
  */
 const modernKeys = ["result", "is_superuser", "user_name", "acl", "expire_at"]
 
@@ -59,10 +59,10 @@ const wordOf = (body: string): HttpVerdict["result"] => {
   return text === "ignore" || text === "deny" ? text : "allow"
 }
 
-const ofJson = (answer: object): HttpVerdict | string => {
-  const field = (name: string): unknown => Object.entries(answer).find(([key]) => key === name)?.[1]
+const ofJson = (json: object): HttpVerdict | string => {
+  const field = (name: string): unknown => Object.entries(json).find(([key]) => key === name)?.[1]
   const result = (["allow", "deny", "ignore"] as const).find((one) => one === field("result"))
-  if (result === undefined) return `the JSON answer has no "result" of allow, deny or ignore`
+  if (result === undefined) return `the JSON response has no "result" of allow, deny or ignore`
   const superuser = field("is_superuser") ?? false
   if (typeof superuser !== "boolean") return `"is_superuser" is neither true nor false`
   const expireAt = field("expire_at")

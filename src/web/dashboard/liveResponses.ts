@@ -1,6 +1,6 @@
-// The one event stream of a dashboard. The page names the GET requests whose answers it shows. The stream repeats them
-// with the rights of the principal, and sends each answer that has changed.
-// Invariant: a request is repeated only after the page has read its answer. Expensive requests are repeated less often.
+// The one event stream of a dashboard. The page names the GET requests whose responses it shows. The stream repeats
+// them with the rights of the principal, and sends each response that has changed.
+// Invariant: a request is repeated only after the page has read its response. Expensive ones are repeated less often.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Settings } from "../../config/Settings.ts"
@@ -10,7 +10,7 @@ import type { ApiHandler, Principal } from "../../manage/Principal.ts"
 import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { errorAnswer } from "../answers.ts"
+import { errorResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 
 /** The data of one event. `question` is the position of the request in the list of the page. */
@@ -30,7 +30,7 @@ interface LiveParts {
 
 const mostQuestions = 48
 const longestQuestion = 16_384
-const longestAnswer = 2 * 1024 * 1024
+const longestResponse = 2 * 1024 * 1024
 /** The pause after a request is this many times its duration, within these limits in ms. */
 const pauseFactor = 100
 const shortestPause = 1_000
@@ -42,12 +42,12 @@ const isQuestions = (value: unknown): value is ReadonlyArray<string> =>
   Array.isArray(value) && value.length > 0 && value.length <= mostQuestions &&
   value.every((one) => typeof one === "string" && one.length <= longestQuestion)
 
-export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
+export const liveResponses = ({ api, counters, log, settings }: LiveParts) => {
   const open = new Tally<string>()
   return async ({ request }: SiteRequest, principal: Principal): Promise<Response> => {
     const questions: unknown = await readJsonBody(request)
     if (!isQuestions(questions)) {
-      return errorAnswer(400, "Invalid", `Expected a list of 1 to ${mostQuestions} paths below /api/v1/.`)
+      return errorResponse(400, "Invalid", `Expected a list of 1 to ${mostQuestions} paths below /api/v1/.`)
     }
     if (!admitsPrincipal(open, principal, settings().http.maxStreams)) {
       counters.event_streams_refused_total++
@@ -57,7 +57,7 @@ export const liveAnswers = ({ api, counters, log, settings }: LiveParts) => {
       })
       const message =
         `${open.total} dashboards are open already, and ${principal.name} has no further share (http.max_streams).`
-      return errorAnswer(503, "Busy", message, { "retry-after": "5" })
+      return errorResponse(503, "Busy", message, { "retry-after": "5" })
     }
     open.add(principal.name, 1)
     counters.event_streams_opened_total++
@@ -92,7 +92,7 @@ const tooLong = JSON.stringify({ message: "The names in this list are too long f
 type Send = (status: number, json: string) => Promise<void>
 
 const repeat = async (ask: () => Promise<Response>, send: Send, signal: AbortSignal): Promise<void> => {
-  // One slow answer says little: the code may be new to the compiler, or the machine busy.
+  // One slow response says little: the code may be new to the compiler, or the machine busy.
   for (let sent = "", tookBefore = 0; !signal.aborted;) {
     const begun = performance.now()
     const response = await ask()
@@ -100,8 +100,8 @@ const repeat = async (ask: () => Promise<Response>, send: Send, signal: AbortSig
     if (type.startsWith("text/event-stream") && response.body !== null) return passOn(response.body, send, signal)
     const text = await response.text()
     const took = performance.now() - begun
-    if (!type.includes("json")) return send(406, JSON.stringify({ message: "This answer is not JSON." }))
-    const [status, json] = text.length > longestAnswer ? [406, tooLong] : [response.status, text]
+    if (!type.includes("json")) return send(406, JSON.stringify({ message: "This response is not JSON." }))
+    const [status, json] = text.length > longestResponse ? [406, tooLong] : [response.status, text]
     if (json !== sent) await send(status, sent = json)
     const pause = Math.min(longestPause, Math.max(shortestPause, Math.min(took, tookBefore) * pauseFactor))
     tookBefore = took
@@ -109,7 +109,7 @@ const repeat = async (ask: () => Promise<Response>, send: Send, signal: AbortSig
   }
 }
 
-/** Sends the events of an answer that is a stream itself. */
+/** Sends the events of a response that is a stream itself. */
 const passOn = async (events: ReadableStream<Uint8Array>, send: Send, signal: AbortSignal): Promise<void> => {
   const reader = events.getReader()
   if (signal.aborted) return reader.cancel()

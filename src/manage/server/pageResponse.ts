@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import type { Work } from "../../otp/inSlices.ts"
 import { linesType, type Page, type PageHead, type PageRequest, writeCursor } from "../pages.ts"
-import { bytesAnswer } from "./bytesAnswer.ts"
+import { bytesResponse } from "./bytesResponse.ts"
 import { checkCursor, type Listing, makePage } from "./makePage.ts"
 import { type ManagedNode, runInSlices } from "./ManagedNode.ts"
 
@@ -53,8 +53,8 @@ function* writeLines(
   return yield* joined(parts)
 }
 
-/** Answers with the page that `query` asks for. `field` is the name of the entries in the answer. */
-export const answerPage = Effect.fnUntraced(function* <Entry, Row>(
+/** Returns the page that `query` asks for. `field` is the name of the entries in the response. */
+export const pageResponse = Effect.fnUntraced(function* <Entry, Row>(
   node: ManagedNode,
   field: string,
   query: PageRequest,
@@ -66,5 +66,5 @@ export const answerPage = Effect.fnUntraced(function* <Entry, Row>(
   const asLines = headers["accept"] === linesType
   const bytes = yield* runInSlices(node, () => asLines ? writeLines(field, page) : writePage(field, page))
   const type = asLines ? linesType : "application/json"
-  return HttpServerResponse.raw(bytesAnswer(bytes, { headers: { "content-type": type } }))
+  return HttpServerResponse.raw(bytesResponse(bytes, { headers: { "content-type": type } }))
 })

@@ -5,7 +5,7 @@ import { setImmediate as nextRound } from "node:timers/promises"
 const longestWhole = 256 * 1024
 const partBytes = 64 * 1024
 
-export const bytesAnswer = (bytes: Uint8Array, init: ResponseInit): Response => {
+export const bytesResponse = (bytes: Uint8Array, init: ResponseInit): Response => {
   if (bytes.length <= longestWhole) return new Response(new Uint8Array(bytes), init)
   let sent = 0
   const parts = new ReadableStream<Uint8Array>({

@@ -1,8 +1,8 @@
-// Answers that wait for the store or for other nodes: when each may leave, and in which order.
+// Acks that wait for the store or for other nodes: when each may leave, and in which order.
 import { assert, describe, it } from "@effect/vitest"
+import { AckGate, type WaitingAck } from "../../src/connection/publish/AckGate.ts"
 import { PacketType } from "../../src/mqtt/Packet.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
-import { AnswerGate, type WaitingAnswer } from "../../src/connection/publish/AnswerGate.ts"
 import { Forward } from "../../src/router/Forward.ts"
 import { FakeJournal } from "../publish/fakes.ts"
 
@@ -11,8 +11,8 @@ const { Puback, Pubcomp, Pubrec } = PacketType
 const setUp = (capacity = 10) => {
   const journal = new FakeJournal()
   const owner = { wakes: 0, wake: () => void owner.wakes++ }
-  const gate = new AnswerGate(journal as never, owner, capacity)
-  const hold = (packetIdentifier: number, answer: Partial<WaitingAnswer> = {}) =>
+  const gate = new AckGate(journal as never, owner, capacity)
+  const hold = (packetIdentifier: number, ack: Partial<WaitingAck> = {}) =>
     gate.hold({
       type: Puback,
       packetIdentifier,
@@ -21,7 +21,7 @@ const setUp = (capacity = 10) => {
       recorded: undefined,
       forward: null,
       arrivedAt: 0,
-      ...answer
+      ...ack
     })
   /** The packet identifiers of what leaves now; refusals with their reason code. */
   const released = (): ReadonlyArray<string> => {
@@ -41,8 +41,8 @@ const forwarded = () => {
   return forward
 }
 
-describe("AnswerGate", () => {
-  it("an answer leaves when its batch is committed, and the owner is woken for it", () => {
+describe("AckGate", () => {
+  it("an ack leaves when its batch is committed, and the owner is woken for it", () => {
     const { gate, hold, journal, owner, released } = setUp()
     hold(1, { batch: 1 })
     hold(2, { batch: 2 })
@@ -69,14 +69,14 @@ describe("AnswerGate", () => {
     assert.deepStrictEqual(released(), ["1", "2", "4", "5", "6"])
   })
 
-  it("an answer waits for the other nodes, and for the batch in which the message was kept for one that did not answer", () => {
+  it("an ack waits for the other nodes, and for the batch in which the message was kept for one that did not respond", () => {
     const { hold, journal, owner, released } = setUp()
-    const answered = forwarded()
+    const acknowledged = forwarded()
     const kept = forwarded()
-    hold(1, { forward: answered })
+    hold(1, { forward: acknowledged })
     hold(2, { forward: kept })
     assert.deepStrictEqual(released(), [])
-    answered.settle()
+    acknowledged.settle()
     assert.strictEqual(owner.wakes, 1)
     assert.deepStrictEqual(released(), ["1"])
     kept.settle(journal.record())

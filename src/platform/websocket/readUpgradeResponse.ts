@@ -1,5 +1,5 @@
 // The client's side of the handshake that opens a WebSocket (RFC 6455 section 4.1): makes the request and checks the
-// answer. Pure.
+// response. Pure.
 import { type HttpHeaders, listOf, parseHeaders } from "../httpHead.ts"
 import { acceptanceOf } from "./acceptanceOf.ts"
 
@@ -23,18 +23,18 @@ export const upgradeRequest = (host: string, path: string, key: string): Buffer 
   )
 
 export interface UpgradeError {
-  /** The status of HTTP, such as "404", or `invalidAnswer`. */
+  /** The status of HTTP, such as "404", or `invalidResponse`. */
   readonly code: string
   readonly reason: string
 }
 
-const invalidAnswer = "ERR_WEBSOCKET"
-export const notHttp: UpgradeError = { code: invalidAnswer, reason: "the remote broker does not answer with HTTP" }
+const invalidResponse = "ERR_WEBSOCKET"
+export const notHttp: UpgradeError = { code: invalidResponse, reason: "the remote broker does not respond with HTTP" }
 
 const shownBytes = 80
 
-/** `head` is an answer up to its empty line. Returns undefined if the WebSocket is open. */
-export const readUpgradeAnswer = (head: Buffer, key: string): UpgradeError | undefined => {
+/** `head` is a response up to its empty line. Returns undefined if the WebSocket is open. */
+export const readUpgradeResponse = (head: Buffer, key: string): UpgradeError | undefined => {
   const end = head.indexOf("\r\n")
   const [, status, text = ""] = /^HTTP\/1\.1 (\d{3})(?: (.*))?$/.exec(head.toString("latin1", 0, end)) ?? []
   const headers = parseHeaders(head, end + 2)
@@ -44,13 +44,13 @@ export const readUpgradeAnswer = (head: Buffer, key: string): UpgradeError | und
     const elsewhere = location === undefined ? "" : `, which names ${location.slice(0, shownBytes)} instead`
     return {
       code: status,
-      reason: `the remote broker answers ${`${status} ${text}`.slice(0, shownBytes).trim()}${elsewhere}`
+      reason: `the remote broker responds with ${`${status} ${text}`.slice(0, shownBytes).trim()}${elsewhere}`
     }
   }
   const reason = wrongHeader(headers, key)
   return reason === undefined
     ? undefined
-    : { code: invalidAnswer, reason: `the answer of the remote broker opens no WebSocket: ${reason}` }
+    : { code: invalidResponse, reason: `the response of the remote broker opens no WebSocket: ${reason}` }
 }
 
 const wrongHeader = (headers: HttpHeaders, key: string): string | undefined => {
@@ -59,7 +59,7 @@ const wrongHeader = (headers: HttpHeaders, key: string): string | undefined => {
   if (!has("upgrade", "websocket") || !has("connection", "upgrade")) return "it lacks the header Upgrade or Connection"
   if (header("sec-websocket-accept") !== acceptanceOf(key)) return "Sec-WebSocket-Accept is wrong"
   if (header("sec-websocket-extensions") !== undefined) return "it has an extension that was not offered"
-  // Some servers accept the subprotocol but do not name it in their answer.
+  // Some servers accept the subprotocol but do not name it in their response.
   const chosen = header("sec-websocket-protocol")
   return chosen === undefined || chosen === subprotocol
     ? undefined

@@ -1,4 +1,4 @@
-// Answers with the script, the style and the icon of the dashboard. They contain no data, so they need no login.
+// Responds with the script, the style and the icon of the dashboard. They contain no data, so they need no login.
 import { Buffer } from "node:buffer"
 import { createHash } from "node:crypto"
 import { gunzipSync } from "node:zlib"
@@ -13,7 +13,7 @@ export const fileTypes = {
 
 let files: Promise<PackedFiles> | undefined
 
-export const fileAnswer = async (name: keyof typeof fileTypes, request: Request): Promise<Response> => {
+export const fileResponse = async (name: keyof typeof fileTypes, request: Request): Promise<Response> => {
   files ??= dashboardFiles().catch((error: unknown) => {
     files = undefined
     throw error

@@ -1,5 +1,5 @@
-// Writes the head of an HTTP answer, and whole answers to requests that cannot be read. Pure.
-// Invariant: an answer contains nothing that the client sent.
+// Writes the head of an HTTP response, and whole responses to requests that cannot be read. Pure.
+// Invariant: a response contains nothing that the client sent.
 import { STATUS_CODES } from "node:http"
 import type { HttpError } from "./HttpError.ts"
 
@@ -11,7 +11,7 @@ const ownHeaders: ReadonlySet<string> = new Set(["connection", "content-length",
 
 const lineOf = (status: number): string => `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n`
 
-export const answerHead = (response: Response, length: BodyLength, isKept: boolean): Buffer => {
+export const responseHead = (response: Response, length: BodyLength, isKept: boolean): Buffer => {
   let head = lineOf(response.status)
   for (const [name, value] of response.headers) {
     if (!ownHeaders.has(name)) head += `${name}: ${value}\r\n`
@@ -23,7 +23,7 @@ export const answerHead = (response: Response, length: BodyLength, isKept: boole
   return Buffer.from(head, "latin1")
 }
 
-export const errorAnswer = ({ limit, reason, status }: HttpError): Buffer => {
+export const errorResponse = ({ limit, reason, status }: HttpError): Buffer => {
   const message = limit === undefined ? reason : `${reason} (${limit})`
   const body = `${JSON.stringify({ _tag: "HttpFault", message })}\n`
   return Buffer.from(

@@ -1,4 +1,4 @@
-// The answers to a client: CONNACK, SUBACK, UNSUBACK and DISCONNECT. CONNACK and DISCONNECT lose their texts if they
+// The responses to a client: CONNACK, SUBACK, UNSUBACK and DISCONNECT. CONNACK and DISCONNECT lose their texts if they
 // would exceed the client's Maximum Packet Size. Plain functions.
 import type { Settings } from "../config/Settings.ts"
 import { connectVersion } from "../mqtt/decodeConnect.ts"
@@ -67,7 +67,7 @@ export const refusalConnack = (
 })
 
 /** SUBACK or UNSUBACK. */
-export const requestAnswer = (
+export const requestAck = (
   { _tag, packetIdentifier, reasonCodes }: Extract<ConnectionEvent, { _tag: "Subscribed" | "Unsubscribed" }>,
   version: ProtocolVersion
 ): Uint8Array =>
@@ -120,11 +120,11 @@ const sentElsewhere: ReadonlySet<number> = new Set([
 ])
 
 /**
- * The protocol version of the CONNACK that refuses a malformed CONNECT. Undefined: the client gets no answer. MQTT
- * 3.1.1 has an answer only for a protocol level that is not supported [MQTT-3.1.2-2]. A client that names another
+ * The protocol version of the CONNACK that refuses a malformed CONNECT. Undefined: the client gets no response. MQTT
+ * 3.1.1 has a response only for a protocol level that is not supported [MQTT-3.1.2-2]. A client that names another
  * protocol gets none.
  */
-export const answerableVersion = (reader: FrameReader, error: ProtocolError): ProtocolVersion | undefined => {
+export const connackVersion = (reader: FrameReader, error: ProtocolError): ProtocolVersion | undefined => {
   if (reader.header >> 4 !== PacketType.Connect || error.clause === "MQTT-3.1.2-1") return undefined
   if (connectVersion(reader) === 5) return 5
   return error.reasonCode === ReasonCode.UnsupportedProtocolVersion ? 4 : undefined

@@ -1,14 +1,14 @@
-// Answers of services and directories that are too deep or too large cost no more than ordinary ones.
+// Responses of services and directories that are too deep or too large cost no more than ordinary ones.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as net from "node:net"
 import { openLdap } from "../../src/access/backends/openLdap.ts"
-import { verdictOf } from "../../src/access/http/httpAnswer.ts"
+import { verdictOf } from "../../src/access/http/httpResponse.ts"
 import { rulesFromJson } from "../../src/access/rules/rulesFromJson.ts"
 import { deepestJson, JsonError } from "../../src/platform/json/readJson.ts"
 import { readRoundedJson } from "../../src/platform/json/readRoundedJson.ts"
-import { withoutTls } from "./backends/backendLog.ts"
 import { ask, bySecret, forge, secret, told } from "./authentication/tokens.ts"
+import { withoutTls } from "./backends/backendLog.ts"
 
 const nested = (depth: number) => "[".repeat(depth) + "]".repeat(depth)
 
@@ -23,11 +23,11 @@ describe("JSON from elsewhere", () => {
     assert.deepStrictEqual(readRoundedJson("[9007199254740993,0.10000000000000001]"), [2 ** 53, 0.1])
   })
 
-  it("an answer of an HTTP service that is deep or has thousands of keys is an error, in a few words", () => {
+  it("a response of an HTTP service that is deep or has thousands of keys is an error, in a few words", () => {
     const body = `{"result":"allow","acl":${nested(32_000)}}`
     assert.strictEqual(
       verdictOf({ status: 200, isJson: true, body }),
-      `the JSON answer is nested deeper than ${deepestJson} levels`
+      `the JSON response is nested deeper than ${deepestJson} levels`
     )
     const keys = Object.fromEntries(Array.from({ length: 6_000 }, (_, index) => [`k${index}`, 1]))
     assert.strictEqual(rulesFromJson("x", [keys]), "rule 1: more than 32 keys")
@@ -38,13 +38,13 @@ describe("JSON from elsewhere", () => {
       const header = `{"alg":"HS256","x":${nested(2_000)}}`
       assert.strictEqual(told(yield* ask({ secret }, forge(header, {}, secret))), "Ignore")
       const claims = `{"sub":"bob","exp":60,"acl":${nested(2_000)}}`
-      const answer = yield* ask({ secret }, forge({ alg: bySecret.algorithm }, claims, secret))
-      assert.strictEqual(told(answer), "Deny 134 jwt: nested too deep")
+      const response = yield* ask({ secret }, forge({ alg: bySecret.algorithm }, claims, secret))
+      assert.strictEqual(told(response), "Deny 134 jwt: nested too deep")
     }))
 })
 
 describe("a directory", () => {
-  it.live("that answers without end is left, however large the answer says it is", () =>
+  it.live("that responds without end is left, however large the response says it is", () =>
     Effect.gen(function* () {
       let sent = 0
       // The beginning of an LDAP message of 1 GiB.
