@@ -4,7 +4,7 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 
 const floors: ReadonlyArray<ReadonlyArray<string>> = [
-  ["mqtt"],
+  ["mqtt", "std"],
   ["store", "config", "ledger", "metrics", "otp", "platform"],
   ["router", "retain", "stream", "access", "publish", "hooks", "http"],
   ["session", "cluster"],
@@ -170,8 +170,8 @@ describe("the building", () => {
     assert.deepStrictEqual(linesWith(environment, (file) => !file.startsWith("config/")), [])
   })
 
-  it("mqtt/ is pure: no Effect, no sockets, no files, no clock", () => {
-    const pure = files.filter((file) => file.startsWith("mqtt/"))
+  it("mqtt/ and std/ are pure: no Effect, no sockets, no files, no clock", () => {
+    const pure = files.filter((file) => floorOf(file) === 0)
     const impure = pure.filter((file) =>
       /(?:from|import)\s*\(?\s*["'](?:effect|@effect\/|node:(?!buffer["']))/.test(textOf(file))
     )
@@ -190,7 +190,7 @@ describe("the building", () => {
       )
     )
     const shared =
-      /^(?:mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/topicTree\/chartedNumber\.ts|platform\/plainLetters\.ts)/
+      /^(?:std\/(?:backoff|BoundedMap|collections|errors|text)\.ts|mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/topicTree\/chartedNumber\.ts|platform\/plainLetters\.ts)/
     assert.isNotEmpty(crossing)
     assert.deepStrictEqual(crossing.flatMap((file) => [...loadedWith(file)]).filter((file) => !shared.test(file)), [])
   })

@@ -1,5 +1,5 @@
 // Says in words why a file or directory cannot be used. The subcommands put the reason into their error messages.
-import { errorCode, errorMessage } from "../platform/errors.ts"
+import { errorCode, errorMessage } from "../std/errors.ts"
 
 const reasons: ReadonlyMap<string, string> = new Map([
   ["ENOENT", "no such file or directory"],

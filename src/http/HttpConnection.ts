@@ -2,9 +2,9 @@
 // each socket.
 // Invariant: the next request is not read before the response to the present one is written. So a client that does not
 // read its responses fills only the kernel's buffers.
-import { GrowingBytes } from "../platform/GrowingBytes.ts"
 import { endOfHead } from "../platform/httpHead.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
+import { GrowingBytes } from "../std/GrowingBytes.ts"
 import type { HttpError } from "./HttpError.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import { type HttpRequest, parseRequest } from "./parseRequest.ts"

@@ -2,7 +2,7 @@
 // and 7). Plain state of one HttpConnection.
 // Invariant: it holds at most `maximum` bytes, and reads no byte of the next request. Extensions of chunks and trailers
 // are not kept, and their size is limited too.
-import { GrowingBytes } from "../platform/GrowingBytes.ts"
+import { GrowingBytes } from "../std/GrowingBytes.ts"
 import type { HttpError } from "./HttpError.ts"
 import type { HttpRequest } from "./parseRequest.ts"
 

@@ -3,8 +3,8 @@
 // rejection. No failure is silent.
 import { clearTimeout, setTimeout } from "node:timers"
 import { EventLog } from "../metrics/EventLog.ts"
-import { errorMessage } from "../platform/errors.ts"
 import { isPromise } from "../plugin/readOutcome.ts"
+import { errorMessage } from "../std/errors.ts"
 import { brokerError } from "./brokerError.ts"
 import type { BrokerError, BrokerFunctions } from "./LibraryApi.ts"
 

@@ -2,7 +2,7 @@
 // Overload.ts asks it for each new socket.
 // Invariant: the number of networks never exceeds the bound. The network that was inactive longest is forgotten first,
 // and starts again with a full bucket.
-import { TokenBucket } from "../connection/TokenBucket.ts"
+import { TokenBucket } from "../std/TokenBucket.ts"
 
 export class AddressRates {
   private buckets = new Map<string, TokenBucket>()

@@ -2,10 +2,10 @@
 // Invariant: there are never more connections than `maxConnections`. Further clients get the reason as a response to
 // their CONNECT.
 import { Effect } from "effect"
-import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
 import { isWithin, type Networks, networksOf } from "../config/network.ts"
-import { TokenBucket } from "../connection/TokenBucket.ts"
+import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
 import { Connection } from "../connection/Connection.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { ListenerHandle } from "../connection/ListenerHandle.ts"
 import type { Refusal } from "../connection/Refusal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -13,11 +13,11 @@ import { Roster } from "../otp/Roster.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { collectYoung } from "../platform/collectGarbage.ts"
 import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
+import type { Sessions } from "../session/Sessions.ts"
+import { TokenBucket } from "../std/TokenBucket.ts"
 import { Newcomers, type SocketOwner } from "./Newcomer.ts"
 import { refusalsAtATime } from "./openFiles.ts"
 import type { Overload } from "./Overload.ts"
-import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import type { Sessions } from "../session/Sessions.ts"
 
 /**
  * The listener collects young garbage each time the number of connections has grown by this much. A collection visits

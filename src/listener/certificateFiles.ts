@@ -6,8 +6,8 @@ import { readFileSync, statSync } from "node:fs"
 import { decodePem } from "../config/decodeText.ts"
 import { sniEntry } from "../config/sections/listener.ts"
 import type { ListenerSettings } from "../config/Settings.ts"
-import { errorCode } from "../platform/errors.ts"
 import type { TlsCertificates } from "../platform/TlsContext.ts"
+import { errorCode } from "../std/errors.ts"
 
 export class FileUnreadable extends Data.TaggedError("FileUnreadable")<{ readonly message: string }> {}
 

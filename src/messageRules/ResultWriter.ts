@@ -5,7 +5,7 @@
 // Invariant: each result is reported once, as written, refused or expired.
 import { Effect, type Fiber } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
-import { fnv1a } from "../router/textHash.ts"
+import { fnv1a } from "../std/hash.ts"
 import type { Taken } from "./ResultReader.ts"
 import { failureOfDefect, fullReason, type Refusal, SinkFailed, type Writer } from "./Sink.ts"
 

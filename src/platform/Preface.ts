@@ -3,7 +3,7 @@
  * the client address from the preface and the bytes after it.
  * Invariant: a connection with a late or invalid preface is closed, and the real handlers never see it.
  */
-import { GrowingBytes } from "./GrowingBytes.ts"
+import { GrowingBytes } from "../std/GrowingBytes.ts"
 import {
   type NamedClient,
   type Preface,

@@ -7,11 +7,10 @@
 import { Effect } from "effect"
 import type { Socket } from "node:net"
 import { createServer, type Server as TlsServer, type TLSSocket } from "node:tls"
-import { errorMessage } from "./errors.ts"
+import { errorMessage } from "../std/errors.ts"
 import { peerNameOf } from "./peerName.ts"
 import { latePreface, PrefaceReader, tooManyWait } from "./Preface.ts"
 import { runtime } from "./runtimeName.ts"
-import { accept, createPlainServer, NodeSocket, serve } from "./TcpNode.ts"
 import {
   type NamedClient,
   type PeerCertificate,
@@ -21,6 +20,7 @@ import {
   type TcpListenOptions,
   unixPath
 } from "./Tcp.ts"
+import { accept, createPlainServer, NodeSocket, serve } from "./TcpNode.ts"
 import {
   clientTrust,
   type TlsCertificates,

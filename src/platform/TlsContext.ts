@@ -6,7 +6,7 @@
 import { Data, Effect } from "effect"
 import { createPrivateKey, X509Certificate } from "node:crypto"
 import { createSecureContext, type SecureContext } from "node:tls"
-import { errorMessage } from "./errors.ts"
+import { errorMessage } from "../std/errors.ts"
 import { pemBlocks, privateKeyIn } from "./pem.ts"
 import { revokedIn } from "./revocation.ts"
 import { runtime } from "./runtimeName.ts"

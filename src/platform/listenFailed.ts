@@ -1,5 +1,5 @@
 // Turns errors of a failed listen into the same reasons and texts on both runtimes.
-import { errorCode, errorMessage } from "./errors.ts"
+import { errorCode, errorMessage } from "../std/errors.ts"
 import { ListenFailed, type ListenFailure, type TcpListenOptions } from "./Tcp.ts"
 
 const notAvailable: [ListenFailure, string] = ["AddressNotAvailable", "no interface of this machine has the address"]

@@ -10,7 +10,7 @@ import type { Counters } from "../metrics/Counters.ts"
 import { fittingMark, type Mark, MarkTrail, seal, seriesLength } from "../mqtt/bridgeMark.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Marks } from "../router/Router.ts"
-import { fnv1a, mixed } from "../router/textHash.ts"
+import { fnv1a, mixed } from "../std/hash.ts"
 import type { Journal } from "../store/Journal.ts"
 import { SeenMessages } from "./SeenMessages.ts"
 

@@ -1,7 +1,7 @@
 // The subscribers of one filter: normal subscribers and shared groups. Owned by the RouteTable. A filter with one
 // subscriber has only a Route instead. Invariant: each subscriber is in `routes` once, and an array that was handed out
 // is never changed.
-import { invariant } from "../otp/invariant.ts"
+import { invariant } from "../std/invariant.ts"
 import { noGroups } from "./Matches.ts"
 import type { Route, Subscriber } from "./Route.ts"
 import type { SharedGroup } from "./SharedGroup.ts"

@@ -4,13 +4,13 @@
 import type { SharedStrategy } from "../config/Settings.ts"
 import { Tally } from "../ledger/Tally.ts"
 import type { Message } from "../mqtt/Message.ts"
-import { invariant } from "../otp/invariant.ts"
+import { fnv1a } from "../std/hash.ts"
+import { invariant } from "../std/invariant.ts"
 import type { GroupElsewhere } from "./GroupElsewhere.ts"
 import { groupKey } from "./groupKey.ts"
 import { type Accepts, noQueues, type Queue, type Queues } from "./Queues.ts"
 import { Route, type Share, type Subscriber } from "./Route.ts"
 import type { Subscription } from "./Subscription.ts"
-import { fnv1a } from "./textHash.ts"
 
 /** A random number in [0, 1). */
 export type Random = () => number

@@ -2,7 +2,7 @@
 // stores its routes here. Filters without wildcards are in a Map. Filters with wildcards are in a trie of their levels.
 // Invariant: each node below the root has a value or at least two children. So there are at most twice as many nodes as
 // filters, even if filters have many levels.
-import { invariant } from "../otp/invariant.ts"
+import { invariant } from "../std/invariant.ts"
 import { TopicLevels } from "./TopicLevels.ts"
 import { sharedLevels, TrieNode } from "./TrieNode.ts"
 

@@ -2,16 +2,16 @@
 // new one or resumes the one that is there, and ends a session that the client does not want. Invariant: a client id
 // names at most one session that is not over [MQTT-3.1.3-2] [MQTT5-3.1.3-2].
 // Here and in the cluster, `clientId` is the id of a session, which also gives its kind (config/sessionIds.ts).
-import { kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../config/sessionIds.ts"
 import { withMadeBridges } from "../config/madeBridges.ts"
+import { kindOf, sessionIdOf, sessionIdOfRow, type SessionKind } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
 import { zonedSettings } from "../config/zonedSettings.ts"
 import { noOwner, type Owner } from "../ledger/Owner.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import { invariant } from "../otp/invariant.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Subscriber, Subscription } from "../router/Subscriber.ts"
+import { invariant } from "../std/invariant.ts"
 import type { StoredSession } from "../store/Engine.ts"
 import { Admission, type AdmittingRegistry } from "./Admission.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"

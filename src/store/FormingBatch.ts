@@ -2,7 +2,7 @@
 // deliveries that finish before the commit. Plain state of the Journal.
 // Invariant: `take` returns plain rows that no later change modifies.
 import type { Message, Recorded } from "../mqtt/Message.ts"
-import { invariant } from "../otp/invariant.ts"
+import { invariant } from "../std/invariant.ts"
 import type { DurableDelivery } from "./DurableDelivery.ts"
 import type { Changes, DeliveryRow, MessageRow, SessionRow, SubscriptionRow } from "./Engine.ts"
 import { recordedId, withId } from "./messageId.ts"

@@ -5,8 +5,8 @@
 // each row. A delivery that finishes before its batch is written is never written.
 import type { Counters } from "../metrics/Counters.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
-import { invariant } from "../otp/invariant.ts"
 import type { Scheduler, Task } from "../otp/Scheduler.ts"
+import { invariant } from "../std/invariant.ts"
 import { DurableDelivery } from "./DurableDelivery.ts"
 import {
   type Changes,

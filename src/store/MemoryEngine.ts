@@ -2,6 +2,7 @@
 // for the other engines.
 // Invariant: a message exists exactly as long as a delivery refers to it.
 import { Effect } from "effect"
+import { compareText } from "../std/SortedMap.ts"
 import {
   type Changes,
   type DeliveryRow,
@@ -12,7 +13,6 @@ import {
   type SessionRow,
   type SubscriptionRow
 } from "./Engine.ts"
-import { compareText } from "./log/SortedMap.ts"
 import { deliveryBytes } from "./records/rows.ts"
 
 interface Held {

@@ -1,9 +1,9 @@
 // Deletes the blocks whose segment the store has lost. It runs once after the start, beside the traffic, and reads one
 // small record of each intact segment.
 import { Effect } from "effect"
+import { firstWhere } from "../std/SortedMap.ts"
 import { awaitBatch } from "../store/awaitBatch.ts"
 import type { Engine } from "../store/Engine.ts"
-import { firstWhere } from "../store/log/SortedMap.ts"
 import { blockKind, parseKey, partKey } from "./log/records.ts"
 import type { StreamLog } from "./log/StreamLog.ts"
 import type { Stream, StreamParts } from "./Stream.ts"

@@ -1,12 +1,12 @@
 // Seeded requests that open a WebSocket. The parser reads them back however they are cut, and its cost is linear.
 import { describe, it } from "@effect/vitest"
 import { parseRequest } from "../../src/http/parseRequest.ts"
-import { GrowingBytes } from "../../src/platform/GrowingBytes.ts"
 import { endOfHead } from "../../src/platform/httpHead.ts"
+import { GrowingBytes } from "../../src/std/GrowingBytes.ts"
 import { Random } from "../mqtt/generators.ts"
+import { assertCostBelow } from "../support/cost.ts"
 import { growsNoFaster, Steps } from "../support/countedBytes.ts"
 import { assert } from "../support/quickAssert.ts"
-import { assertCostBelow } from "../support/cost.ts"
 
 const letters = "abcXYZ019-_"
 const textOf = (r: Random, from: string, length: number): string =>

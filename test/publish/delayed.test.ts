@@ -4,9 +4,9 @@ import { Effect, Exit, Scope } from "effect"
 import { vi } from "vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { Ranking } from "../../src/platform/Ranking.ts"
 import { isDueBefore } from "../../src/publish/delayed/DelayedMessage.ts"
 import { splitDelay } from "../../src/publish/delayed/splitDelay.ts"
+import { BinaryHeap } from "../../src/std/BinaryHeap.ts"
 import { awaitBatch } from "../../src/store/awaitBatch.ts"
 import { storeFailure } from "../../src/store/Engine.ts"
 import { openMemory } from "../../src/store/MemoryEngine.ts"
@@ -63,7 +63,7 @@ it("the order of due messages holds while others leave from its middle", () => {
     { length: 500 },
     (_, n) => ({ id: String(1_000 + n), dueAt: n * 7_919 % 61 })
   )
-  const order = new Ranking(isDueBefore)
+  const order = new BinaryHeap(isDueBefore)
   for (const entry of entries) order.update(entry)
   for (const entry of entries.filter((_, n) => n % 3 === 0)) order.delete(entry)
   for (const entry of entries.filter((_, n) => n % 3 !== 0).sort((one, other) => one.dueAt - other.dueAt)) {

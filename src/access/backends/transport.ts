@@ -5,8 +5,8 @@ import type { DatabaseKind } from "../../config/database/splitUrl.ts"
 import { readSecret, type SecretUnreadable } from "../../config/Secret.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
 import { handshakeAdvice, tlsOptions } from "../../platform/database/tlsOptions.ts"
-import { errorCode } from "../../platform/errors.ts"
 import { DialRefused, limitedTo } from "../../platform/limitedTo.ts"
+import { errorCode } from "../../std/errors.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 
 /** The address of a database and how to reach it, with the password itself. */

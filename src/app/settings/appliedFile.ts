@@ -7,7 +7,7 @@ import * as path from "node:path"
 import { enabledHttpListeners } from "../../config/httpListeners.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import { readDataFile, replaceDataFile } from "../../platform/dataFiles.ts"
-import { errorMessage } from "../../platform/errors.ts"
+import { errorMessage } from "../../std/errors.ts"
 
 const fileIn = (dataDir: string): string => path.join(dataDir, "settings-revision")
 const httpFileIn = (dataDir: string): string => path.join(dataDir, "settings-http")

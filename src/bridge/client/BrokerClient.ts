@@ -21,11 +21,11 @@ import type { Message } from "../../mqtt/Message.ts"
 import { type AcknowledgementType, noMaximumPacketSize, PacketType, type ProtocolVersion } from "../../mqtt/Packet.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { errorCode, errorMessage } from "../../platform/errors.ts"
 import { hostPort } from "../../platform/hostPort.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
-import { BrokerFailed, isVersionRefused, reasonText } from "./BrokerFailed.ts"
+import { errorCode, errorMessage } from "../../std/errors.ts"
 import { type BrokerAccess, socketTo } from "./BrokerAccess.ts"
+import { BrokerFailed, isVersionRefused, reasonText } from "./BrokerFailed.ts"
 import { type ClientSocket, PacketWriter } from "./PacketWriter.ts"
 
 /** The CONNECT without user name and password, which are in the BrokerAccess. */

@@ -1,8 +1,8 @@
 // Describes the steps of `emqttd bridge test`, as a line for people or as JSON for programs. Pure.
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import { noMaximumPacketSize } from "../../mqtt/Packet.ts"
-import { bytesText } from "../../platform/bytesText.ts"
 import { dayOf, listedNames, type SeenCertificate } from "../../platform/dialTls.ts"
+import { bytesText } from "../../std/text.ts"
 import type { Step } from "./Step.ts"
 
 export const certificateText = ({ issuer, names, validTo }: SeenCertificate): string =>

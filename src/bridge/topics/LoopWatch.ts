@@ -7,7 +7,7 @@ import { randomInt } from "node:crypto"
 import type { BridgeTopic } from "../../config/Settings.ts"
 import { hashPayload } from "../../mqtt/hashPayload.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { fnv1a } from "../../router/textHash.ts"
+import { fnv1a } from "../../std/hash.ts"
 
 /** The messages with one topic and payload since a point in time. */
 interface Content {

@@ -1,11 +1,11 @@
 // Runs `emqttd pub`, `sub` and `bench`. They do not use Effect, so they start quickly in scripts.
 // Invariant: each failure prints one line on stderr. Exit code 2 means wrong usage; the others are those of the
 // mosquitto clients.
-import { errorMessage } from "../../platform/errors.ts"
 import { BrokerFailed, type Failure } from "../../bridge/client/BrokerFailed.ts"
+import { errorMessage } from "../../std/errors.ts"
 import { ClientArguments, UsageError } from "./ClientArguments.ts"
-import { printError, type Warn } from "./printError.ts"
 import { benchOptions, type ClientCommandName, type ClientOption, pubOptions, subOptions } from "./options.ts"
+import { printError, type Warn } from "./printError.ts"
 
 const exitCodeOf = (failure: Failure): number => {
   switch (failure._tag) {

@@ -1,22 +1,22 @@
 // The destination of `emqttd copy retained`: a running node, through an MQTT connection, or the store of a stopped
 // node.
 import { Clock, Effect, type Scope } from "effect"
-import { adminSocketPath } from "../../manage/server/socket.ts"
+import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
+import { BrokerClient } from "../../bridge/client/BrokerClient.ts"
+import { reasonText } from "../../bridge/client/BrokerFailed.ts"
 import { isClustered } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { adminSocketPath } from "../../manage/server/socket.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import { errorMessage } from "../../platform/errors.ts"
-import { probeSocket } from "../../platform/unixSocket.ts"
 import { hostPort } from "../../platform/Tcp.ts"
+import { probeSocket } from "../../platform/unixSocket.ts"
+import { errorMessage } from "../../std/errors.ts"
 import { growingChanges, type StoreFailure } from "../../store/Engine.ts"
 import { openEngine } from "../../store/openEngine.ts"
 import { contentOf } from "../../store/storedMessage.ts"
 import { NodeClient } from "../ctl/NodeClient.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
-import { BrokerClient } from "../../bridge/client/BrokerClient.ts"
-import { reasonText } from "../../bridge/client/BrokerFailed.ts"
-import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
 import { findRetained } from "./collectRetained.ts"
 
 export interface Refusal {

@@ -18,7 +18,7 @@ import {
 import type { JointNodeResponse } from "../../manage/server/OtherNodes.ts"
 import { jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { atOnce } from "../../otp/inSlices.ts"
-import { invariant } from "../../otp/invariant.ts"
+import { invariant } from "../../std/invariant.ts"
 
 export interface Worker {
   /** The first worker has the number 1. */

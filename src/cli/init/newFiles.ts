@@ -6,7 +6,7 @@ import * as path from "node:path"
 import type { Upload } from "../../access/uploads/Upload.ts"
 import { filesFolder } from "../../config/guard/filesFolder.ts"
 import { createDataFile, createDataFolder } from "../../platform/dataFiles.ts"
-import { errorCode } from "../../platform/errors.ts"
+import { errorCode } from "../../std/errors.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 

@@ -6,8 +6,9 @@
 import type { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
-import { invariant } from "../../otp/invariant.ts"
 import type { Forward } from "../../router/Forward.ts"
+import type { MessageId } from "../../router/RemoteRoutes.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
@@ -23,11 +24,10 @@ import {
   writeProgress
 } from "./forwardFrames.ts"
 import type { OutboxOwner } from "./Outbox.ts"
-import { severalSubscriptions } from "./OutboxShares.ts"
 import { type NodeNames, outboxEntry, parseOutboxKey, positionKind, positionOf } from "./outboxRecords.ts"
+import { severalSubscriptions } from "./OutboxShares.ts"
 import { PeerStream, type StreamCounts, type StreamLimits } from "./PeerStream.ts"
 import { Reception } from "./Reception.ts"
-import type { MessageId } from "../../router/RemoteRoutes.ts"
 
 export interface ForwardCounts extends StreamCounts {
   forward_received_total: number

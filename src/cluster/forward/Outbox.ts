@@ -1,6 +1,6 @@
 // The account of one PeerStream: how much it keeps, and which entries have to go when that is too much. Plain code.
 // Invariant: while the outbox is less than half full, it only adds and subtracts. So it costs linked nodes nothing.
-import { invariant } from "../../otp/invariant.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { Entry } from "./Entry.ts"
 import { OutboxShares, type WhenFull } from "./OutboxShares.ts"
 

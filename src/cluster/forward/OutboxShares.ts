@@ -1,8 +1,8 @@
 // Decides which message a full outbox drops. Messages for the same subscriptions form a share, and the largest share
 // loses one. So a flood only pushes out its own messages. Plain code. A PeerStream makes it when its outbox fills up.
 // Invariant: entries are added in the order of their stream, and no entry at an end of a share is gone.
+import { BinaryHeap } from "../../std/BinaryHeap.ts"
 import { type Entry, isAfter, nowhere } from "./Entry.ts"
-import { Ranking } from "../../platform/Ranking.ts"
 
 export type WhenFull = "drop_oldest" | "drop_newest"
 
@@ -49,7 +49,7 @@ class Share {
 export class OutboxShares {
   private readonly byName = new Map<string, Share>()
   private readonly byEntry = new Map<Entry, Share>()
-  private readonly rankings: Readonly<Record<Measure, Ranking<Share>>>
+  private readonly rankings: Readonly<Record<Measure, BinaryHeap<Share>>>
   private readonly room: Room
   private readonly policy: WhenFull
 
@@ -93,9 +93,9 @@ export class OutboxShares {
   }
 
   /** Among shares of equal size, the policy decides. */
-  private rankingBy(measure: Measure): Ranking<Share> {
+  private rankingBy(measure: Measure): BinaryHeap<Share> {
     const { policy } = this
-    return new Ranking((one, other) => {
+    return new BinaryHeap((one, other) => {
       const lead = this.weightOf(one, measure) - this.weightOf(other, measure)
       if (lead !== 0) return lead > 0
       return isAfter(one.next(policy) ?? nowhere, other.next(policy) ?? nowhere) === (policy === "drop_newest")

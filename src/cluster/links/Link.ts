@@ -3,8 +3,8 @@
 // Invariant: before both proofs are checked, no part gets data of the other node, and the link stores only short
 // frames. After the handshake the link only accepts encrypted records, unless TLS or a Unix socket protects it.
 import { nextBeat } from "../../otp/beats.ts"
-import { BrokenInvariant } from "../../otp/invariant.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
+import { BrokenInvariant } from "../../std/invariant.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"

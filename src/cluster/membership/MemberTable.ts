@@ -2,10 +2,10 @@
 // Invariant: entries applied in any order and any number of times give the same table. The greater epoch (a restart)
 // wins. Within one epoch, the greater incarnation wins, which only the member itself raises. If both are equal, the
 // worse status wins.
+import { fnv1a } from "../../std/hash.ts"
 import type { BodyReader } from "../BodyReader.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
 import type { MemberStatus } from "../Bus.ts"
-import { fnv1a } from "../../router/textHash.ts"
 
 export interface MemberEntry {
   readonly name: string

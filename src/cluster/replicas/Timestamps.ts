@@ -1,7 +1,7 @@
 // Knows the last change of each replicated key on all nodes: a time and a node name, also for tombstones. Each
 // bucket of keys has a checksum, so two nodes can compare all their data with 2 KB. Plain class.
 // Invariant: the digest of a bucket covers exactly its keys.
-import { fnv1a, fnvBasis, mixed } from "../../router/textHash.ts"
+import { fnv1a, fnvBasis, mixed } from "../../std/hash.ts"
 
 /** When a key was last changed (HybridClock), and on which node. */
 export interface Timestamp {

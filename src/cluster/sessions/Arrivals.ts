@@ -3,15 +3,15 @@
 // adopted without a client. Owned by Takeover. Invariants: each claim gets one response. The former holder gets a
 // confirmation only for data that is on disk here.
 import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
-import { invariant } from "../../otp/invariant.ts"
 import type { SessionHead, SessionState } from "../../session/move/RemoteSessions.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind } from "../Bus.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
+import { noRoutes } from "./orderFrames.ts"
 import type { SessionPart } from "./sessionFrames.ts"
 import type { ArrivalAction, Move, MoveName } from "./step.ts"
-import { noRoutes } from "./orderFrames.ts"
 
 /** After the late messages have arrived, this node waits this long for peers that have not confirmed, in ms. */
 const barrierMillis = 1_000

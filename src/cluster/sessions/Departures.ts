@@ -2,14 +2,14 @@
 // the sending side. Owned by Takeover. Invariants: a session ends here only after the other node has all of it on disk.
 // Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
 import { kindOf } from "../../config/sessionIds.ts"
-import { invariant } from "../../otp/invariant.ts"
 import type { SessionReadout } from "../../session/move/SessionReadout.ts"
+import { invariant } from "../../std/invariant.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind, reconciles } from "../Bus.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
+import { Moves, type MovesOptions } from "./Moves.ts"
 import { noRoutes, Wanted, type Yield } from "./orderFrames.ts"
 import type { Order } from "./Ownership.ts"
-import { Moves, type MovesOptions } from "./Moves.ts"
 import { sessionFrame } from "./sessionFrames.ts"
 import { noSession, SessionSender } from "./SessionSender.ts"
 import type { DepartureAction } from "./step.ts"

@@ -2,7 +2,7 @@
 // number at a time. That member claims it as if the client had connected there. So clients that connect in the meantime
 // are served as usual. Plain code in the cluster's turns. Invariant: a session that no member takes stays here on disk
 // and is counted.
-import { invariant } from "../../otp/invariant.ts"
+import { invariant } from "../../std/invariant.ts"
 import { rendezvous } from "./rendezvous.ts"
 
 /** How many sessions are offered at the same time. */

@@ -1,7 +1,6 @@
 // The records of the sessions that move in one direction. It applies `step` to them and runs the actions.
 // Invariant: a move has its new phase before its actions run, and it is removed when it is done.
-import { invariant } from "../../otp/invariant.ts"
-import { type Move, type MoveAction, type MoveEvent, type Phase, step } from "./step.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { Backlogs } from "../forward/Backlogs.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
@@ -9,6 +8,7 @@ import type { ClusterContext } from "./ClusterContext.ts"
 import type { Signal } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"
 import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
+import { type Move, type MoveAction, type MoveEvent, type Phase, step } from "./step.ts"
 
 /** The routes and the repair, as moves see them. */
 export interface MoveNeeds extends ClusterContext {

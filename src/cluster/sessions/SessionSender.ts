@@ -1,13 +1,13 @@
 // Sends one leaving session to its next node, page by page, while the link has room. Plain code in the cluster's turns.
 // Invariant: the head goes first, and each round of pages ends with one frame that is marked as the last.
 import { kindOf } from "../../config/sessionIds.ts"
-import { invariant } from "../../otp/invariant.ts"
 import type { SessionReadout } from "../../session/move/SessionReadout.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"
 import { FrameKind, reconciles } from "../Bus.ts"
+import type { MovesOptions } from "./Moves.ts"
 import { forProtocol1, sessionFrame, type SessionPart } from "./sessionFrames.ts"
 import type { Move } from "./step.ts"
-import type { MovesOptions } from "./Moves.ts"
 
 /** The response of a node that has no session to move. */
 export const noSession = ({ clientId, token }: Move): SessionPart => (

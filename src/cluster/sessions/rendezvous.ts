@@ -2,7 +2,7 @@
 // highest hash is chosen. Plain function.
 // Invariants: when a member joins or leaves, only its own keys move. All nodes that see the same members choose the
 // same one.
-import { fnv1a, mixed } from "../../router/textHash.ts"
+import { fnv1a, mixed } from "../../std/hash.ts"
 
 /** Computes one hash for each member. `members` must not be empty. */
 export const rendezvous = (members: ReadonlyArray<string>, key: string): string => {

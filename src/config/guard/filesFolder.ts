@@ -2,8 +2,8 @@
 // Invariant: a path that passes `pathError` stays in the folder, also after its links are resolved.
 import { lstatSync, realpathSync } from "node:fs"
 import * as path from "node:path"
-import { errorCode } from "../../platform/errors.ts"
 import { isWindows } from "../../platform/windows/isWindows.ts"
+import { errorCode } from "../../std/errors.ts"
 import type { FileUse } from "../settingCodecs.ts"
 
 export const filesFolderName = "files"

@@ -3,7 +3,7 @@
 // one, so deleting it changes nothing.
 import type { Owner } from "../../ledger/Owner.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
-import { TokenBucket } from "../TokenBucket.ts"
+import { TokenBucket } from "../../std/TokenBucket.ts"
 
 export const rateQuota = "quotas.message_rate"
 

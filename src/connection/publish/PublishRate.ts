@@ -3,7 +3,7 @@
 // Invariant: if the rate pauses a connection, the connection is woken when the pause ends.
 import type { LimitsSettings } from "../../config/Settings.ts"
 import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
-import { TokenBucket } from "../TokenBucket.ts"
+import { TokenBucket } from "../../std/TokenBucket.ts"
 
 /** Says what to do with a PUBLISH. "read" means that the client is within its rate, or will be slowed down. */
 export type Verdict = "read" | "refuse"

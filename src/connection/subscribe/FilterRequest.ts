@@ -5,12 +5,12 @@
 // after the last portion.
 import type { ProtocolVersion, Subscribe, Unsubscribe } from "../../mqtt/Packet.ts"
 import type { RequestDecoder } from "../../mqtt/RequestDecoder.ts"
-import { invariant } from "../../otp/invariant.ts"
 import type { SubscribingHook } from "../../session/access/SubscribingHook.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../../session/ClientConnection.ts"
 import { mountUnsubscribe } from "../../session/mountpoint.ts"
 import { withStreamRequests } from "../../session/streams/streamRequests.ts"
 import { isForBridge } from "../../session/subscriptions/isForBridge.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import type { Incoming } from "../publish/Incoming.ts"
 import { requestAck } from "../responses.ts"

@@ -2,7 +2,7 @@
 // It is between the handlers of the platform and those of the listener. Before the upgrade it collects the request.
 // Afterwards it decodes frames and puts each write into one frame.
 // Invariant: the inner handlers get only MQTT bytes, in the way that platform/Tcp.ts promises.
-import { GrowingBytes } from "../../platform/GrowingBytes.ts"
+import { endOfHead } from "../../platform/httpHead.ts"
 import { type PeerCertificate, type TcpHandlers, type TcpSocket, unknownAddress } from "../../platform/Tcp.ts"
 import {
   closeFrame,
@@ -12,8 +12,8 @@ import {
   putHeaderBefore
 } from "../../platform/websocket/encodeFrame.ts"
 import { CloseCode, FrameDecoder } from "../../platform/websocket/FrameDecoder.ts"
-import { endOfHead } from "../../platform/httpHead.ts"
 import { WrappedSocket } from "../../platform/WrappedSocket.ts"
+import { GrowingBytes } from "../../std/GrowingBytes.ts"
 import { checkUpgrade, headTooLarge, notHttp, type Refused, unfinished, type UpgradeRules } from "./upgrade.ts"
 
 export interface WebSocketOptions {

@@ -2,9 +2,9 @@
 // count as one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have no limit.
 // Invariant: the number of principals whose rate is remembered is limited.
 import type { Settings } from "../../config/Settings.ts"
-import { TokenBucket } from "../../connection/TokenBucket.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { TokenBucket } from "../../std/TokenBucket.ts"
 import type { Principal } from "../Principal.ts"
 
 const rememberedAtMost = 10_000

@@ -3,7 +3,7 @@
 // Invariant: no name appears twice on a page. An entry that exists during the whole read is counted once.
 import { Effect } from "effect"
 import type { Work } from "../../otp/inSlices.ts"
-import { fnv1a } from "../../router/textHash.ts"
+import { fnv1a } from "../../std/hash.ts"
 import { Invalid } from "../errors.ts"
 import { type Page, type PageRequest, type Position, readCursor, withinLimit, writeCursor } from "../pages.ts"
 import { FirstRows } from "./FirstRows.ts"

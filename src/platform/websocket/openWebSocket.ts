@@ -4,8 +4,8 @@
  * Invariant: either `failed` is called once, or `open` once and `close` once. The inner handlers get only MQTT bytes.
  */
 import { randomBytes } from "node:crypto"
+import { GrowingBytes } from "../../std/GrowingBytes.ts"
 import type { DialFailure } from "../dialFailure.ts"
-import { GrowingBytes } from "../GrowingBytes.ts"
 import { endOfHead } from "../httpHead.ts"
 import type { TcpHandlers, TcpSocket } from "../Tcp.ts"
 import { WrappedSocket } from "../WrappedSocket.ts"

@@ -1,7 +1,7 @@
 // Owners and access lists of files and named pipes on Windows, which ignores the modes of files. No runtime offers them,
 // so this calls the system through Bun's FFI. A user is named by its security identifier, such as S-1-5-18.
+import { errorCode } from "../../std/errors.ts"
 import { bunFfi } from "../bunFfi.ts"
-import { errorCode } from "../errors.ts"
 import { isWindows } from "./isWindows.ts"
 
 export const hasAccessLists = isWindows && process.versions["bun"] !== undefined

@@ -7,8 +7,8 @@ import { randomBytes } from "node:crypto"
 import { once } from "node:events"
 import { existsSync, readFileSync, rmSync, statSync } from "node:fs"
 import { connect, type Socket } from "node:net"
+import { errorCode } from "../../std/errors.ts"
 import { replaceDataFile } from "../dataFiles.ts"
-import { errorCode } from "../errors.ts"
 import { keepPipePrivate, keepPrivate, ownerOf, ownUser } from "./accessLists.ts"
 
 const form = /^(\\\\\.\\pipe\\emqttd-[0-9a-f]{32})\n(S-[\d-]+)\n$/

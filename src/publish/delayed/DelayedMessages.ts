@@ -16,10 +16,10 @@ import type { Message, Recorded } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { levelsOf } from "../../mqtt/Topic.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import { errorMessage } from "../../platform/errors.ts"
-import { type HeapIndexes, Ranking } from "../../platform/Ranking.ts"
 import { overheadOf } from "../../retain/RetainedTallies.ts"
 import type { Retainer } from "../../retain/Retainer.ts"
+import { BinaryHeap, type HeapIndexes } from "../../std/BinaryHeap.ts"
+import { errorMessage } from "../../std/errors.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -85,7 +85,7 @@ export class DelayedMessages {
   onAdded = (): void => {}
   private readonly parts: DelayedMessagesParts
   private readonly byId = new Map<string, DelayedMessage>()
-  private readonly order = new Ranking<DelayedMessage>(isDueBefore, indexes)
+  private readonly order = new BinaryHeap<DelayedMessage>(isDueBefore, indexes)
   private readonly byPublisher = { delayed_messages: new Tally<string>(), delayed_bytes: new Tally<string>() }
   private uncommitted: Array<Uncommitted> = []
   /** Makes the ids of this process differ from those of other nodes. */

@@ -3,7 +3,7 @@
 // number of sessions.
 // Invariant: one session takes a message, and all messages of a publisher go to the same one while the number of
 // sessions stays.
-import { fnv1a, mixed } from "../../router/textHash.ts"
+import { fnv1a, mixed } from "../../std/hash.ts"
 
 /**
  * "Jump" hashing: returns a number below `count`. If `count` grows, keys move only to the new numbers. If it shrinks,

@@ -2,10 +2,10 @@
 // what concerns them. Plain code, called in the turns of all these parts.
 // Invariant: `ofMember` lists a queue for a subscriber exactly while the queue has it among its members.
 import type { Message } from "../../mqtt/Message.ts"
-import { invariant } from "../../otp/invariant.ts"
 import { groupKeyOf, isLocalGroup } from "../../router/groupKey.ts"
 import type { Queues } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { DropLog } from "../outgoing/DropLog.ts"
 import type { SessionServices } from "../SessionServices.ts"

@@ -4,17 +4,17 @@
 // still stay on this node.
 import { Message } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { invariant } from "../../otp/invariant.ts"
 import type { Route } from "../../router/Route.ts"
+import { invariant } from "../../std/invariant.ts"
 import { DeliveryState, hasMore, type StoredDelivery } from "../../store/Engine.ts"
 import { contentOf } from "../../store/storedMessage.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import type { Session } from "../Session.ts"
+import { isShared } from "../subscriptions/isShared.ts"
+import { subscriptionRow } from "../subscriptions/Subscriptions.ts"
 import type { MovedMessages } from "./MovedMessages.ts"
 import { type SessionHead, takenOverElsewhere } from "./RemoteSessions.ts"
-import { subscriptionRow } from "../subscriptions/Subscriptions.ts"
-import { isShared } from "../subscriptions/isShared.ts"
 
 const smallPage = 128
 /** Each read waits for a commit. So a long queue needs large pages to shrink while new messages come. */

@@ -5,7 +5,7 @@
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import { parseOwner } from "../../ledger/Owner.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { invariant } from "../../otp/invariant.ts"
+import { invariant } from "../../std/invariant.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { DurableState } from "../DurableState.ts"

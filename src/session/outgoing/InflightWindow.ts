@@ -3,8 +3,8 @@
 // the session ends.
 import type { Message } from "../../mqtt/Message.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
-import { invariant } from "../../otp/invariant.ts"
 import type { Route } from "../../router/Route.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import { sizeOf } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"

@@ -3,7 +3,8 @@
 // SQLite's thread calls the methods one after the other. PostgreSQL's engine may read during a commit, but not during a
 // checkpoint step.
 // Invariant: the log never has much more than twice `tailBytes`. So memory and the replay at a start are bounded.
-import { invariant } from "../../otp/invariant.ts"
+import { invariant } from "../../std/invariant.ts"
+import { compareText } from "../../std/SortedMap.ts"
 import type { PageWanted, StoredHighest, StoreStats } from "../Engine.ts"
 import { lossKind } from "../Loss.ts"
 import { Checkpoint } from "./Checkpoint.ts"
@@ -13,7 +14,6 @@ import type { LossRecorder } from "./LossRecorder.ts"
 import { lostInLog } from "./lostInLog.ts"
 import { Queues } from "./Queues.ts"
 import { joinBodies, readNamedRows, readSessions, sessionPage } from "./readRows.ts"
-import { compareText } from "./SortedMap.ts"
 import { splitBatch } from "./splitBatch.ts"
 import { type KeyedRow, lastSequence, type Step, type Tables, type Writes } from "./Tables.ts"
 import { Tail } from "./Tail.ts"

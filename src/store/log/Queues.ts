@@ -1,11 +1,11 @@
 // Reads the queues of sessions: the chunks of the tables with the changes of the tail. Part of the LogStore.
 // Invariant: a damaged delivery is never returned. It is reported once and counts as finished, so the next checkpoint
 // removes it.
-import { invariant } from "../../otp/invariant.ts"
+import { invariant } from "../../std/invariant.ts"
 import { deliveryPageBytes, type PageWanted } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
-import { isShared, messageNumberOf, owedBytesOf } from "./deliveryRecords.ts"
 import { recordsIn } from "./checksums.ts"
+import { isShared, messageNumberOf, owedBytesOf } from "./deliveryRecords.ts"
 import type { LogRecord } from "./LogRecord.ts"
 import { type Delivery, PendingQueue } from "./PendingQueue.ts"
 import { type ChunkHead, lastSequence, type OnDamage, type QueueSums, type QueueTables, type Step } from "./Tables.ts"

@@ -1,6 +1,6 @@
 // Packs a batch of changes into the records of one row of the log, on the event loop.
 // Invariant: the records are in the order in which they must be applied. A message comes before its deliveries.
-import { invariant } from "../../otp/invariant.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { Changes, MessageRow } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { exchangeOf, writeMessage, writeRecord, writeSession, writeSubscription } from "../records/rows.ts"

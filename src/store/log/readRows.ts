@@ -1,10 +1,10 @@
 // Reads pages of sessions, retained messages and records: the rows of the tables with the changes of the tail. A page is
 // bytes, which PageReader.ts reads on the event loop. Part of the LogStore.
 // Invariant: a page is empty only at the end.
+import { compareText, firstWhere, type SortedMap } from "../../std/SortedMap.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { type LogRecord, Operation } from "./LogRecord.ts"
 import type { Queues } from "./Queues.ts"
-import { compareText, firstWhere, type SortedMap } from "./SortedMap.ts"
 import type { KeyedRow, QueueSums, Step, Tables } from "./Tables.ts"
 import type { Tail } from "./Tail.ts"
 

@@ -7,7 +7,7 @@ import type { Worker } from "node:worker_threads"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { missingSqlite } from "../../platform/sqlite.ts"
 import { threads } from "../../platform/threads.ts"
-import { invariant } from "../../otp/invariant.ts"
+import { invariant } from "../../std/invariant.ts"
 import {
   type Changes,
   type Engine,
@@ -16,13 +16,13 @@ import {
   type StoreFailure,
   storeFailure
 } from "../Engine.ts"
-import { PageReader } from "../log/PageReader.ts"
 import { defaultLimits, type LogLimits } from "../log/limits.ts"
 import { packBatch } from "../log/packBatch.ts"
+import { PageReader } from "../log/PageReader.ts"
 import { LossFeed } from "../Loss.ts"
 import type { Space } from "../Space.ts"
-import type { Ask, FromWriter, OpenOptions, StoreResult } from "./protocol.ts"
 import { networkFileSystem } from "./networkFileSystem.ts"
+import type { Ask, FromWriter, OpenOptions, StoreResult } from "./protocol.ts"
 
 export interface SqliteOptions {
   /** The path of the database, such as "./data/store.sqlite". */

@@ -3,7 +3,7 @@
 import { Effect, type Scope } from "effect"
 import * as fs from "node:fs"
 import type { Settings } from "../../config/Settings.ts"
-import { errorMessage } from "../../platform/errors.ts"
+import { errorMessage } from "../../std/errors.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
 import type { OpenReader, StoreReader } from "../StoreReader.ts"
 import { isEmpty } from "../transfer/emptyStore.ts"

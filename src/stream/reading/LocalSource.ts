@@ -2,9 +2,9 @@
 // Invariant: one response reads about one segment's worth of blocks, and lets other work run between its steps.
 import { Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { firstIndex, firstWhere } from "../../std/SortedMap.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { firstIndex, firstWhere } from "../../store/log/SortedMap.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { Head } from "../log/Head.ts"

@@ -15,9 +15,9 @@ import { clusterListensOn, isEverywhere, nodeNameOf } from "../../../config/node
 import { clusterPort } from "../../../config/sections/cluster.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import type { SettingsSource } from "../../../config/SettingsSource.ts"
-import { errorMessage } from "../../../platform/errors.ts"
 import { tcp } from "../../../platform/runtimeTcp.ts"
 import { hostPort, type TcpHandlers } from "../../../platform/Tcp.ts"
+import { errorMessage } from "../../../std/errors.ts"
 import { ClusterFailed } from "../ClusterFailed.ts"
 
 export const JoinRequest = Schema.fromJsonString(Schema.Struct({

@@ -1,9 +1,9 @@
 // The claims of this node that have no response yet, with the member that was asked and the deadline. Plain state.
 // Invariants: a claim is removed once, when it gets a response. If its member is out of reach, the claim goes to the
 // member that is responsible now.
-import { invariant } from "../../../otp/invariant.ts"
-import type { Wanted } from "../orderFrames.ts"
+import { invariant } from "../../../std/invariant.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
+import type { Wanted } from "../orderFrames.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
 
 export interface Granted {

@@ -3,14 +3,12 @@
 // its table responds. This file has both sides: the claimant and the responsible member. Plain code, called in turns of
 // the registry and of the cluster. Invariants: each claim gets one response, within `claimMillis`. If the member does
 // not respond, this node serves the client, and announces the session as soon as there is a link.
-import { invariant } from "../../../otp/invariant.ts"
+import { invariant } from "../../../std/invariant.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
+import { readNames, readYield, Wanted, writeYield, type Yield } from "../orderFrames.ts"
 import { Announcing } from "./Announcing.ts"
 import { type ClaimRoutes, Claims, type Granted } from "./Claims.ts"
-import { type Claim, type DirectoryOrders, DirectoryTable } from "./DirectoryTable.ts"
-import { readNames, readYield, Wanted, writeYield, type Yield } from "../orderFrames.ts"
-import { DirectoryView } from "./DirectoryView.ts"
 import {
   type ClaimResponse,
   type Question,
@@ -25,9 +23,11 @@ import {
   writeQuestionResponse,
   writeResponse
 } from "./directoryFrames.ts"
+import { type Claim, type DirectoryOrders, DirectoryTable } from "./DirectoryTable.ts"
+import { DirectoryView } from "./DirectoryView.ts"
+import { FrameQueue, type FrameQueueCounts } from "./FrameQueue.ts"
 import { ReassignedIds } from "./ReassignedIds.ts"
 import { WaitingClaims } from "./WaitingClaims.ts"
-import { FrameQueue, type FrameQueueCounts } from "./FrameQueue.ts"
 
 /** How many entries of the table one slice checks. This takes some milliseconds. */
 const sweptPerSlice = 10_000

@@ -1,8 +1,8 @@
 // A node's knowledge about an absent member, and the frames in which it tells its peers. Plain code. A read beyond the
 // end throws a RangeError, which closes the link.
+import { fnv1a, mixed } from "../../../std/hash.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
-import { fnv1a, mixed } from "../../../router/textHash.ts"
 
 /** A later cause in this list is more exact, so it wins between two reports about one life of a member. */
 export const causes = ["unseen", "lost", "stopped", "gone"] as const

@@ -1,5 +1,9 @@
-// Writes a number of bytes for people, as in "1.5 MiB". Pure.
+// Formats amounts for people. Pure.
 
+/** As in "1 session" and "2 sessions". */
+export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`
+
+/** As in "1.5 MiB". */
 export const bytesText = (count: number): string => {
   const units = ["bytes", "KiB", "MiB", "GiB", "TiB"]
   const power = Math.min(units.length - 1, count < 1 ? 0 : Math.floor(Math.log2(count) / 10))

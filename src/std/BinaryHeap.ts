@@ -8,7 +8,7 @@ export interface HeapIndexes<Item> {
   delete(item: Item): void
 }
 
-export class Ranking<Item> {
+export class BinaryHeap<Item> {
   private readonly heap: Array<Item> = []
   private readonly indexes: HeapIndexes<Item>
   private readonly comesBefore: (one: Item, other: Item) => boolean

@@ -1,0 +1,22 @@
+// Sums, orders and maps. Pure.
+
+export const sumOf = <A>(all: Iterable<A>, amount: (one: A) => number): number => {
+  let total = 0
+  for (const one of all) total += amount(one)
+  return total
+}
+
+export const sum = (numbers: Iterable<number>): number => sumOf(numbers, (one) => one)
+
+/** A comparator for `sort`. Strings are ordered by their UTF-16 code units, whatever the locale. */
+export const ascending = <A extends string | number>(one: A, other: A): number => one < other ? -1 : one > other ? 1 : 0
+
+export const getOrInsert = <K, V>(map: Map<K, V>, key: K, make: (key: K) => NoInfer<V>): V => {
+  let value = map.get(key)
+  if (value === undefined) map.set(key, value = make(key))
+  return value
+}
+
+export const increment = <K>(counts: Map<K, number>, key: K, amount = 1): void => {
+  counts.set(key, (counts.get(key) ?? 0) + amount)
+}
