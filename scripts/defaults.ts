@@ -126,7 +126,7 @@ const defaultsPage = (): ReadonlyArray<string> => [
 export const generatedFiles: ReadonlyMap<string, string> = new Map([
   ["etc/emqttd.toml", `${settingsFile().join("\n")}\n`],
   ["docs/defaults.md", `${defaultsPage().join("\n")}\n`],
-  ["src/library/BrokerSettings.ts", `${settingsTypes().join("\n")}\n`]
+  ["packaging/generated/BrokerSettings.ts", `${settingsTypes().join("\n")}\n`]
 ])
 
 if (import.meta.main) {

@@ -17,5 +17,5 @@ export const typesBesideExamples = "docs/examples/plugins/emqttd-plugin.d.ts"
 
 if (import.meta.main) {
   fs.copyFileSync(path.join(root, "src/plugin/PluginApi.ts"), path.join(root, typesBesideExamples))
-  fs.writeFileSync(path.join(root, "src/cli/plugin/pluginTypes.ts"), pluginTypesModule())
+  fs.writeFileSync(path.join(root, "packaging/generated/pluginTypes.ts"), pluginTypesModule())
 }

@@ -1,5 +1,6 @@
-// Makes the text of src/library/BrokerSettings.ts: the settings as types, in the form of the file, with their explanations
-// for editors. scripts/defaults.ts writes it. Types that TypeScript derives would bring Effect into the declarations.
+// Makes the text of packaging/generated/BrokerSettings.ts: the settings as types, in the form of the file,
+// with their explanations for editors. scripts/defaults.ts writes it. Types that TypeScript derives would bring Effect
+// into the declarations.
 import { paragraphsOf } from "../src/config/explanation.ts"
 import { sourceTypes } from "../src/config/sections/authorization.ts"
 import { webSocketFields } from "../src/config/sections/webSocket.ts"

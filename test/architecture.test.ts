@@ -135,10 +135,15 @@ describe("the building", () => {
     assert.deepStrictEqual(up, [])
   })
 
-  it("every relative import names a file that is there, and none leaves src except for package.json", () => {
+  it("every relative import names a file that is there, and none leaves src except for package.json and generated files", () => {
+    const outside = [
+      "../package.json",
+      "../packaging/generated/BrokerSettings.ts",
+      "../packaging/generated/pluginTypes.ts"
+    ]
     const astray = files.flatMap((file) =>
       importsOf(file)
-        .filter((to) => !fs.existsSync(path.join(root, to)) || (to.startsWith("..") && to !== "../package.json"))
+        .filter((to) => !fs.existsSync(path.join(root, to)) || (to.startsWith("..") && !outside.includes(to)))
         .map((to) => `${file} -> ${to}`)
     )
     assert.deepStrictEqual(astray, [])

@@ -2,7 +2,7 @@
 // The types of the library. docs/library.md describes them.
 // Invariant: they name no type of Effect, of Node.js or of the broker's own parts.
 import type { Client, Message, MessageResult, Properties, Result } from "../plugin/PluginApi.ts"
-import type { BrokerSettings } from "./BrokerSettings.ts"
+import type { BrokerSettings } from "../../packaging/generated/BrokerSettings.ts"
 
 /** The tables of the settings file, and functions of your program. */
 export interface BrokerOptions extends BrokerSettings, BrokerFunctions {}

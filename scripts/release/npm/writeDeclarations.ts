@@ -5,19 +5,19 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { root } from "../compile.ts"
 
-/** The modules of src/ whose types are public, and the packages that each may name. */
+/** The modules whose types are public, and the packages that each may name. */
 const publicModules: Readonly<Record<string, ReadonlyArray<string>>> = {
-  "library/index": [],
-  "library/effect": ["effect"],
-  "library/LibraryApi": [],
-  "library/BrokerSettings": [],
-  "plugin/PluginApi": []
+  "src/library/index": [],
+  "src/library/effect": ["effect"],
+  "src/library/LibraryApi": [],
+  "packaging/generated/BrokerSettings": [],
+  "src/plugin/PluginApi": []
 }
 
 /** The compiler gets copies of the public modules. With all that they import, it would need ten times as long. */
 const emitDeclarations = (folder: string): void => {
   const files = Object.keys(publicModules).map((module) => `${module}.ts`)
-  for (const file of files) fs.cpSync(path.join(root, "src", file), path.join(folder, file))
+  for (const file of files) fs.cpSync(path.join(root, file), path.join(folder, file))
   const compilerOptions = { noEmit: false, noCheck: true, declaration: true, emitDeclarationOnly: true, types: [] }
   const project = { extends: path.join(root, "tsconfig.json"), compilerOptions, include: files }
   fs.writeFileSync(path.join(folder, "tsconfig.json"), JSON.stringify(project))
@@ -33,9 +33,9 @@ const checkPublic = (module: string, declarations: string): void => {
     const isAllowed = name.startsWith(".")
       ? path.posix.join(module, "..", name.replace(/\.ts$/, "")) in publicModules
       : publicModules[module]?.includes(name.split("/")[0] ?? "")
-    if (!isAllowed) throw new Error(`the public types of src/${module}.ts must not depend on ${name}`)
+    if (!isAllowed) throw new Error(`the public types of ${module}.ts must not depend on ${name}`)
   }
-  if (/: any\b/.test(code)) throw new Error(`an export of src/${module}.ts takes its type from a private module`)
+  if (/: any\b/.test(code)) throw new Error(`an export of ${module}.ts takes its type from a private module`)
 }
 
 export const writeDeclarations = (folder: string): void => {

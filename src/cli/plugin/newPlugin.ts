@@ -6,7 +6,7 @@ import { join } from "node:path"
 import { isPluginName } from "../../plugin/pluginFiles.ts"
 import { fileErrorReason } from "../fileErrorReason.ts"
 import { ExitCode, exitWith } from "../Exit.ts"
-import { pluginTypes } from "./pluginTypes.ts"
+import { pluginTypes } from "../../../packaging/generated/pluginTypes.ts"
 
 const typesFile = "emqttd-plugin.d.ts"
 
