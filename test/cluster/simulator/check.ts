@@ -128,6 +128,11 @@ const flowsTo = ({ publishers }: Run, { topicFilter }: Client): ReadonlyArray<Fl
   publishers.filter(({ id }) => topicFilter === "data/+" || topicFilter === `data/${id}`)
     .map((publisher) => ({ publisher, sent: publisher.sent }))
 
+/** After session present 0, the client may need further connections to subscribe. */
+export const subscribedAgainAt = ({ visits }: Client, visit: Visit): number =>
+  (visits.find((one) => one.askedAt >= visit.askedAt && one.subscribedAt < Infinity) ?? visit).subscribedAt +
+  latencyMillis
+
 export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flow>): ReadonlyArray<Finding> => {
   const { history } = run
   const findings: Array<Finding> = []
@@ -149,10 +154,7 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
     if (wasMistaken(run, client, sent.payload)) return "older session"
     for (const { from, limit, visit } of breaks) {
       if (limit !== "new session") continue
-      const { subscribedAt } = client.visits.find((one) =>
-        one.askedAt >= visit.askedAt && one.subscribedAt < Infinity
-      ) ?? visit
-      if (sent.acknowledgedAt >= from && (sent.routedAt ?? sent.at) <= subscribedAt + latencyMillis) return limit
+      if (sent.acknowledgedAt >= from && (sent.routedAt ?? sent.at) <= subscribedAgainAt(client, visit)) return limit
     }
     return undefined
   }

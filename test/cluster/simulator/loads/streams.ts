@@ -1,7 +1,15 @@
 // A stream keeps the messages of two publishers. Durable readers follow it while they roam and sleep, and at the end a
 // new one reads `earliest..now`. A reader gets each message in order, or a notice if the message is really gone.
 import { removeMember } from "../../../../src/manage/cluster/removeMembers.ts"
-import { breaksOf, catchUpMillis, checkSession, type Finding, hasLostDisk, wasMistaken } from "../check.ts"
+import {
+  breaksOf,
+  catchUpMillis,
+  checkSession,
+  type Finding,
+  hasLostDisk,
+  subscribedAgainAt,
+  wasMistaken
+} from "../check.ts"
 import { Client, type Delivery, type Sent } from "../Client.ts"
 import type { Limit } from "../modes.ts"
 import type { Run } from "../Run.ts"
@@ -40,7 +48,9 @@ export const streams = (run: Run): Load => {
       // A new reader begins with the oldest message that is left.
       if (mayHaveExpired && (isTold || reader === fresh)) return history.count("load", "expired messages of streams")
       const isOnLostDisk = sent.visits.some(({ node }) => history.lost.has(node))
-      const beginsAnew = breaks.some(({ limit, visit }) => limit === "new session" && visit.endedAt > sent.at)
+      const beginsAnew = breaks.some(({ limit, visit }) =>
+        limit === "new session" && Math.max(visit.endedAt, subscribedAgainAt(reader, visit)) > sent.at
+      )
       const excuse = (isOnLostDisk && isTold) || hasLostDisk(run, reader)
         ? "lost disk"
         : (mayHaveExpired || isOnLostDisk) && beginsAnew
