@@ -2,11 +2,11 @@
 // each.
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
+import { RateMeter } from "../std/RateMeter.ts"
 import type { BridgeConnections } from "./BridgeConnections.ts"
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { QueueAlarm } from "./QueueAlarm.ts"
-import { Rate } from "./Rate.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 
 export interface BridgeParts {
@@ -16,6 +16,8 @@ export interface BridgeParts {
   readonly connections: BridgeConnections
   readonly log: EventLog
 }
+
+const lastTenSeconds = { intervals: 10, shortestMillis: 0, ageMillis: 1_000 }
 
 export class Bridge {
   settings: BridgeSettings
@@ -27,8 +29,8 @@ export class Bridge {
   /** The node that runs it. */
   node: string | undefined = undefined
   private readonly alarm: QueueAlarm
-  private readonly out = new Rate()
-  private readonly in = new Rate()
+  private readonly out = new RateMeter(lastTenSeconds)
+  private readonly in = new RateMeter(lastTenSeconds)
 
   constructor({ connections, log, loops, settings, tally }: BridgeParts) {
     this.settings = settings

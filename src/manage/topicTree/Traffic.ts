@@ -3,8 +3,40 @@
 // Invariant: topics and publishers are added only while their estimated memory is below the limit.
 import type { Message } from "../../mqtt/Message.ts"
 import type { MessageCounter } from "../../publish/MessageHooks.ts"
-import { Meter } from "./Meter.ts"
 import { type Sample, sampleBytes, sampleOf, Samples } from "./Samples.ts"
+
+const windowMillis = 5_000
+
+/**
+ * A sliding window counter: gives the rate of messages in the last five to ten seconds. Each topic has one, so unlike
+ * `RateMeter` it keeps no samples and needs no regular readings.
+ */
+export class Meter {
+  /** The time of the last message by the broker's clock, or 0 if there was none. */
+  lastAt = 0
+  private windowEnd = 0
+  private current = 0
+  private previous = 0
+
+  count(now: number, messages: number): void {
+    if (now >= this.windowEnd) this.advance(now)
+    this.current += messages
+    this.lastAt = now
+  }
+
+  /** `since` is when the counting began. */
+  perSecond(now: number, since: number): number {
+    if (now >= this.windowEnd) this.advance(now)
+    const millis = Math.max(1_000, now - Math.max(since, this.windowEnd - 2 * windowMillis))
+    return Math.round((this.previous + this.current) * 10_000 / millis) / 10
+  }
+
+  private advance(now: number): void {
+    this.previous = now < this.windowEnd + windowMillis ? this.current : 0
+    this.current = 0
+    this.windowEnd = now - now % windowMillis + windowMillis
+  }
+}
 
 /** One level of a topic. Its meter also counts the messages below it. */
 export class TopicNode extends Meter {

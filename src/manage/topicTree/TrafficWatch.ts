@@ -4,8 +4,7 @@
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { oncePerNode } from "../server/ManagedNode.ts"
-import type { Meter } from "./Meter.ts"
-import { Traffic } from "./Traffic.ts"
+import { type Meter, Traffic } from "./Traffic.ts"
 
 /** This is long enough to go to a terminal, publish something and come back. */
 const countMillis = 2 * 60_000

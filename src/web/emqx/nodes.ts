@@ -4,10 +4,11 @@ import { loadavg } from "node:os"
 import { combinedStatus, type Counts, type JointStatus, type Status } from "../../manage/node/api.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
+import { getOrInsert, sumOf } from "../../std/collections.ts"
+import { RateMeter } from "../../std/RateMeter.ts"
 import type { AskApi } from "./askApi.ts"
 import { notFound } from "./EmqxError.ts"
 import type { EmqxHandler, EmqxRequest, EmqxRoute } from "./EmqxRoute.ts"
-import { MessageRates } from "./MessageRates.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"
 
 export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
@@ -25,7 +26,7 @@ export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxR
         ...[...missing].map((name) => ({ node: name, node_status: "stopped" }))
       ]
     })
-  const rates = new Map<string, MessageRates>()
+  const rates = new Map<string, ReturnType<typeof messageRates>>()
   /** `name` is "" for the whole cluster. */
   const current = (asked: EmqxRequest, name: string) =>
     Effect.gen(function* () {
@@ -33,8 +34,7 @@ export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxR
       const { body: status } = yield* ask<Status>(asked.principal, "GET", `/status${query}`)
       const { body: counters } = yield* ask<Counts>(asked.principal, "GET", `/counters${query}`)
       // Only valid node names get here. Any other name has already caused an error.
-      let known = rates.get(name)
-      if (known === undefined) rates.set(name, known = new MessageRates(status.uptime_seconds * 1_000))
+      const ratesAt = getOrInsert(rates, name, () => messageRates(status.uptime_seconds * 1_000))
       const { families } = yield* Effect.promise(recordersOf(node).metrics.read)
       const topics = families.find((family) => family.name === "emqttd_topic_filters")?.samples[0]?.value ?? 0
       return Response.json({
@@ -43,7 +43,7 @@ export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxR
         subscriptions: status.subscriptions,
         topics,
         retained_msg_count: status.retained.messages,
-        ...known.take(counters, performance.now())
+        ...ratesAt(counters, performance.now())
       })
     })
   const currentOfNode: EmqxHandler = (asked) => current(asked, asked.names[0] ?? "")
@@ -64,6 +64,24 @@ export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxR
     { path: "/monitor_current", methods: { GET: (asked) => current(asked, "") } },
     { path: "/monitor_current/nodes/*", methods: { GET: currentOfNode } }
   ]
+}
+
+/** The rates are those since the previous request. The first ones are the average since the start of the broker. */
+export const messageRates = (uptimeMillis: number) => {
+  const rateOf = (names: RegExp) => {
+    // HTTP clients that ask in quick succession get rates that are measured from the same start time.
+    const meter = new RateMeter({ intervals: 1, shortestMillis: 5_000, ageMillis: uptimeMillis })
+    return (counters: Counts, now: number) =>
+      Math.round(meter.take(sumOf(Object.entries(counters), ([name, count]) => names.test(name) ? count : 0), now))
+  }
+  const received = rateOf(/^messages_received_qos\d_total$/)
+  const sent = rateOf(/^messages_sent_qos\d_total$/)
+  const dropped = rateOf(/^(?:messages_no_subscribers|pubrel_timed_out)_total$/)
+  return (counters: Counts, now: number) => ({
+    received_msg_rate: received(counters, now),
+    sent_msg_rate: sent(counters, now),
+    dropped_msg_rate: dropped(counters, now)
+  })
 }
 
 /** The workers of a node count as one node. */

@@ -2,8 +2,8 @@
 // of EMQX.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
-import { MessageRates } from "../../../src/web/emqx/MessageRates.ts"
 import { nodeNames } from "../../../src/web/emqx/nodeNames.ts"
+import { messageRates } from "../../../src/web/emqx/nodes.ts"
 import { TestServer } from "../../access/http/TestServer.ts"
 import { ApiClient, withHttp } from "../../cluster/ApiClient.ts"
 import { BrokerCluster } from "../../cluster/BrokerCluster.ts"
@@ -137,8 +137,8 @@ it("the rates are those between two questions, and questions in quick succession
     messages_received_qos0_total: received,
     messages_received_qos1_total: received
   })
-  const rates = new MessageRates(100_000)
-  const at = (now: number, received: number) => rates.take(counters(received), now).received_msg_rate
+  const rates = messageRates(100_000)
+  const at = (now: number, received: number) => rates(counters(received), now).received_msg_rate
   // 2 × 500 messages in the 100 seconds since the start of the broker.
   assert.strictEqual(at(1_000_000, 500), 10)
   assert.strictEqual(at(1_010_000, 1_000), 100)

@@ -1,9 +1,9 @@
 import { assert, describe, it } from "@effect/vitest"
-import { Rate } from "../../src/bridge/Rate.ts"
+import { RateMeter } from "../../src/std/RateMeter.ts"
 
-describe("Rate", () => {
+describe("RateMeter", () => {
   it("is the average of the last ten seconds, also of the first one", () => {
-    const rate = new Rate()
+    const rate = new RateMeter({ intervals: 10, shortestMillis: 0, ageMillis: 1_000 })
     assert.strictEqual(rate.perSecond, 0)
     rate.take(20, 1_000)
     assert.strictEqual(rate.perSecond, 20)
