@@ -9,7 +9,7 @@ import { type ConnectionHost, HttpConnection } from "./HttpConnection.ts"
 import type { HttpError } from "./HttpError.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
 import type { HttpRequest } from "./parseRequest.ts"
-import type { Holder } from "./principalLimits.ts"
+import type { LimitedPrincipal } from "./principalLimits.ts"
 import { Slots, tooManyConnections } from "./Slots.ts"
 
 /** The client of a request. */
@@ -47,7 +47,7 @@ export interface HttpServerOptions {
   readonly isEncrypted: boolean
   readonly handler: HttpHandler
   /** Returns the principal of a request if its head shows it, or undefined for a stranger. */
-  readonly recognize: (head: HttpRequest, address: string) => Holder | undefined
+  readonly recognize: (head: HttpRequest, address: string) => LimitedPrincipal | undefined
   /** Replaces the timers of the runtime. The returned function cancels the call of `onTimer`. */
   readonly after?: (millis: number, timed: { onTimer(): void }) => () => void
   /** Called when a request got an error before it reached the handler. */

@@ -6,7 +6,7 @@ import { Tally } from "../ledger/Tally.ts"
 import { networkKey } from "../platform/addresses.ts"
 import type { HttpError } from "./HttpError.ts"
 import type { HttpLimits } from "./HttpLimits.ts"
-import { admitsStrangers, admitsWithin, type Holder, type Wanted } from "./principalLimits.ts"
+import { admitsStrangers, admitsWithin, type LimitedPrincipal, type Wanted } from "./principalLimits.ts"
 import { Strangers } from "./Strangers.ts"
 
 /** A connection, as far as it matters here. */
@@ -20,7 +20,7 @@ export interface Occupant {
 /** A request, from its head to the end of its response. */
 interface Visit {
   /** Undefined for a stranger. */
-  readonly principal: Holder | undefined
+  readonly principal: LimitedPrincipal | undefined
   readonly network: string
   bodyBytes: number
 }
@@ -30,13 +30,13 @@ const strangers = "strangers"
 const unchecked = "strangers with a password"
 
 /** A text is a group of strangers. Returns false, and takes nothing, if there is no room. */
-const take = (tally: Tally<string>, holder: Holder | string, wanted: Wanted): boolean => {
+const take = (tally: Tally<string>, holder: LimitedPrincipal | string, wanted: Wanted): boolean => {
   const fits = typeof holder === "string" ? admitsStrangers(tally, holder, wanted) : admitsWithin(tally, holder, wanted)
   if (fits) tally.add(typeof holder === "string" ? holder : holder.name, wanted.amount ?? 1)
   return fits
 }
 
-const tooMuch = (what: string, limit: string, principal?: Holder): HttpError => ({
+const tooMuch = (what: string, limit: string, principal?: LimitedPrincipal): HttpError => ({
   status: 503,
   reason: principal === undefined
     ? `too many ${what} at the same time`
@@ -46,7 +46,7 @@ const tooMuch = (what: string, limit: string, principal?: Holder): HttpError => 
 })
 
 export const tooManyConnections = tooMuch("connections", "http.max_connections")
-const tooManyBodyBytes = (principal?: Holder) => tooMuch("bytes of bodies", "http.max_body_memory", principal)
+const tooManyBodyBytes = (principal?: LimitedPrincipal) => tooMuch("bytes of bodies", "http.max_body_memory", principal)
 
 export class Slots<A extends Occupant> {
   private readonly limits: () => HttpLimits
@@ -94,7 +94,7 @@ export class Slots<A extends Occupant> {
   }
 
   /** Called when the head of a request is there. Returns an error if its principal has too many connections. */
-  begin(connection: A, principal: Holder | undefined, address: string): HttpError | undefined {
+  begin(connection: A, principal: LimitedPrincipal | undefined, address: string): HttpError | undefined {
     if (principal !== undefined && !take(this.connections, principal, { limit: this.limits().maxConnections })) {
       return tooMuch("connections", "http.max_connections", principal)
     }

@@ -2,7 +2,7 @@
 // Invariant: administrators have a further reserve, so they get in even if many principals have used everything up.
 import { reserveOf, type Tally } from "../ledger/Tally.ts"
 
-export interface Holder {
+export interface LimitedPrincipal {
   /** The owner, such as "key backend" or "user ann". The operator's "ctl" and "login link" count like owners. */
   readonly name: string
   readonly role: string
@@ -17,7 +17,7 @@ export interface Wanted {
 
 const admitsAdministrator = (
   tally: Tally<string>,
-  { name, role }: Holder,
+  { name, role }: LimitedPrincipal,
   { amount = 1, limit, unit = 1 }: Wanted,
   maxOfOthers: number
 ): boolean => {
@@ -26,11 +26,11 @@ const admitsAdministrator = (
 }
 
 /** For one more stream, dashboard or trace. One principal may use the whole limit. */
-export const admitsPrincipal = (tally: Tally<string>, principal: Holder, limit: number): boolean =>
+export const admitsPrincipal = (tally: Tally<string>, principal: LimitedPrincipal, limit: number): boolean =>
   tally.admits(principal.name, 1, limit) || admitsAdministrator(tally, principal, { limit }, limit + reserveOf(limit))
 
 /** For a limit that guards open files or memory. The reserve for modest principals is a part of it. */
-export const admitsWithin = (tally: Tally<string>, principal: Holder, wanted: Wanted): boolean => {
+export const admitsWithin = (tally: Tally<string>, principal: LimitedPrincipal, wanted: Wanted): boolean => {
   const { amount = 1, limit, unit = 1 } = wanted
   const reserve = Math.max(unit, reserveOf(limit))
   const isFair = tally.of(principal.name) + amount <= unit ||

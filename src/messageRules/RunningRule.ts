@@ -160,7 +160,7 @@ export class RunningRule {
     return none
   }
 
-  private ownerOf({ columns }: Scope): string | undefined {
+  private resultOwner({ columns }: Scope): string | undefined {
     return this.settings.sink === "" ? columns.owner : undefined
   }
 
@@ -169,7 +169,7 @@ export class RunningRule {
     const { clientId, topic } = messageLabelOf(scope.columns)
     const id = textOf(scope.get("id"))
     const fields = this.rule.forTemplates(result, this.paths, scope)
-    const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, owner: this.ownerOf(scope) }
+    const envelope = { id, clientId: labelOf(clientId), topic, hops, fields, owner: this.resultOwner(scope) }
     const message = sealed(envelope, now, this.settings.maxAgeMillis)
     this.limitResults(message.payloadLength)
     return message
@@ -182,7 +182,7 @@ export class RunningRule {
     const id = textOf(scope.get("id"))
     const topic = labelOf(label.topic)
     const clientId = labelOf(label.clientId)
-    const owner = this.ownerOf(scope)
+    const owner = this.resultOwner(scope)
     const labelBytes = sql.length + topic.length + clientId.length + (owner?.length ?? 0)
     const proportional = proportionalBytes(messageSize(scope.columns), results.length, labelBytes)
     let bytes = 0

@@ -57,7 +57,7 @@ class DismissedThreads {
 }
 
 /** How a thread has stopped working. */
-interface Loss {
+interface ThreadFailure {
   readonly outcome: Outcome
   /** The id of the call that ran at that moment, or 0. */
   readonly running: number
@@ -78,7 +78,7 @@ export class ThreadHost implements PluginHost {
   private readonly isIdle = Latch.makeUnsafe(true)
   readonly drained = this.isIdle.await
   private thread: Worker | undefined
-  private threadEnded = Deferred.makeUnsafe<Loss>()
+  private threadEnded = Deferred.makeUnsafe<ThreadFailure>()
   private progress = new Int32Array(new SharedArrayBuffer(16))
   private isReady = false
   /**
@@ -218,7 +218,7 @@ export class ThreadHost implements PluginHost {
   }
 
   /** Ends the thread. The call that is to blame fails, and the others wait for a new thread. */
-  private blame({ outcome, running }: Loss): void {
+  private blame({ outcome, running }: ThreadFailure): void {
     this.dismiss()
     const guilty = this.calls.threadLost(running)
     if (guilty !== undefined) this.calls.complete(guilty.id, outcome)
@@ -259,7 +259,7 @@ export class ThreadHost implements PluginHost {
   }
 
   /** Finishes when calls wait and the thread has made no progress for too long. */
-  private untilLate(timeLimitMillis: number): Effect.Effect<Loss> {
+  private untilLate(timeLimitMillis: number): Effect.Effect<ThreadFailure> {
     return Effect.gen({ self: this }, function* () {
       for (let before = { running: 0, ticks: 0 };;) {
         yield* this.untilCalled()

@@ -18,11 +18,11 @@ const safeShare = 1 / 16
 /** The entries of one publisher for `blockSize` numbers of a series. An entry is 0 or `entryOf`. */
 interface Block {
   readonly range: string
-  readonly holder: Holder
+  readonly holder: PublisherBlocks
   readonly entries: Int32Array
 }
 
-interface Holder {
+interface PublisherBlocks {
   readonly publisher: string
   /** Oldest first. */
   readonly blocks: Set<Block>
@@ -43,11 +43,11 @@ const noBlocks: ReadonlyArray<Block> = []
 
 export class SeenMessages {
   private readonly ranges = new Map<string, ReadonlyArray<Block>>()
-  private readonly holders = new Map<string, Holder>()
+  private readonly holders = new Map<string, PublisherBlocks>()
   /** Oldest first. */
   private readonly blocks = new Set<Block>()
   /** The holders that have more than `safeShare`. */
-  private readonly large = new Set<Holder>()
+  private readonly large = new Set<PublisherBlocks>()
   private readonly mostBlocks: number
   // Most messages belong to the same range as the one before.
   private lastSeries = ""
@@ -108,13 +108,13 @@ export class SeenMessages {
     return entries
   }
 
-  private isLarge({ blocks }: Holder): boolean {
+  private isLarge({ blocks }: PublisherBlocks): boolean {
     return blocks.size > Math.max(1, this.mostBlocks * safeShare)
   }
 
   /** Forgets the oldest block of the largest holder, or the oldest of all if none is large. Returns its memory. */
   private freeOne(): Int32Array {
-    let largest: Holder | undefined
+    let largest: PublisherBlocks | undefined
     for (const holder of this.large) if (holder.blocks.size > (largest?.blocks.size ?? 0)) largest = holder
     const [block] = largest?.blocks ?? this.blocks
     if (block === undefined) return new Int32Array(blockSize)

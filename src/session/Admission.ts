@@ -8,12 +8,12 @@ import type { Found, OpenRequest, OwnPart } from "./OpenRequest.ts"
 import { isByUser, mayTakeOver, refuseOtherUser } from "./sameUser.ts"
 import type { Session } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
-import type { Holding } from "./SessionTallies.ts"
+import type { SessionUsage } from "./SessionTallies.ts"
 
 export type ClusterResource = "connections" | "sessions"
 
 /** Counts the connections and sessions of owners on the other nodes. The cluster implements it. */
-export interface RemoteHoldings {
+export interface RemoteUsage {
   /** By the latest reports of the peers, without those in `except`. */
   countOf(resource: ClusterResource, owner: Owner, except?: ReadonlyArray<string>): number
   /** Asks all peers about this client id. */
@@ -23,7 +23,7 @@ export interface RemoteHoldings {
 /** The registry, as the admission sees it. */
 export interface AdmittingRegistry {
   readonly services: SessionServices
-  readonly claiming: { ownerOf(clientId: string): Owner | undefined }
+  readonly claiming: { chargedOwner(clientId: string): Owner | undefined }
   readonly transfers: { current(clientId: string): Session | undefined }
   get(clientId: string): Session | undefined
   request(request: OpenRequest): boolean
@@ -31,7 +31,7 @@ export interface AdmittingRegistry {
 
 export class Admission {
   /** Null: there are no other nodes. */
-  remote: RemoteHoldings | null = null
+  remote: RemoteUsage | null = null
   private readonly registry: AdmittingRegistry
 
   constructor(registry: AdmittingRegistry) {
@@ -42,13 +42,13 @@ export class Admission {
    * Returns what the CONNECT adds to this node. Undefined: it is refused, or it comes to the registry again when the
    * peers have responded.
    */
-  admit(request: OpenRequest): Holding | undefined {
+  admit(request: OpenRequest): SessionUsage | undefined {
     const { clientId, connection } = request
     if (this.refusesSession(request)) return undefined
     if (!isOfClient(clientId)) return { owner: noOwner, connections: 0, sessions: 0, subscriptions: 0 }
     const owner = ownerOf(connection.subject)
     const session = this.registry.get(clientId)
-    const present = session?.isFinished === false ? session.holding : undefined
+    const present = session?.isFinished === false ? session.usage : undefined
     if (request.isAdmitted !== true && this.stopsAtLimit(request, owner, present)) return undefined
     const isOwn = present?.owner === owner
     return { owner, connections: isOwn ? 1 - present.connections : 1, sessions: isOwn ? 0 : 1, subscriptions: 0 }
@@ -67,20 +67,20 @@ export class Admission {
 
   /** A session of an earlier release has no owner, and counts as that of its next client. */
   ownPartOf(clientId: string, owner: Owner): OwnPart {
-    if (this.registry.claiming.ownerOf(clientId) === owner) return { connections: true, sessions: true }
+    if (this.registry.claiming.chargedOwner(clientId) === owner) return { connections: true, sessions: true }
     const session = this.registry.transfers.current(clientId)
     const isOwn = session !== undefined && (session.owner === owner || session.owner === noOwner)
-    return { connections: isOwn && session.holding.connections > 0, sessions: isOwn }
+    return { connections: isOwn && session.usage.connections > 0, sessions: isOwn }
   }
 
-  private stopsAtLimit(request: OpenRequest, owner: Owner, present: Holding | undefined): boolean {
+  private stopsAtLimit(request: OpenRequest, owner: Owner, present: SessionUsage | undefined): boolean {
     const { claiming, services: { journal, ledger: { hasQuota }, log, tallies } } = this.registry
     const { clientId, expiryMillis } = request
     const isNew = present === undefined
     tallies.relax()
     // A flood of new client ids must not use up the reserve of a full disk.
     if (isNew && journal.isReserveLow && expiryMillis > 0) return refuse(request, storeIsClosed)
-    const isFull = isNew && !tallies.admitsSession(owner) && claiming.ownerOf(clientId) === undefined
+    const isFull = isNew && !tallies.admitsSession(owner) && claiming.chargedOwner(clientId) === undefined
     const limit = isFull ? "session.max_sessions" : present && tallies.takeoverLimit(owner, present)
     if (limit !== undefined) {
       log.warning("connection refused: too many sessions", { client_id: clientId, limit, owner })

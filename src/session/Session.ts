@@ -35,7 +35,7 @@ import { Outgoing } from "./outgoing/Outgoing.ts"
 import { countDrop } from "./outgoing/ZoneDrops.ts"
 import { countDropped, recordEnd } from "./reportEnd.ts"
 import type { SessionServices } from "./SessionServices.ts"
-import type { Holding } from "./SessionTallies.ts"
+import type { SessionUsage } from "./SessionTallies.ts"
 import { isForBridge } from "./subscriptions/isForBridge.ts"
 import { isShared } from "./subscriptions/isShared.ts"
 import { subscribe, subscribed, type SubscribingSession, unsubscribe } from "./subscriptions/subscriptionRequests.ts"
@@ -216,7 +216,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   // --- the ledger --------------------------------------------------------------------------------------------------
 
-  get holding(): Holding {
+  get usage(): SessionUsage {
     const { charged, owner } = this
     const sessions = charged !== "nothing" && this.isOfClient ? 1 : 0
     const subscriptions = charged === "nothing" ? 0 : this.subscriptions?.cost ?? 0
@@ -226,9 +226,9 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   charge(charged: Charged): void {
     if (charged === this.charged || this.isFinished) return
     const { charged: before, services: { tallies } } = this
-    if (charged === "nothing") tallies.add(this.holding, -1)
+    if (charged === "nothing") tallies.add(this.usage, -1)
     this.charged = charged
-    if (before === "nothing") tallies.add(this.holding, 1)
+    if (before === "nothing") tallies.add(this.usage, 1)
     else if (charged !== "nothing" && this.isOfClient) tallies.addConnection(this.owner, charged === "session" ? -1 : 1)
   }
 

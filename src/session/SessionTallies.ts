@@ -15,7 +15,7 @@ export interface NodeLimits {
 export const sessionResources = ["connections", "sessions", "subscriptions"] as const
 export type SessionResource = (typeof sessionResources)[number]
 
-export interface Holding extends Readonly<Record<SessionResource, number>> {
+export interface SessionUsage extends Readonly<Record<SessionResource, number>> {
   readonly owner: Owner
 }
 
@@ -27,7 +27,7 @@ interface Count {
 
 export class SessionTallies {
   /** The registry sets this. */
-  sessions: () => Iterable<{ readonly holding: Holding }> = () => []
+  sessions: () => Iterable<{ readonly usage: SessionUsage }> = () => []
   /** Gets each owner whose connections or sessions change, while they are counted for each owner. */
   onChange: ((owner: Owner) => void) | null = null
   private readonly ledger: Ledger
@@ -37,7 +37,7 @@ export class SessionTallies {
     sessions: { total: 0, tally: null },
     subscriptions: { total: 0, tally: null }
   }
-  private readonly reserved = new Set<Holding>()
+  private readonly reserved = new Set<SessionUsage>()
 
   constructor(ledger: Ledger, limits: NodeLimits) {
     this.ledger = ledger
@@ -45,12 +45,12 @@ export class SessionTallies {
   }
 
   /** -1 releases. */
-  add(holding: Holding, sign: 1 | -1): void {
+  add(usage: SessionUsage, sign: 1 | -1): void {
     const { connections, sessions, subscriptions } = this.counts
-    const { owner } = holding
-    addTo(connections, owner, sign * holding.connections)
-    addTo(sessions, owner, sign * holding.sessions)
-    addTo(subscriptions, owner, sign * holding.subscriptions)
+    const { owner } = usage
+    addTo(connections, owner, sign * usage.connections)
+    addTo(sessions, owner, sign * usage.sessions)
+    addTo(subscriptions, owner, sign * usage.subscriptions)
     if (connections.tally !== null || sessions.tally !== null) this.onChange?.(owner)
   }
 
@@ -65,22 +65,22 @@ export class SessionTallies {
   }
 
   /** Charges what no session holds: a CONNECT that waits for other nodes, or the filters of a reader over HTTP. */
-  reserve(holding: Holding): void {
-    this.reserved.add(holding)
-    this.add(holding, 1)
+  reserve(usage: SessionUsage): void {
+    this.reserved.add(usage)
+    this.add(usage, 1)
   }
 
-  release(holding: Holding): void {
-    if (this.reserved.delete(holding)) this.add(holding, -1)
+  release(usage: SessionUsage): void {
+    if (this.reserved.delete(usage)) this.add(usage, -1)
   }
 
   get reservedCount(): number {
     return this.reserved.size
   }
 
-  *holdings(): Iterable<Holding> {
+  *usages(): Iterable<SessionUsage> {
     yield* this.reserved
-    for (const { holding } of this.sessions()) yield holding
+    for (const { usage } of this.sessions()) yield usage
   }
 
   /** The first call reads all sessions. */
@@ -88,7 +88,7 @@ export class SessionTallies {
     const count = this.counts[resource]
     if (count.tally !== null) return count.tally
     const tally = this.ledger.held[resource]
-    for (const holding of this.holdings()) tally.add(holding.owner, holding[resource])
+    for (const usage of this.usages()) tally.add(usage.owner, usage[resource])
     return count.tally = tally
   }
 
@@ -104,7 +104,7 @@ export class SessionTallies {
   }
 
   /** Without this check, an owner at a limit could use the reserve again and again through a second owner. */
-  takeoverLimit(owner: Owner, taken: Holding): string | undefined {
+  takeoverLimit(owner: Owner, taken: SessionUsage): string | undefined {
     if (taken.owner === owner || taken.owner === noOwner) return undefined
     const exceeds = (resource: keyof NodeLimits) => {
       const limit = this.limits[resource]

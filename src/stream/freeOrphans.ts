@@ -17,7 +17,7 @@ interface Streams {
 
 export const freeOrphans = Effect.fnUntraced(function* (streams: Streams, engine: Pick<Engine, "readRecords">) {
   const { journal, log } = streams.parts
-  const ownerOf = (key: string) => {
+  const locateBlock = (key: string) => {
     const { first, log: id } = parseKey(key)
     const owner = streams.arriving.get(id) ?? streams.all().find(({ logs }) => logs.has(id))?.logs.get(id)
     const segment = owner?.segments[firstWhere(owner.segments, ({ end }) => end > first)]
@@ -29,7 +29,7 @@ export const freeOrphans = Effect.fnUntraced(function* (streams: Streams, engine
   for (let after = "";;) {
     const [row] = yield* engine.readRecords(blockKind, after, 1)
     if (row === undefined) break
-    const { isExpired, lastKey, owner } = ownerOf(row.key)
+    const { isExpired, lastKey, owner } = locateBlock(row.key)
     after = row.key <= lastKey ? lastKey : row.key
     if (row.key <= lastKey) continue
     journal.deleteRecordLazily(blockKind, row.key)

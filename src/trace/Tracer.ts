@@ -3,7 +3,7 @@
 // Invariants: a trace ends when its reader disconnects or its time is over. A trace takes a limited number of lines in
 // each tenth of a second, however fast its clients are.
 import { Buffer } from "node:buffer"
-import { admitsPrincipal, type Holder } from "../http/principalLimits.ts"
+import { admitsPrincipal, type LimitedPrincipal } from "../http/principalLimits.ts"
 import { Tally } from "../ledger/Tally.ts"
 import type { ClientEvents, EventFollower, EventInfo } from "../metrics/ClientEvents.ts"
 import { describeEvent } from "../metrics/describeEvent.ts"
@@ -32,7 +32,7 @@ export interface TracerParts {
 }
 
 export interface TraceWishes {
-  readonly principal: Holder
+  readonly principal: LimitedPrincipal
   readonly filter: TraceFilter
   readonly payload: PayloadForm
   readonly millis: number

@@ -8,7 +8,7 @@ import type { ApiKey } from "../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { HttpRequest } from "../http/parseRequest.ts"
-import type { Holder } from "../http/principalLimits.ts"
+import type { LimitedPrincipal } from "../http/principalLimits.ts"
 import { networkKey } from "../platform/addresses.ts"
 import { basicCredentials, bearerToken, type NameAndSecret } from "./authorizationHeader.ts"
 import type { LoginLinks } from "./loginLinks.ts"
@@ -26,13 +26,14 @@ export interface KnownPrincipalsParts {
 /** At this limit the user that has not called for the longest time becomes a stranger again. */
 const mostUsers = 10_000
 
-const holderOf = (key: ApiKey | undefined): Holder | undefined => key && { name: `key ${key.name}`, role: key.role }
+const holderOf = (key: ApiKey | undefined): LimitedPrincipal | undefined =>
+  key && { name: `key ${key.name}`, role: key.role }
 
 export class KnownPrincipals {
   private readonly parts: KnownPrincipalsParts
   private readonly secret = randomBytes(32)
   /** MQTT users whose password was right, by `userKeyOf`. */
-  private readonly users = new Map<string, { readonly proof: string; readonly holder: Holder }>()
+  private readonly users = new Map<string, { readonly proof: string; readonly holder: LimitedPrincipal }>()
   /** Counts the wrong secrets for one name from one network, in its table of client ids. */
   private readonly guesses: FailureGuard
 
@@ -42,7 +43,7 @@ export class KnownPrincipals {
   }
 
   /** Returns undefined for a stranger. */
-  recognize({ header }: Pick<HttpRequest, "header">, address: string): Holder | undefined {
+  recognize({ header }: Pick<HttpRequest, "header">, address: string): LimitedPrincipal | undefined {
     const { keys, loginLinks, tokens } = this.parts
     const authorization = header("authorization")
     if (authorization === undefined) {
@@ -58,7 +59,7 @@ export class KnownPrincipals {
   }
 
   /** Returns the principal if the secret is that of its key, or the password that was right before at this address. */
-  withSecret(credentials: NameAndSecret, address: string): Holder | undefined {
+  withSecret(credentials: NameAndSecret, address: string): LimitedPrincipal | undefined {
     const { keys, settings } = this.parts
     const key = keys.check(credentials.name, credentials.secret, Date.now())
     if (key !== undefined && key.isGuessable !== true) return holderOf(key)
@@ -78,7 +79,7 @@ export class KnownPrincipals {
   }
 
   /** Called when the password of an MQTT user was right. */
-  remember(credentials: NameAndSecret, address: string, { name, role }: Holder): void {
+  remember(credentials: NameAndSecret, address: string, { name, role }: LimitedPrincipal): void {
     const userKey = this.userKeyOf(credentials, address)
     this.users.delete(userKey)
     const [oldest] = this.users.keys()

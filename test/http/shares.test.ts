@@ -1,6 +1,11 @@
 // No principal of an HTTP server can use up a limit that all have in common.
 import { assert, describe, it } from "@effect/vitest"
-import { admitsPrincipal, admitsStrangers, admitsWithin, type Holder } from "../../src/http/principalLimits.ts"
+import {
+  admitsPrincipal,
+  admitsStrangers,
+  admitsWithin,
+  type LimitedPrincipal
+} from "../../src/http/principalLimits.ts"
 import { Strangers } from "../../src/http/Strangers.ts"
 import { Tally } from "../../src/ledger/Tally.ts"
 import { type Client, statusOf, type TestServer, withServer } from "./TestServer.ts"
@@ -30,7 +35,7 @@ const slowOrOk = () => {
 
 describe("a share", () => {
   /** Five viewers and then an administrator take what they can. */
-  const taken = (admits: (tally: Tally<string>, principal: Holder) => boolean) => {
+  const taken = (admits: (tally: Tally<string>, principal: LimitedPrincipal) => boolean) => {
     const tally = new Tally<string>()
     return [..."abcdeZ"].map((name) => {
       while (admits(tally, { name, role: name === "Z" ? "administrator" : "viewer" })) tally.add(name, 1)

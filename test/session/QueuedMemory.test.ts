@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
 import type { Owner } from "../../src/ledger/Owner.ts"
-import { deliveryOverhead, Holding, messageOverhead } from "../../src/session/outgoing/MemoryHolder.ts"
+import { deliveryOverhead, MemoryUsage, messageOverhead } from "../../src/session/outgoing/MemoryHolder.ts"
 import { QueuedMemory } from "../../src/session/outgoing/QueuedMemory.ts"
 
 const message = (bytes: number) =>
@@ -23,9 +23,9 @@ const holder = (memory: QueuedMemory, owner: Owner, held: ReadonlyArray<Message>
   const requests: Array<number> = []
   for (const one of held) memory.hold(one)
   const measure = () => {
-    const holding = new Holding()
+    const holding = new MemoryUsage()
     for (const one of held) holding.addDroppable(one)
-    return kind === undefined ? holding : Object.assign(new Holding(), { [kind]: holding.droppable })
+    return kind === undefined ? holding : Object.assign(new MemoryUsage(), { [kind]: holding.droppable })
   }
   memory.add({ owner, measure, giveBack: (kept) => requests.push(kept) })
   return requests

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished } from "vitest"
 import { Tally } from "../../src/ledger/Tally.ts"
 import { certificateOf } from "../../src/mqtt/sparkplug/sparkplugTopic.ts"
 import { Births } from "../../src/publish/sparkplug/Births.ts"
-import { Holder } from "../../src/publish/sparkplug/Holder.ts"
+import { UsageTree } from "../../src/publish/sparkplug/UsageTree.ts"
 import { eventually } from "../support/eventually.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { startInnerBroker } from "../support/innerBroker.ts"
@@ -54,7 +54,7 @@ describe("the memory for births", () => {
   it("finds the largest holder after each change (seed 7)", () => {
     let seed = 7
     const random = (below: number) => ((seed = Math.imul(seed, 1_664_525) + 1_013_904_223) >>> 8) % below
-    const root = new Holder()
+    const root = new UsageTree()
     const held = Array<number>(40).fill(0)
     for (let step = 0; step < 2_000; step++) {
       const at = step % 3 === 0 ? held.indexOf(Math.max(...held)) : random(held.length)

@@ -64,14 +64,14 @@ const groupsOf = (
   stores: ReadonlyArray<StoreOwner>,
   keeps: (worker: number) => boolean
 ): Regrouping => {
-  const ownerOf = (worker: number): StoreOwner => {
+  const storeOwnerOf = (worker: number): StoreOwner => {
     const nextName = nameAtStart(settings, worker)
     return stores.find((store) => store.worker === worker) ?? { worker, name: nextName, nextName }
   }
   const workers = Array.from({ length: Math.max(2, settings.node.workers) }, (_, index) => index + 1)
   // The first store stays in use. So it leaves last, and learns that the others have left.
   const leaving = stores.filter(({ worker }) => !keeps(worker)).toReversed()
-  return { staying: workers.filter(keeps).map(ownerOf), leaving }
+  return { staying: workers.filter(keeps).map(storeOwnerOf), leaving }
 }
 
 /** A node that has no workers and had none does not look into its store here. */

@@ -11,7 +11,7 @@ export interface OutboxLimits {
 }
 
 /** The number of dropped messages, by the subscriptions that they were kept for. */
-export type Losses = ReadonlyMap<string, number>
+export type OutboxDrops = ReadonlyMap<string, number>
 
 export interface OutboxOwner {
   /** Names the subscriptions on the peer that an entry is kept for. */
@@ -19,7 +19,7 @@ export interface OutboxOwner {
   /** These subscriptions have lost their first message since the outbox had room. */
   onLoss(peer: string, subscriptions: string): void
   /** The outbox has room again. */
-  onRoom(peer: string, losses: Losses): void
+  onRoom(peer: string, losses: OutboxDrops): void
 }
 
 /** Losses are counted and reported under this many names. All others count as `otherSubscriptions`. */

@@ -8,7 +8,7 @@ import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Route } from "../../router/Route.ts"
 import { isWildcard } from "../../router/TopicTrie.ts"
 import type { Bus, BusPart, Members, MembersListener, Peer } from "../Bus.ts"
-import type { Holder, HolderList, HolderLists } from "./HolderLists.ts"
+import type { FilterHolder, HolderList, HolderLists } from "./HolderLists.ts"
 import { everything, type RouteExchange } from "./RouteExchange.ts"
 import type { SetVersion } from "./routeFrames.ts"
 
@@ -20,7 +20,7 @@ export interface AbsentSubscribersOptions {
   /** The subscriptions of this node that get a peer's message on this topic. */
   readonly routesHere: (topicName: TopicName) => ReadonlyArray<Route>
   /** True if the cluster knows that this session has ended, and that its client has not returned to `node`. */
-  readonly hasEnded: (holder: Holder, node: string) => boolean
+  readonly hasEnded: (holder: FilterHolder, node: string) => boolean
   /** Makes this node send the client's connection record on each new link, also after a restart. */
   readonly pinRecord: (clientId: string) => void
 }
@@ -105,7 +105,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
       // The other nodes have to learn that the session is here.
       if (holders.some((holder) => hasMoved(holder, here))) lists.prefer(filter)
       const living = [...here, ...this.holdersOnPeers(filter)]
-      const isOver = (holder: Holder) => hasMoved(holder, living) || hasEnded(holder, peer)
+      const isOver = (holder: FilterHolder) => hasMoved(holder, living) || hasEnded(holder, peer)
       if (holders.length === 0 || !holders.every(isOver)) continue
       unneeded.add(filter)
       // The peer may reach only this node. Without the connection records, its sessions would count skipped messages as
@@ -116,7 +116,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
   }
 
   /** Only counts peers that this node sends the filter's messages to. */
-  private *holdersOnPeers(filter: string): IterableIterator<Holder> {
+  private *holdersOnPeers(filter: string): IterableIterator<FilterHolder> {
     const { bus, lists, routes } = this.options
     for (const peer of bus.peers.keys()) {
       const holders = lists.ofPeers.get(peer)?.get(filter)
@@ -148,7 +148,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
  * The two sessions of a client are merged when they meet. So the later one takes the messages for both. This does not
  * hold for a bridge: no connection record outdates its old session, which would count skipped messages as received.
  */
-const hasMoved = ({ clientId, token }: Holder, others: ReadonlyArray<Holder>): boolean =>
+const hasMoved = ({ clientId, token }: FilterHolder, others: ReadonlyArray<FilterHolder>): boolean =>
   isOfClient(clientId) && others.some((other) => other.clientId === clientId && other.token > token)
 
 const nameOf = (filters: ReadonlyArray<string>): string => [...new Set(filters)].sort().slice(0, mostFilters).join(", ")

@@ -9,20 +9,20 @@ import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
 
-export interface Holder {
+export interface FilterHolder {
   readonly clientId: string
   /** The token of the session's connection when the filter was listed. */
   readonly token: number
 }
 
 /** The holders by filter. A filter has none if they are too many, or not known. */
-export type HolderList = ReadonlyMap<string, ReadonlyArray<Holder>>
+export type HolderList = ReadonlyMap<string, ReadonlyArray<FilterHolder>>
 
 export interface HolderListsOptions {
   readonly bus: Bus
   readonly journal: Pick<Journal, "deleteRecordLazily" | "putRecordLazily">
   /** The durable sessions of this node that have the filter. Undefined: it has more than `most` subscribers. */
-  readonly holdersOf: (filter: string, most: number) => ReadonlyArray<Holder> | undefined
+  readonly holdersOf: (filter: string, most: number) => ReadonlyArray<FilterHolder> | undefined
 }
 
 /** The kind of the records that name the listed filters of peers. After a restart they tell the subscriptions apart. */
@@ -45,7 +45,7 @@ export class HolderLists implements BusPart, MembersListener {
   private readonly options: HolderListsOptions
   /** The listed filters of this node. The one that was busy last is at the end. */
   private readonly own = new Set<string>()
-  private readonly lists = new Map<string, Map<string, ReadonlyArray<Holder>>>()
+  private readonly lists = new Map<string, Map<string, ReadonlyArray<FilterHolder>>>()
   /** By peer, the filters that it has not got yet. */
   private readonly unsent = new Map<string, Set<string>>()
   private readonly body = new BodyWriter()
@@ -59,7 +59,7 @@ export class HolderLists implements BusPart, MembersListener {
   }
 
   /** The holders of a filter on this node, whether it is listed or not. Undefined: it has no durable subscription. */
-  ownHolders(filter: string): ReadonlyArray<Holder> | undefined {
+  ownHolders(filter: string): ReadonlyArray<FilterHolder> | undefined {
     const holders = this.options.holdersOf(filter, mostHolders)
     if (holders === undefined || holders.some(({ clientId }) => clientId.length > mostLength)) return []
     return holders.length === 0 ? undefined : holders
@@ -145,7 +145,7 @@ export class HolderLists implements BusPart, MembersListener {
     }
   }
 
-  private keep(peer: string, filter: string, holders: ReadonlyArray<Holder>): void {
+  private keep(peer: string, filter: string, holders: ReadonlyArray<FilterHolder>): void {
     const list = this.listOf(peer)
     if (!list.has(filter)) this.options.journal.putRecordLazily(listedKind, keyOf(peer, filter), new Uint8Array(1))
     list.set(filter, holders)
@@ -160,7 +160,7 @@ export class HolderLists implements BusPart, MembersListener {
     this.lists.delete(peer)
   }
 
-  private listOf(peer: string): Map<string, ReadonlyArray<Holder>> {
+  private listOf(peer: string): Map<string, ReadonlyArray<FilterHolder>> {
     let list = this.lists.get(peer)
     if (list === undefined) this.lists.set(peer, list = new Map())
     return list

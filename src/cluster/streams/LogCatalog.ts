@@ -22,15 +22,15 @@ interface Options {
 }
 
 /** The logs of a member in one of its runs. `missing` are those of earlier runs that it has no longer. */
-const Holding = Schema.Struct({
+const MemberLogs = Schema.Struct({
   stream: Schema.String,
   member: Schema.String,
   epoch: Schema.Number,
   logs: Schema.Array(Schema.String),
   missing: Schema.Array(Schema.String)
 })
-type Holding = typeof Holding.Type
-const decodeHolding = Schema.decodeUnknownOption(Schema.fromJsonString(Holding))
+type MemberLogs = typeof MemberLogs.Type
+const decodeMemberLogs = Schema.decodeUnknownOption(Schema.fromJsonString(MemberLogs))
 
 /** A member is asked on each new link, and then at this interval. */
 const refreshSeconds = 60
@@ -41,7 +41,7 @@ const mostMissing = 1_024
 export class LogCatalog implements BusPart, MembersListener {
   readonly kinds = []
   private readonly options: Options
-  private readonly holdings = new Map<string, Holding>()
+  private readonly holdings = new Map<string, MemberLogs>()
   /** The keys of the holdings that need no question at the moment. */
   private readonly fresh = new Set<string>()
   private readonly upToDate = Latch.makeUnsafe(true)
@@ -59,7 +59,9 @@ export class LogCatalog implements BusPart, MembersListener {
   }
 
   restore({ key, value }: RecordRow): boolean {
-    return Option.isSome(Option.map(decodeHolding(Buffer.from(value).toString()), (one) => this.holdings.set(key, one)))
+    return Option.isSome(
+      Option.map(decodeMemberLogs(Buffer.from(value).toString()), (one) => this.holdings.set(key, one))
+    )
   }
 
   streamsOf(member: string): ReadonlyArray<string> {
@@ -206,7 +208,7 @@ export class LogCatalog implements BusPart, MembersListener {
     }
   })
 
-  private record(holding: Holding): void {
+  private record(holding: MemberLogs): void {
     const { journal } = this.options.streams.parts
     const [key, text] = [`${holding.stream}/${holding.member}`, JSON.stringify(holding)]
     if (holding.logs.length === 0) {

@@ -9,7 +9,14 @@ import type { RetainedReading } from "../../retain/RetainedCursor.ts"
 import type { Route } from "../../router/Route.ts"
 import type { Subscriber, Subscription } from "../../router/Subscriber.ts"
 import type { Groups } from "../../session/groups/Groups.ts"
-import { costOf, Holding, littleBytes, type MemoryHolder, partOf, sizeOf } from "../../session/outgoing/MemoryHolder.ts"
+import {
+  costOf,
+  littleBytes,
+  type MemoryHolder,
+  MemoryUsage,
+  partOf,
+  sizeOf
+} from "../../session/outgoing/MemoryHolder.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 
 type Entry =
@@ -116,15 +123,15 @@ export class MessageStream implements MemoryHolder, Subscriber {
     else account?.memory.release(message)
   }
 
-  measure(): Holding | null {
+  measure(): MemoryUsage | null {
     if (this.bytes === 0) return null
-    const holding = new Holding()
+    const usage = new MemoryUsage()
     for (const entry of this.queue) {
       if (typeof entry !== "object") continue
-      if (isJob(entry)) holding.pinned += partOf(entry.message)
-      else holding.addDroppable(entry.message)
+      if (isJob(entry)) usage.pinned += partOf(entry.message)
+      else usage.addDroppable(entry.message)
     }
-    return holding
+    return usage
   }
 
   /** Keeps the oldest messages. */

@@ -15,7 +15,7 @@ import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscriber.ts"
 import { mountedFilter } from "../../session/mountpoint.ts"
-import type { Holding } from "../../session/SessionTallies.ts"
+import type { SessionUsage } from "../../session/SessionTallies.ts"
 import { validateSubscription } from "../../session/subscriptions/grantSubscriptions.ts"
 import { subscriptionCost } from "../../session/subscriptions/subscriptionCost.ts"
 import type { Principal } from "../Principal.ts"
@@ -67,7 +67,7 @@ class StreamReader implements OpenStream {
   private readonly principal: Principal
   private readonly filters: ReadonlyArray<string>
   private readonly permissions: Permissions
-  private readonly holding: Holding
+  private readonly usage: SessionUsage
   private stream: MessageStream | undefined
   private checkedRules: object | undefined
   private onClosed: (() => void) | undefined
@@ -78,7 +78,7 @@ class StreamReader implements OpenStream {
     this.principal = principal
     this.filters = filters
     const subscriptions = filters.reduce((cost, filter) => cost + subscriptionCost(principal.mountpoint + filter), 0)
-    this.holding = { owner: ownerOf(principal.subject), connections: 0, sessions: 0, subscriptions }
+    this.usage = { owner: ownerOf(principal.subject), connections: 0, sessions: 0, subscriptions }
     const { rules, settings } = node.services
     this.permissions = new Permissions(rules, principal.subject, settings.authorization.cacheSize)
   }
@@ -92,14 +92,14 @@ class StreamReader implements OpenStream {
     if (filters.length > maxSubscriptions) {
       return refused(ReasonCode.TopicFilterInvalid, `more than ${maxSubscriptions} filters (session.max_subscriptions)`)
     }
-    const { owner, subscriptions: cost } = this.holding
+    const { owner, subscriptions: cost } = this.usage
     const limit = node.services.tallies.subscriptionLimit(owner, cost)
     if (limit !== undefined) {
       counters.quota_exceeded_total++
       log.about("event streams", "warning", "event stream refused: too many subscriptions", { limit, owner })
       return refused(ReasonCode.QuotaExceeded, `the broker has too many subscriptions (${limit})`)
     }
-    node.services.tallies.reserve(this.holding)
+    node.services.tallies.reserve(this.usage)
     const decisions = await this.decisions()
     const subscriptions: Array<Subscription> = []
     for (const [index, filter] of filters.entries()) {
@@ -198,7 +198,7 @@ class StreamReader implements OpenStream {
   close(): void {
     this.onClosed?.()
     this.onClosed = undefined
-    this.node.services.tallies.release(this.holding)
+    this.node.services.tallies.release(this.usage)
     const { stream } = this
     if (stream === undefined) return
     this.stream = undefined

@@ -45,8 +45,8 @@ function* eachAmount(
   memory: ReadonlyMap<Owner, number>,
   visit: (owner: Owner, name: Amount, amount: number) => void
 ): Work<void> {
-  for (const holding of atMost(tallies.reservedCount + sessions.size, tallies.holdings())) {
-    for (const name of sessionResources) if (holding[name] > 0) visit(holding.owner, name, holding[name])
+  for (const usage of atMost(tallies.reservedCount + sessions.size, tallies.usages())) {
+    for (const name of sessionResources) if (usage[name] > 0) visit(usage.owner, name, usage[name])
     yield costOfEntry
   }
   for (const name of amountNames) {

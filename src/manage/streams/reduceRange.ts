@@ -6,7 +6,7 @@ import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { Position } from "../../stream/reading/Position.ts"
-import type { Loss } from "../../stream/reading/StreamCursor.ts"
+import type { StreamLoss } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
 import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
@@ -70,7 +70,7 @@ export const reduceRange = Effect.fnUntraced(function* (node: ManagedNode, name:
   }
   const cursor = yield* openRange(node, name, { filter: topic, since, until })
   const readerAt = yield* valueReaders(node, name, query, cursor.until)
-  const lost: Array<Loss> = []
+  const lost: Array<StreamLoss> = []
   let intervals: Intervals | undefined
   for (;;) {
     const { isAtEnd, losses, messages, missing } = yield* cursor.next(messagesAtOnce)

@@ -120,7 +120,7 @@ export const ownUser = (): string => {
 }
 
 /** Returns undefined if there is no owner. Only administrators can make another user the owner of something. */
-export const ownerOf = (path: string): string | undefined =>
+export const fileOwnerOf = (path: string): string | undefined =>
   withHandle(path, READ_CONTROL, (handle) => {
     const { GetSecurityInfo, LocalFree } = system()
     const owner = Buffer.alloc(8)
@@ -134,7 +134,7 @@ export const ownerOf = (path: string): string | undefined =>
 
 /** Says whether this user or an administrator has made a file. Another machine could name any owner for its files. */
 export const isOwnFile = (file: string): boolean =>
-  hasAccessLists && /^[a-z]:\\/i.test(file) && [ownUser(), ...superusers].includes(ownerOf(file) ?? "")
+  hasAccessLists && /^[a-z]:\\/i.test(file) && [ownUser(), ...superusers].includes(fileOwnerOf(file) ?? "")
 
 /** `text` is in the Security Descriptor Definition Language. */
 const setSecurity = (path: string, rights: number, parts: number, text: string): void => {

@@ -9,7 +9,7 @@ import { existsSync, readFileSync, rmSync, statSync } from "node:fs"
 import { connect, type Socket } from "node:net"
 import { errorCode } from "../../std/errors.ts"
 import { replaceDataFile } from "../dataFiles.ts"
-import { keepPipePrivate, keepPrivate, ownerOf, ownUser } from "./accessLists.ts"
+import { fileOwnerOf, keepPipePrivate, keepPrivate, ownUser } from "./accessLists.ts"
 
 const form = /^(\\\\\.\\pipe\\emqttd-[0-9a-f]{32})\n(S-[\d-]+)\n$/
 const longestFile = 1024
@@ -49,7 +49,7 @@ export const connectToPipe = async (file: string): Promise<Socket> => {
   try {
     await once(socket, "connect")
     // The server never uses a name twice. So if it has the name now, it had the name when the socket connected.
-    if (ownerOf(pipe) !== owner) throw failure("ECONNREFUSED")
+    if (fileOwnerOf(pipe) !== owner) throw failure("ECONNREFUSED")
     return socket
   } catch (error) {
     socket.destroy()

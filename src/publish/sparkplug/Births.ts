@@ -6,7 +6,7 @@ import type { Tally } from "../../ledger/Tally.ts"
 import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufError } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
-import { Holder } from "./Holder.ts"
+import { UsageTree } from "./UsageTree.ts"
 
 export interface Birth {
   /** The time that `remember` has got. */
@@ -35,7 +35,7 @@ interface Kept {
   readonly content: Uint8Array | MetricNames
   readonly bytes: number
   readonly payer: Payer
-  readonly holder: Holder
+  readonly usage: UsageTree
 }
 
 /** It includes the records of a publisher. */
@@ -44,9 +44,9 @@ const nobody: Payer = { owner: noOwner, publisher: "" }
 
 export class Births {
   private readonly kept = new Map<string, Kept>()
-  private readonly owners = new Holder()
+  private readonly owners = new UsageTree()
   /** The births of each publisher, in the order of their last use. */
-  private readonly byPublisher = new Map<Holder, Set<Kept>>()
+  private readonly byPublisher = new Map<UsageTree, Set<Kept>>()
   private readonly options: BirthsOptions
 
   constructor(options: BirthsOptions) {
@@ -61,9 +61,9 @@ export class Births {
   of(birthTopic: string): Birth | undefined {
     const kept = this.kept.get(birthTopic)
     if (kept === undefined) return undefined
-    const { at, content, holder, payer } = kept
+    const { at, content, usage, payer } = kept
     if (content instanceof MetricNames) {
-      const births = this.byPublisher.get(holder)
+      const births = this.byPublisher.get(usage)
       births?.delete(kept)
       births?.add(kept)
       return { at, names: content, payer }
@@ -83,11 +83,11 @@ export class Births {
     const former = this.kept.get(topic)
     if (former !== undefined) this.remove(former)
     if (bytes > maxBytes()) return onForgotten(topic, payer)
-    const holder = this.owners.child(owner).child(publisher)
-    const kept = { topic, at, content, bytes, payer, holder }
+    const usage = this.owners.child(owner).child(publisher)
+    const kept = { topic, at, content, bytes, payer, usage }
     this.kept.set(topic, kept)
-    this.byPublisher.set(holder, (this.byPublisher.get(holder) ?? new Set<Kept>()).add(kept))
-    holder.add(bytes)
+    this.byPublisher.set(usage, (this.byPublisher.get(usage) ?? new Set<Kept>()).add(kept))
+    usage.add(bytes)
     tally?.add(owner, bytes)
     while (this.owners.bytes > maxBytes()) {
       const [unused = kept] = this.byPublisher.get(this.owners.largest) ?? []
@@ -97,11 +97,11 @@ export class Births {
   }
 
   private remove(kept: Kept): void {
-    const { bytes, holder, payer, topic } = kept
+    const { bytes, usage, payer, topic } = kept
     this.kept.delete(topic)
-    holder.add(-bytes)
+    usage.add(-bytes)
     this.options.tally?.add(payer.owner, -bytes)
-    if (holder.bytes === 0) this.byPublisher.delete(holder)
-    else this.byPublisher.get(holder)?.delete(kept)
+    if (usage.bytes === 0) this.byPublisher.delete(usage)
+    else this.byPublisher.get(usage)?.delete(kept)
   }
 }

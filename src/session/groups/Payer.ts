@@ -28,11 +28,11 @@ export class Payer {
     let best = isNew ? list.find((one) => one === this.member) : this.member
     for (let count = Math.min(list.length, isNew ? Infinity : comparedAtOnce); count > 0; count--) {
       const member = list[this.turn++ % list.length]
-      if (best === undefined || isBetter(ownerOf(member), ownerOf(best))) best = member
+      if (best === undefined || isBetter(payerOf(member), payerOf(best))) best = member
     }
     this.member = best
-    if (best !== undefined) this.owner = ownerOf(best)
+    if (best !== undefined) this.owner = payerOf(best)
   }
 }
 
-const ownerOf = (member: Member | undefined): Owner => member === undefined ? noOwner : ownerOfMember(member.subscriber)
+const payerOf = (member: Member | undefined): Owner => member === undefined ? noOwner : ownerOfMember(member.subscriber)

@@ -9,7 +9,7 @@ import type { OpenRequest } from "../OpenRequest.ts"
 import { isByUser, refuseOtherUser, userOf } from "../sameUser.ts"
 import type { Session } from "../Session.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import type { Holding } from "../SessionTallies.ts"
+import type { SessionUsage } from "../SessionTallies.ts"
 import { userDigest } from "../userDigest.ts"
 import { type GrantedToken, needsOwnClaim, tokenOfConnection, validateGrant } from "./outdatedConnect.ts"
 import { type Claimed, type Grant, type RemoteSessions, takenOverElsewhere } from "./RemoteSessions.ts"
@@ -34,7 +34,7 @@ interface Claim {
   readonly first: Waiting
   last: Waiting
   /** It counts for limits and quotas while it waits. */
-  reserved: Holding
+  reserved: SessionUsage
   /** With `authentication.takeover = "same_user"`, the last CONNECT of each other user. They claim afterwards. */
   others: Map<string | null, Waiting> | null
 }
@@ -75,7 +75,7 @@ export class WaitingConnects {
   }
 
   /** The owner that is charged for this connection. */
-  ownerOf(clientId: string): Owner | undefined {
+  chargedOwner(clientId: string): Owner | undefined {
     return this.claims.get(clientId)?.reserved.owner
   }
 
@@ -181,7 +181,7 @@ export class WaitingConnects {
     }
   }
 
-  private claim(waiting: Waiting, reserved: Holding): void {
+  private claim(waiting: Waiting, reserved: SessionUsage): void {
     const { registry } = this
     const { askedAt, clientId, connect: { cleanStart }, connection, expiryMillis } = waiting
     this.claims.set(clientId, { first: waiting, last: waiting, reserved, others: null })

@@ -26,7 +26,7 @@ export const partOf = (message: Message): number =>
   (sizeOf(message) + messageOverhead) / message.holders + deliveryOverhead
 
 /** The memory of one holder in bytes, by the way in which it can be freed. Each message counts with `partOf`. */
-export class Holding {
+export class MemoryUsage {
   /** The store has these messages too. */
   spillable = 0
   /** Only the client can free this. */
@@ -49,7 +49,7 @@ export interface MemoryHolder {
   /** Only a `Sender` has this. */
   readonly sentBytes?: number
   /** Visits each message. Null: it holds nothing. */
-  measure(): Holding | null
+  measure(): MemoryUsage | null
   /**
    * Asks the holder to leave its stored messages on disk, and to drop others until their `costOf` is at most `keptBytes`.
    * It calls `responded` afterwards.

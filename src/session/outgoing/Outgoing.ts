@@ -24,7 +24,7 @@ import type { Sender } from "./Backpressure.ts"
 import { DropLog } from "./DropLog.ts"
 import { Exchanges } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
-import { costOf, Holding, littleBytes, type MemoryHolder, partOf, sizeOf } from "./MemoryHolder.ts"
+import { costOf, littleBytes, type MemoryHolder, MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
 import { type Delivery, OutgoingQueue, surplusFactor } from "./OutgoingQueue.ts"
 import { PacketWriter } from "./PacketWriter.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
@@ -546,23 +546,23 @@ export class Outgoing implements MemoryHolder, Sender {
     this.memory.watch()
   }
 
-  measure(): Holding | null {
+  measure(): MemoryUsage | null {
     const { backlog, connection, durable, inflight, overhead, queue } = this
     if (queue.size + inflight.size + (backlog?.held ?? 0) + overhead === 0) return null
-    const holding = new Holding()
-    holding.pinned = overhead
+    const usage = new MemoryUsage()
+    usage.pinned = overhead
     const add = (message: Message, record: DurableDelivery | null) => {
-      if (record !== null && durable !== null) holding.spillable += partOf(message)
-      else holding.addDroppable(message)
+      if (record !== null && durable !== null) usage.spillable += partOf(message)
+      else usage.addDroppable(message)
     }
     for (const { message, record } of queue.toArray()) add(message, record)
     for (const { message, record } of backlog?.fresh ?? []) add(message, record)
     for (const { message, record } of inflight.unordered()) {
       if (message === null) continue
       if (connection === null) add(message, record)
-      else holding.pinned += partOf(message)
+      else usage.pinned += partOf(message)
     }
-    return holding
+    return usage
   }
 
   giveBack(keptBytes: number): void {

@@ -8,8 +8,8 @@ export const memoryByOwner = (
 ): ReadonlyMap<Owner, number> => {
   const tally = new Tally()
   for (const holder of memory.holders) {
-    const holding = holder.measure()
-    if (holding !== null) tally.add(holder.owner, Math.round(holding.spillable + holding.droppable + holding.pinned))
+    const usage = holder.measure()
+    if (usage !== null) tally.add(holder.owner, Math.round(usage.spillable + usage.droppable + usage.pinned))
   }
   for (const { owner, unreadBytes } of memory.senders()) tally.add(owner, unreadBytes)
   for (const { bytes, owner } of memory.unfinished.claims()) tally.add(owner, bytes)

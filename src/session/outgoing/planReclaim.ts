@@ -1,14 +1,14 @@
 // Decides who gives memory back when the memory for messages is full. Plain code.
 // Invariant: no message is dropped if it is enough to leave stored messages on disk.
 import { FairShares, sumOf } from "./FairShares.ts"
-import { type Holding, littleBytes, type MemoryHolder } from "./MemoryHolder.ts"
+import { littleBytes, type MemoryHolder, type MemoryUsage } from "./MemoryHolder.ts"
 
 /** Holders give memory back until this share of the limit is in use. */
 export const keptShare = 0.75
 
 interface Measured {
   readonly holder: MemoryHolder
-  readonly holding: Holding
+  readonly usage: MemoryUsage
 }
 
 /** Returns the holders that have to pay, each with the argument for its `giveBack`. `unsent` bytes cause only spills. */
@@ -19,10 +19,10 @@ export const planReclaim = (
 ): ReadonlyMap<MemoryHolder, number> => {
   const all: Array<Measured> = []
   for (const holder of holders) {
-    const holding = holder.measure()
-    if (holding !== null) all.push({ holder, holding })
+    const usage = holder.measure()
+    if (usage !== null) all.push({ holder, usage })
   }
-  const rest = sumOf(all, ({ holding }) => holding.droppable + holding.pinned)
+  const rest = sumOf(all, ({ usage }) => usage.droppable + usage.pinned)
   return new Map([
     ...spills(all, Math.max(limit / 16, limit * keptShare - rest - unsent)),
     ...rest > limit ? drops(all, limit) : []
@@ -30,24 +30,24 @@ export const planReclaim = (
 }
 
 function* spills(all: ReadonlyArray<Measured>, budget: number): Iterable<[MemoryHolder, number]> {
-  const claims = all.map(({ holder, holding }) => ({ holder, owner: holder.owner, bytes: holding.spillable }))
+  const claims = all.map(({ holder, usage }) => ({ holder, owner: holder.owner, bytes: usage.spillable }))
   const shares = new FairShares(claims, budget)
   for (const claim of claims) if (shares.isExceededBy(claim)) yield [claim.holder, Infinity]
 }
 
 function* drops(all: ReadonlyArray<Measured>, limit: number): Iterable<[MemoryHolder, number]> {
-  const claims = all.map(({ holder, holding }) => ({
+  const claims = all.map(({ holder, usage }) => ({
     holder,
-    holding,
+    usage,
     owner: holder.owner,
-    bytes: holding.droppable + holding.pinned,
-    size: holding.droppableCost + holding.pinned
+    bytes: usage.droppable + usage.pinned,
+    size: usage.droppableCost + usage.pinned
   }))
   const shares = new FairShares(claims, limit * keptShare)
-  const payers = claims.filter((claim) => claim.holding.droppable > 0 && shares.isExceededBy(claim))
-  const spared = modestAmong(payers.map(({ holding }) => holding), limit)
-  for (const { holder, holding, owner } of payers) {
-    if (!spared.has(holding)) yield [holder, Math.max(0, shares.of(owner) - holding.pinned)]
+  const payers = claims.filter((claim) => claim.usage.droppable > 0 && shares.isExceededBy(claim))
+  const spared = modestAmong(payers.map(({ usage }) => usage), limit)
+  for (const { holder, usage, owner } of payers) {
+    if (!spared.has(usage)) yield [holder, Math.max(0, shares.of(owner) - usage.pinned)]
   }
 }
 
@@ -55,7 +55,7 @@ function* drops(all: ReadonlyArray<Measured>, limit: number): Iterable<[MemoryHo
  * Among many small holders, one message can make a modest client the largest. So a holder with one message and little
  * beside it is spared, unless many have its size.
  */
-const modestAmong = (payers: ReadonlyArray<Holding>, limit: number): ReadonlySet<Holding> => {
+const modestAmong = (payers: ReadonlyArray<MemoryUsage>, limit: number): ReadonlySet<MemoryUsage> => {
   const candidates = payers.filter((one) => one.droppableCost - one.largestCost <= littleBytes)
   const bySize = Map.groupBy(candidates, ({ droppableCost }) => 2 ** Math.ceil(Math.log2(droppableCost)))
   let reserve = limit / 2

@@ -10,7 +10,7 @@ import type { ReadingSession } from "../../stream/ReaderCounts.ts"
 import { findSuccessor } from "../../stream/reading/findSuccessor.ts"
 import { lossText } from "../../stream/reading/lossText.ts"
 import { Position } from "../../stream/reading/Position.ts"
-import type { Loss, StreamCursor } from "../../stream/reading/StreamCursor.ts"
+import type { StreamCursor, StreamLoss } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
 import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
@@ -181,7 +181,7 @@ export class StreamReaders {
     return this.notice(reader, "removed", { kept_by: keepers })
   }
 
-  private lossNotice(reader: Reader, { cause, node, reason }: Loss): Message {
+  private lossNotice(reader: Reader, { cause, node, reason }: StreamLoss): Message {
     const { services: { log }, session: { clientId } } = this
     const { name: stream } = reader.bookmark
     log.about(clientId, "warning", "stream: a reader has missed messages", {

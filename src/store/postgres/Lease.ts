@@ -38,7 +38,7 @@ export interface MemberLease {
 
 export const markBytes = 8
 
-interface Holder {
+interface LeaseHolder {
   readonly token: number
   readonly beats: number
   readonly isPooled: boolean
@@ -50,7 +50,7 @@ interface Holder {
 /** The value has the token and the number of heartbeats, each as float64, and one byte of flags. The mark follows. */
 const valueBytes = 17
 
-const bodyOf = ({ beats, isGone, isPooled, mark, token }: Holder): Uint8Array => {
+const bodyOf = ({ beats, isGone, isPooled, mark, token }: LeaseHolder): Uint8Array => {
   const value = Buffer.alloc(valueBytes)
   value.writeDoubleLE(token, 0)
   value.writeDoubleLE(beats, 8)
@@ -60,7 +60,7 @@ const bodyOf = ({ beats, isGone, isPooled, mark, token }: Holder): Uint8Array =>
   return writer.written().slice()
 }
 
-const holderOf = (body: Uint8Array): Holder => {
+const holderOf = (body: Uint8Array): LeaseHolder => {
   const value = Buffer.from(readRecord(new RecordReader(body)).value)
   const flags = value.readUInt8(16)
   return {
@@ -98,7 +98,7 @@ export class Lease {
   private readonly schema: string
   private readonly name: string
   private readonly member: MemberLease | undefined
-  private held: Holder | undefined
+  private held: LeaseHolder | undefined
   private readonly loss = Deferred.makeUnsafe<never, StoreFailure>()
   /** Fails when this broker notices that it has lost the lease. */
   readonly whenLost = Deferred.await(this.loss)

@@ -31,7 +31,7 @@ export interface CursorOptions {
   readonly wake?: (() => void) | undefined
 }
 
-export interface Loss {
+export interface StreamLoss {
   readonly node: string
   readonly reason: LossReason
   readonly cause?: LossCause
@@ -47,7 +47,7 @@ export interface CursorPage {
   /** True if the nodes that respond have no further message in the range. */
   readonly isAtEnd: boolean
   readonly missing: ReadonlyArray<MissingNode>
-  readonly losses: ReadonlyArray<Loss>
+  readonly losses: ReadonlyArray<StreamLoss>
 }
 
 interface NodeState {
@@ -80,7 +80,7 @@ export class StreamCursor implements LogReader {
   private readonly parts: CursorParts
   private readonly nodes = new Map<string, NodeState>()
   private logs: ReadonlyArray<LogCursor> = []
-  private losses: Array<Loss> = []
+  private losses: Array<StreamLoss> = []
   private unsettled = 0
   /** True if a log may have reached a node after that node has listed its logs. */
   private isListStale = false
@@ -135,7 +135,7 @@ export class StreamCursor implements LogReader {
   }
 
   /** Returns the oldest loss that the reader has not been told of. Ask for it before `take`. */
-  takeLoss(): Loss | undefined {
+  takeLoss(): StreamLoss | undefined {
     return this.losses.shift()
   }
 

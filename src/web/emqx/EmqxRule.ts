@@ -34,7 +34,7 @@ export interface RuleOwner {
 const translated: ReadonlySet<string> = new Set(["effect", "action", "topics", "qos", "retain", "user", "client"])
 
 /** Returns undefined for a rule that EMQX's form cannot show, such as one with an address. */
-export const ownerOf = (table: RuleTable): RuleOwner | undefined => {
+export const ruleOwnerOf = (table: RuleTable): RuleOwner | undefined => {
   const { client, topics, user } = table
   if (topics === undefined || !Object.keys(table).every((key) => translated.has(key))) return undefined
   if (user === undefined && client === undefined) return { kind: "all", name: "" }

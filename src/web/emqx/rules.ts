@@ -8,7 +8,7 @@ import { asksBuiltInRules, changeRules, listRules } from "../../manage/accessRul
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { alreadyExists, badRequest, type EmqxError, errorOf, notFound } from "./EmqxError.ts"
 import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
-import { asEmqxRule, EmqxRule, ownerOf, type RuleOwner, tableOf } from "./EmqxRule.ts"
+import { asEmqxRule, EmqxRule, type RuleOwner, ruleOwnerOf, tableOf } from "./EmqxRule.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter } from "./parameters.ts"
 
@@ -131,7 +131,7 @@ const ifAsked = (node: ManagedNode, methods: Readonly<Record<string, EmqxHandler
 const allRules = (node: ManagedNode, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
   const found = new Map<string, Array<EmqxRule>>()
   for (const { rule } of listRules(node)) {
-    const owner = ownerOf(rule)
+    const owner = ruleOwnerOf(rule)
     if (owner?.kind !== kind) continue
     const known = found.get(owner.name)
     if (known === undefined) found.set(owner.name, [...asEmqxRule(rule)])
@@ -141,7 +141,7 @@ const allRules = (node: ManagedNode, kind: RuleOwner["kind"]): ReadonlyMap<strin
 }
 
 const rulesOf = (node: ManagedNode, owner: RuleOwner): ReadonlyArray<EmqxRule> =>
-  listRules(node).flatMap(({ rule }) => isSame(ownerOf(rule), owner) ? asEmqxRule(rule) : [])
+  listRules(node).flatMap(({ rule }) => isSame(ruleOwnerOf(rule), owner) ? asEmqxRule(rule) : [])
 
 const isSame = (one: RuleOwner | undefined, other: RuleOwner): boolean =>
   one?.kind === other.kind && one.name === other.name
@@ -177,7 +177,7 @@ const addAll = (
   const names = new Set(entries.map(({ name }) => name))
   const removeAdded = Effect.suspend(() => {
     const added = listRules(node).filter(({ rule }) => {
-      const owner = ownerOf(rule)
+      const owner = ruleOwnerOf(rule)
       return owner?.kind === kind && names.has(owner.name)
     })
     return changeRules(node, added.map(({ number }) => number), [])
@@ -197,7 +197,7 @@ const addAll = (
 const firstAfter = (node: ManagedNode, kind: RuleOwner["kind"]): number | undefined => {
   const later = order.slice(order.indexOf(kind) + 1)
   return listRules(node).find(({ rule }) => {
-    const owner = ownerOf(rule)
+    const owner = ruleOwnerOf(rule)
     return later.some((one) => one === owner?.kind)
   })?.number
 }
@@ -209,7 +209,7 @@ const replaceRules = (
 ): Effect.Effect<void, EmqxError> =>
   Effect.gen(function* () {
     const tables = yield* checkRules(owner, wanted)
-    const former = listRules(node).filter(({ rule }) => isSame(ownerOf(rule), owner))
+    const former = listRules(node).filter(({ rule }) => isSame(ruleOwnerOf(rule), owner))
     const before = firstAfter(node, owner.kind)
     yield* Effect.mapError(
       changeRules(node, former.map(({ number }) => number), tables.map((rule) => ({ rule, before }))),

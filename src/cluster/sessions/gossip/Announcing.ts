@@ -7,7 +7,7 @@ import { FrameKind } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import type { DirectoryTable } from "./DirectoryTable.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
-import { writeHolding } from "./directoryFrames.ts"
+import { writeHeldSession } from "./directoryFrames.ts"
 import { writeNames } from "../orderFrames.ts"
 import { rendezvous } from "../rendezvous.ts"
 
@@ -149,7 +149,7 @@ export class Announcing {
       for (; at < listener.ids.length && frame.length <= frameBytes; at++) {
         const clientId = listener.ids[at] ?? ""
         const token = held.get(clientId)
-        if (token !== undefined) writeHolding(clientId, token, frame)
+        if (token !== undefined) writeHeldSession(clientId, token, frame)
       }
       if (!bus.send(peer, FrameKind.Announce, frame.written())) return left
       listener.at = at

@@ -13,12 +13,12 @@ import {
   type ClaimResponse,
   type Question,
   readClaim,
-  readHoldings,
+  readHeldSessions,
   readQuestion,
   readQuestionResponse,
   readResponse,
   writeClaim,
-  writeHolding,
+  writeHeldSession,
   writeQuestion,
   writeQuestionResponse,
   writeResponse
@@ -196,7 +196,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   /** Tells a member that its order is carried out, or cannot be. */
   saySettled(clientId: string, token: number, member = this.self): void {
     if (member === this.self) this.table.settled(clientId, this.self, token, this.options.now())
-    else this.frames.send(member, FrameKind.Settled, writeHolding(clientId, token))
+    else this.frames.send(member, FrameKind.Settled, writeHeldSession(clientId, token))
   }
 
   /**
@@ -244,7 +244,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     this.gaveUp(clientId)
     const member = this.memberFor(clientId)
     if (member === this.self) this.table.release(clientId, this.self, token)
-    else this.frames.send(member, FrameKind.Release, writeHolding(clientId, token))
+    else this.frames.send(member, FrameKind.Release, writeHeldSession(clientId, token))
   }
 
   /** Another node has got the session. */
@@ -360,9 +360,11 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
         if (this.view.announced(peer.name, readNames(body))) this.table.confirmed(peer.name)
         return this.waitingClaims.look()
       case FrameKind.Release:
-        return readHoldings(body).forEach(({ clientId, token }) => this.table.release(clientId, peer.name, token))
+        return readHeldSessions(body).forEach(({ clientId, token }) => this.table.release(clientId, peer.name, token))
       case FrameKind.Settled:
-        return readHoldings(body).forEach(({ clientId, token }) => this.table.settled(clientId, peer.name, token, now))
+        return readHeldSessions(body).forEach(({ clientId, token }) =>
+          this.table.settled(clientId, peer.name, token, now)
+        )
     }
   }
 
@@ -476,7 +478,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
 
   private onAnnounce(peer: string, body: Buffer): void {
     const now = this.options.now()
-    for (const { clientId, token } of readHoldings(body)) {
+    for (const { clientId, token } of readHeldSessions(body)) {
       this.table.announce(clientId, peer, token, now)
       this.reassigned.look(clientId)
     }

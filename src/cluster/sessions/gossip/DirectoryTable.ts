@@ -27,7 +27,7 @@ export interface DirectoryOrders {
   reachable(node: string): boolean
 }
 
-interface Holder {
+interface OwnerNode {
   readonly name: string
   /** Grows with each new link to the node, and when the node has gone. */
   generation: number
@@ -36,7 +36,7 @@ interface Holder {
 }
 
 interface Entry {
-  readonly node: Holder
+  readonly node: OwnerNode
   readonly token: number
   /**
    * The token that the node itself has announced. A release with an older token refers to another session. After a
@@ -68,7 +68,7 @@ export class DirectoryTable {
   private readonly entries = new Map<string, Entry>()
   /** Ordered by deadline. */
   private readonly moves = new Map<string, Move>()
-  private readonly holders = new Map<string, Holder>()
+  private readonly holders = new Map<string, OwnerNode>()
   /** The position of the sweep. Null: there are no void entries. */
   private sweeping: Iterator<[string, Entry]> | null = null
   private sweepsAgain = false
@@ -214,7 +214,7 @@ export class DirectoryTable {
     return entry === undefined || isVoid(entry) ? undefined : entry
   }
 
-  private holderOf(name: string): Holder {
+  private holderOf(name: string): OwnerNode {
     let holder = this.holders.get(name)
     if (holder === undefined) this.holders.set(name, holder = { name, generation: 0, oldest: 0 })
     return holder
@@ -225,7 +225,7 @@ export class DirectoryTable {
     this.entries.set(clientId, { node, token, named, generation: node.generation })
   }
 
-  private forgetBefore(holder: Holder): void {
+  private forgetBefore(holder: OwnerNode): void {
     if (holder.oldest === holder.generation) return
     holder.oldest = holder.generation
     if (this.sweeping === null) this.sweeping = this.entries.entries()

@@ -4,7 +4,7 @@ import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type Wanted, wantedOf } from "../orderFrames.ts"
 
-export interface Holding {
+export interface HeldSession {
   readonly clientId: string
   readonly token: number
 }
@@ -37,12 +37,12 @@ export const readResponse = (bytes: Buffer): ClaimResponse => {
 }
 
 /** The body of Announce, Release and Settled: any number of client ids with their tokens. */
-export const writeHolding = (clientId: string, token: number, to = body.reset()) =>
+export const writeHeldSession = (clientId: string, token: number, to = body.reset()) =>
   to.uint64(token).text(clientId).written()
 
-export const readHoldings = (bytes: Buffer): ReadonlyArray<Holding> => {
+export const readHeldSessions = (bytes: Buffer): ReadonlyArray<HeldSession> => {
   const reader = new BodyReader(bytes)
-  const holdings: Array<Holding> = []
+  const holdings: Array<HeldSession> = []
   while (!reader.atEnd) holdings.push({ token: reader.uint64(), clientId: reader.text() })
   return holdings
 }

@@ -3,33 +3,33 @@
 
 let made = 0
 
-export class Holder {
+export class UsageTree {
   bytes = 0
   private readonly name: string
-  private readonly parent: Holder | undefined
+  private readonly parent: UsageTree | undefined
   private readonly serial = made++
   /** The position in the heap of the parent. */
   private position = 0
-  private byName: Map<string, Holder> | undefined
+  private byName: Map<string, UsageTree> | undefined
   /** A binary heap, because a fleet has too many publishers for a search at each birth. */
-  private readonly heap: Array<Holder> = []
+  private readonly heap: Array<UsageTree> = []
 
-  constructor(name = "", parent?: Holder) {
+  constructor(name = "", parent?: UsageTree) {
     this.name = name
     this.parent = parent
   }
 
   /** Follows the largest holder of each level to the lowest level. Of equal ones it takes the oldest. */
-  get largest(): Holder {
+  get largest(): UsageTree {
     return this.heap[0]?.largest ?? this
   }
 
   /** The caller must add bytes to a new holder, or to one below it. */
-  child(name: string): Holder {
-    const byName = this.byName ??= new Map<string, Holder>()
+  child(name: string): UsageTree {
+    const byName = this.byName ??= new Map<string, UsageTree>()
     let child = byName.get(name)
     if (child === undefined) {
-      byName.set(name, child = new Holder(name, this))
+      byName.set(name, child = new UsageTree(name, this))
       child.position = this.heap.push(child) - 1
     }
     return child
@@ -43,7 +43,7 @@ export class Holder {
     this.parent?.add(bytes)
   }
 
-  private remove(child: Holder): void {
+  private remove(child: UsageTree): void {
     const last = this.heap.at(-1) ?? child
     this.swap(child, last)
     this.heap.pop()
@@ -51,7 +51,7 @@ export class Holder {
     if (last !== child) this.reorder(last)
   }
 
-  private reorder(child: Holder): void {
+  private reorder(child: UsageTree): void {
     const { heap } = this
     const above = heap[(child.position - 1) >> 1]
     const [left, right] = [heap[2 * child.position + 1], heap[2 * child.position + 2]]
@@ -62,11 +62,11 @@ export class Holder {
     this.reorder(child)
   }
 
-  private precedes(other: Holder): boolean {
+  private precedes(other: UsageTree): boolean {
     return (this.bytes - other.bytes || other.serial - this.serial) > 0
   }
 
-  private swap(one: Holder, other: Holder): void {
+  private swap(one: UsageTree, other: UsageTree): void {
     const { position } = one
     this.heap[one.position = other.position] = one
     this.heap[other.position = position] = other
