@@ -6,6 +6,7 @@ import type { RulesInvalid } from "../access/rules/loadRules.ts"
 import { changedForRestart, withLiveTables } from "../config/changedSettings.ts"
 import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
+import { isClustered } from "../config/sections/cluster.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { TableExpiry } from "../listener/expiring.ts"
@@ -26,14 +27,13 @@ import type { IntensityExceeded, Supervisor } from "../otp/Supervisor.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { Engine, OpenEngine } from "../store/Engine.ts"
 import { lockReason, type Losses } from "../store/Losses.ts"
-import type { NodeState } from "../store/StoredState.ts"
+import { type NodeState, recordState } from "../store/StoredState.ts"
 import { LoginLinks } from "../web/loginLinks.ts"
 import type { BuiltInAccess } from "./access/loadBuiltInAccess.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
 import { changeLimits } from "./changeLimits.ts"
-import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
-import { prepareCluster, startCluster } from "./cluster/startCluster.ts"
+import { type ClusteredNode, isOutOfCluster, leavingReason } from "./cluster/ClusteredNode.ts"
 import { type Extensions, listExtensions, reloadExtensions, startExtensions } from "./extensions.ts"
 import { type HttpAddress, HttpListeners } from "./http/HttpListeners.ts"
 import { lazySite } from "./http/lazySite.ts"
@@ -87,6 +87,12 @@ interface BrokerParts {
   readonly stored: StoredAtStart
   readonly sys: SystemTopics
 }
+
+/** A single node pays neither start-up time nor memory for the code of the cluster. */
+const loadCluster = Effect.promise(async () => ({
+  ...await import("./cluster/prepareNode.ts"),
+  ...await import("./cluster/makeClusteredNode.ts")
+}))
 
 /** If a cluster node has no name, its name is made from its address. */
 const withNodeName = (settings: Settings): Settings => ({
@@ -229,8 +235,10 @@ export class Broker {
       access.builtIn.keys.useFile(keysInFile)
       if (http !== undefined) http.bans = access.bans
       const replicated = { ...access.builtIn, revisions: stored.revisions }
-      const clusteredNode = yield* prepareCluster(foundation, store, replicated)
-      const coreParts = { foundation, store, access, clusteredNode, catchUp: new CatchUp(clusteredNode, store) }
+      const prepared = isClustered(settings.cluster)
+        ? yield* (yield* loadCluster).prepareNode(foundation, store, replicated)
+        : undefined
+      const coreParts = { foundation, store, access, clusteredNode: prepared }
       const core = yield* startCore(coreParts)
       const extensions = yield* listExtensions(coreParts, core, (...state): void => sys.bridgeChanged(...state))
 
@@ -239,8 +247,13 @@ export class Broker {
       health.finished("recovery")
 
       // 4. Cluster
-      const sys = startSystemTopics(core, clusteredNode)
-      const outboxes = yield* startCluster(clusteredNode, core, replicated, store)
+      const sys = startSystemTopics(core, prepared)
+      let started: Broker | undefined = undefined
+      const needs = { store, replicated, started: () => started }
+      const clusteredNode = prepared && (yield* (yield* loadCluster).makeClusteredNode(prepared, core, needs))
+      const parts = { ...coreParts, clusteredNode, catchUp: new CatchUp(clusteredNode, store) }
+      if (clusteredNode !== undefined) yield* clusteredNode.connect
+      const outboxes = clusteredNode?.outboxes ?? recordState(store, {})
       const state: NodeState = { ...recovery.state, outboxes, settings: stored.state, access: access.builtIn.state }
       store.budget.users = Object.values(state).flatMap(({ expendable }) => expendable ?? [])
       const shutdown = new Shutdown(core.services, clusteredNode)
@@ -255,13 +268,13 @@ export class Broker {
       yield* startExtensions(extensions.all, settings, foundation.log)
 
       // 6. Listeners
-      const listeners = yield* makeListeners(coreParts, core, shutdown)
+      const listeners = yield* makeListeners(parts, core, shutdown)
 
       const run = yield* runTree(core.root)
-      const broker = new Broker({ ...coreParts, core, extensions, http, listeners, run, shutdown, state, stored, sys })
+      const broker = new Broker({ ...parts, core, extensions, http, listeners, run, shutdown, state, stored, sys })
       core.root.startChild(clientRecheck(broker, () => broker.current))
       recordersOf(broker)
-      if (clusteredNode !== undefined) clusteredNode.later.broker = broker
+      started = broker
       clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
       yield* broker.catchUp.run(broker)
       yield* listeners.startAll
@@ -311,7 +324,7 @@ export class Broker {
     if (this.shutdownState.isAnnounced) return "the broker shuts down"
     if (this.losses.isLocked) return lockReason
     if (this.catchUp.closedBecause !== undefined) return this.catchUp.closedBecause
-    if (this.clusteredNode !== undefined && this.clusteredNode.state !== "member") return "this node leaves its cluster"
+    if (isOutOfCluster(this.clusteredNode)) return leavingReason
     if (this.addresses.length === 0) return "no MQTT listener is open"
     const { worker } = this.settings.node
     return worker > 0 && !this.program.hasAllWorkers() ? "other workers of this node have not started yet" : undefined

@@ -2,12 +2,12 @@
 // field. A lower limit removes nothing: it applies to what comes next. Only queues give memory back.
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import type { PreparedNode } from "./cluster/ClusteredNode.ts"
 import { nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
 
 export const changeLimits = (
   { ledger, memory, nodeLimits, retainer, router }: ConnectionServices,
-  clusteredNode: ClusteredNode | undefined,
+  clusteredNode: PreparedNode | undefined,
   settings: Settings
 ): void => {
   ledger.change(settings)

@@ -9,7 +9,7 @@ import { Listeners } from "../listener/Listeners.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { openFileLimit } from "../platform/openFileLimit.ts"
 import { lockReason } from "../store/Losses.ts"
-import { isInMinority, leavingReason } from "./cluster/ClusteredNode.ts"
+import { type ClusteredNode, isInMinority, isOutOfCluster, leavingReason } from "./cluster/ClusteredNode.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { CatchUp } from "./settings/CatchUp.ts"
 import type { Shutdown } from "./Shutdown.ts"
@@ -21,6 +21,7 @@ const connectionsOverHttp = (settings: Settings): number =>
 export const makeListeners = Effect.fn("makeListeners")(function* (
   { catchUp, clusteredNode, foundation: { onCrash, settings }, store: { losses } }: CoreParts & {
     readonly catchUp: CatchUp
+    readonly clusteredNode: ClusteredNode | undefined
   },
   { overload, root, services, sessions }: Core,
   shutdown: Shutdown
@@ -34,7 +35,7 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     if (settings.cluster.minority === "refuse" && isInMinority(clusteredNode)) {
       return unavailable("this node sees no majority of its cluster")
     }
-    return clusteredNode.state === "member" ? undefined : { reasonCode: ReasonCode.ServerMoved, reason: leavingReason }
+    return isOutOfCluster(clusteredNode) ? { reasonCode: ReasonCode.ServerMoved, reason: leavingReason } : undefined
   }
   const listeners = yield* Listeners.make({
     services,

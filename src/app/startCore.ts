@@ -30,7 +30,7 @@ import { ClientPresence } from "../sys/clientPresence.ts"
 import { nodePrefix } from "../sys/Sys.ts"
 import type { AccessControl } from "./access/startAccess.ts"
 import { bridgeIdentity } from "./bridgeIdentity.ts"
-import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import type { PreparedNode } from "./cluster/ClusteredNode.ts"
 import type { Foundation } from "./makeFoundation.ts"
 import { messageCollector, nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
 import { runClock } from "./runClock.ts"
@@ -55,7 +55,7 @@ export interface CoreParts {
   readonly store: DurableStore
   readonly access: AccessControl
   /** Undefined means that this node is in no cluster. */
-  readonly clusteredNode: ClusteredNode | undefined
+  readonly clusteredNode: PreparedNode | undefined
 }
 
 const wheelSlots = 4096
@@ -146,7 +146,7 @@ const makeMarks = (
 
 const makeRouter = (
   { counters, log, scheduler, settings }: Foundation,
-  clusteredNode: ClusteredNode | undefined,
+  clusteredNode: PreparedNode | undefined,
   parts: Pick<RouterOptions, "marks" | "queues">,
   subscriptionsOfSessions: () => ReturnType<Sessions["subscriptions"]>
 ): Router =>

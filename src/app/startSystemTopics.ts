@@ -5,7 +5,7 @@ import type { SysSettings } from "../config/Settings.ts"
 import { runtimeName } from "../platform/runtimeName.ts"
 import type { Gauges } from "../sys/Report.ts"
 import { Sys } from "../sys/Sys.ts"
-import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
+import type { PreparedNode } from "./cluster/ClusteredNode.ts"
 import type { Core } from "./startCore.ts"
 
 /** The version and the description that clients and other nodes get from this node. */
@@ -17,7 +17,7 @@ export const thisNode = {
 export type SystemTopics = Pick<Sys, "bridgeChanged" | "change">
 
 /** The actor starts with the first settings whose `sys.interval` is not 0. */
-export const startSystemTopics = (core: Core, clusteredNode: ClusteredNode | undefined): SystemTopics => {
+export const startSystemTopics = (core: Core, clusteredNode: PreparedNode | undefined): SystemTopics => {
   let sys: Sys | undefined
   const change = (settings: SysSettings): void => {
     if (sys !== undefined) sys.change(settings)
@@ -29,7 +29,7 @@ export const startSystemTopics = (core: Core, clusteredNode: ClusteredNode | und
 
 const startActor = (
   { root, services, sessions }: Core,
-  clusteredNode: ClusteredNode | undefined,
+  clusteredNode: PreparedNode | undefined,
   sysSettings: SysSettings
 ): Sys => {
   const { counters, publish, retainer, router, scheduler, settings, wheel } = services

@@ -33,7 +33,7 @@ const keepForC = async (payloads: ReadonlyArray<string>) => {
   return { a, b, publisher }
 }
 
-const takeoverOf = ({ broker }: ClusteredBroker) => broker.clusteredNode.later.takeover
+const takeoverOf = ({ broker }: ClusteredBroker) => broker.clusteredNode.takeover
 
 /** The node sends one frame of messages to c in 200 ms. */
 const slowDown = ({ broker: { clusteredNode: { links } } }: ClusteredBroker): void => {

@@ -257,14 +257,14 @@ describe("messages between nodes", { timeout: 300_000 }, () => {
     // This is longer than the former node waits for the barriers.
     await until(
       "the old node only passes on",
-      () => a.broker.clusteredNode?.later.takeover?.departures.has(clientId) === false
+      () => a.broker.clusteredNode?.takeover?.departures.has(clientId) === false
     )
     for (let n = 0; n < 20; n++) {
       await publisher.publish("t", `c${n}`, { qos: n % 2 === 0 ? 1 : 2 })
       await near.publish("t", `b${n}`, { qos: n % 2 === 0 ? 1 : 2 })
     }
     await meet()
-    await until("all has come", () => a.broker.clusteredNode?.later.takeover?.moving === 0)
+    await until("all has come", () => a.broker.clusteredNode?.takeover?.moving === 0)
     await near.publish("t", "end", { qos: 2 })
     const got = await takeUntil(again, "end")
     for (const from of ["b", "c"]) {

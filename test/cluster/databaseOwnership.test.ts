@@ -11,7 +11,7 @@ let shared: PostgresDatabase
 let cluster: BrokerCluster
 let serial = 0
 
-const ownershipOf = (node: ClusteredBroker) => node.broker.clusteredNode.later.takeover.ownership
+const ownershipOf = (node: ClusteredBroker) => node.broker.clusteredNode.takeover.ownership
 
 const makeCluster = (change = (settings: Settings): Settings => settings, database = shared) => {
   const name = `test_${++serial}`

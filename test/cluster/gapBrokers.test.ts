@@ -61,7 +61,7 @@ describe("subscribers that move out of the sight of the publisher's node", { tim
     await publish(0, 20)
     const moved = await b.durable("moves")
     assert.isTrue(moved.connack.sessionPresent)
-    await until("it is there", () => a.broker.clusteredNode?.later.takeover?.moving === 0)
+    await until("it is there", () => a.broker.clusteredNode?.takeover?.moving === 0)
     await publish(20, 40)
     let last = publisher
     if (isKilled) {

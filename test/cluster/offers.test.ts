@@ -12,7 +12,7 @@ it("a late offer does not disconnect a client that has reached a third node", as
   const client = await b.durable("s")
   await client.subscribe("t", 1)
   const responded = new Promise((resolve) => {
-    c.broker.clusteredNode.later.takeover.onTransition = (_, __, event) => resolve(event)
+    c.broker.clusteredNode.takeover.onTransition = (_, __, event) => resolve(event)
   })
   a.broker.clusteredNode.links.send("c", FrameKind.Offer, writeNames(["s"]))
   expect(await responded).toBe("no session")

@@ -43,7 +43,7 @@ describe("messages for a dead node", { timeout: 120_000 }, () => {
 
     const [back] = await cluster.start("c")
     await until("the sessions are merged", () => back.broker.sessions.size + back.broker.sessions.departingCount === 2)
-    await until("the moves are over", () => b.broker.clusteredNode?.later.takeover?.moving === 0)
+    await until("the moves are over", () => b.broker.clusteredNode?.takeover?.moving === 0)
     await cluster.settled()
     const sleepers = [await back.durable("two"), await back.durable("sleeps")]
     for (const topic of topics) await publisher.publish(topic, "end", { qos: 1 })

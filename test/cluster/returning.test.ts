@@ -104,7 +104,7 @@ describe("a node that returns", () => {
     await kill("a")
     await kill("b")
     const [back] = await cluster.start("a")
-    expect([...back.broker.clusteredNode.later.reconciler.absences.absent]).toEqual(["b"])
+    expect([...back.broker.clusteredNode.reconciler.absences.absent]).toEqual(["b"])
   })
 
   it("gives the new session only the messages that it has not had", async () => {

@@ -1,6 +1,6 @@
-// The interface through which the broker and its administrator use the cluster. makeClusteredNode.ts makes it, only
-// where there is a cluster.
-import { Context, type Effect } from "effect"
+// The interfaces through which the broker and its administrator use the cluster. prepareNode.ts returns the first one,
+// before the core exists. makeClusteredNode.ts returns the second one, after the recovery.
+import { Context, type Effect, type Scope } from "effect"
 import type { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
@@ -20,11 +20,9 @@ import type { ClusterReconciler } from "../../cluster/sessions/reconcile/Cluster
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { Listeners } from "../../listener/Listeners.ts"
 import type { ApiHandler } from "../../manage/Principal.ts"
 import type { OtherNodes } from "../../manage/server/OtherNodes.ts"
-import type { MessageRules } from "../../messageRules/MessageRules.ts"
-import type { HandOvers, StateKind } from "../../store/StoredState.ts"
+import type { StateKind, StoredState } from "../../store/StoredState.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
 import type { ClusterTransport } from "./makeClusterTransport.ts"
 
@@ -64,7 +62,17 @@ export interface HeldState {
 export const describeHeld = (held: ReadonlyArray<HeldState>): string =>
   held.map(({ count, kind, reason }) => `${kind}: ${count} (${reason})`).join(", ")
 
-export interface ClusteredNode {
+export interface Lifecycle {
+  /** A node that has left takes no part until `join`. */
+  state: "member" | "leaving" | "left"
+  /** True from `prepareStop` on. */
+  isStopping: boolean
+  /** The number of recovery brokers for dead members that run in this process. */
+  recoveries: number
+}
+
+export interface PreparedNode {
+  readonly lifecycle: Lifecycle
   readonly cluster: Cluster
   readonly links: Links
   /** Undefined if the cluster consists of the workers of one node. */
@@ -87,11 +95,31 @@ export interface ClusteredNode {
   readonly apiRequests: ApiRequests
   /** Responds to requests of other nodes from now on. */
   readonly serveApi: (api: ApiHandler) => void
-  /** A node that has left takes no part until `join`. */
-  readonly state: "member" | "leaving" | "left"
+  /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */
+  readonly goAway: Effect.Effect<void>
+  /** Reads the secret and the certificates again. If one of the files has an error, nothing changes. */
+  readonly reload: (next: ClusterSettings) => Effect.Effect<void, ClusterFailed>
+  /** Tells the other nodes the settings that should be the same on all nodes. `emqttd ctl cluster status` compares them. */
+  readonly shareSettings: (settings: Settings) => void
+  /** The management API asks the other nodes through this. */
+  readonly otherNodes: OtherNodes
+}
+
+/** A node with the parts that move sessions and replicate state. */
+export interface RestoredNode extends PreparedNode {
+  readonly takeover: Takeover
+  readonly reconciler: ClusterReconciler
+  readonly retained: RetainedReplica
+  readonly records: RecordReplica
+}
+
+export interface ClusteredNode extends RestoredNode {
+  readonly state: Lifecycle["state"]
+  readonly outboxes: StoredState
+  /** Listens for other nodes and connects to them, until the scope ends. */
+  readonly connect: Effect.Effect<void, ClusterFailed, Scope.Scope>
   /** handOver/Leaving.ts describes these. */
   readonly leaving: {
-    handOvers: HandOvers | undefined
     readonly leftovers: ReadonlyArray<HeldState>
     plan(options: LeaveOptions): ReadonlyArray<HeldState>
     held(options: LeaveOptions): ReadonlyArray<HeldState>
@@ -107,30 +135,5 @@ export interface ClusteredNode {
    * Called before the broker disconnects its clients to stop. The returned effect waits until the sessions have
    * followed their clients to other nodes, or until the time limit.
    */
-  prepareStop: () => Effect.Effect<void>
-  /** True from `prepareStop` on. */
-  isStopping: boolean
-  /** The number of recovery brokers for dead members that run in this process. */
-  recoveries: number
-  /** Tells the other nodes that this one stops, so they do not wait until they count it as dead. */
-  readonly goAway: Effect.Effect<void>
-  /** Reads the secret and the certificates again. If one of the files has an error, nothing changes. */
-  readonly reload: (next: ClusterSettings) => Effect.Effect<void, ClusterFailed>
-  /** Tells the other nodes the settings that should be the same on all nodes. `emqttd ctl cluster status` compares them. */
-  readonly shareSettings: (settings: Settings) => void
-  /** The management API asks the other nodes through this. */
-  readonly otherNodes: OtherNodes
-  /** Set once the store has been read. */
-  readonly later: {
-    takeover?: Takeover
-    reconciler?: ClusterReconciler
-    retained?: RetainedReplica
-    records?: RecordReplica
-    broker?: {
-      readonly currentSettings: Settings
-      readonly nodeSettings: { applyLatest(): Effect.Effect<unknown> }
-      readonly listeners: Listeners
-      readonly messageRules: { readonly current: MessageRules | undefined }
-    }
-  }
+  readonly prepareStop: () => Effect.Effect<void>
 }

@@ -5,9 +5,9 @@ import type { Placement } from "../../bridge/Placement.ts"
 import { bridgeClientId, mostBridgeConnections } from "../../config/bridgeNames.ts"
 import { until } from "../../otp/until.ts"
 import type { Sessions } from "../../session/Sessions.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
+import type { PreparedNode } from "./ClusteredNode.ts"
 
-type BridgingNode = Pick<ClusteredNode, "bridges" | "cluster" | "membership">
+type BridgingNode = Pick<PreparedNode, "bridges" | "cluster" | "membership">
 
 /** A recovery broker runs no bridges. It would compete with living members for the sessions that it must give them. */
 export const placementInCluster = (

@@ -1,221 +1,146 @@
-// Makes the node's part in its cluster: links, membership and the actor that runs them. It is made before the router
-// and joins the other nodes before the first client connects. A broker without a cluster does not load this file.
-import packageJson from "../../../package.json" with { type: "json" }
+// Makes a node that can join its cluster. It starts the parts that move sessions and copy state between the nodes, and
+// reads their records from the store. The first link comes up only in `connect`.
 import { Effect } from "effect"
-import { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
-import { Cluster } from "../../cluster/Cluster.ts"
-import { HybridClock } from "../../cluster/HybridClock.ts"
-import { Introductions } from "../../cluster/Introductions.ts"
-import { Refusal, versionsSpoken } from "../../cluster/links/handshake.ts"
-import { Links } from "../../cluster/links/Links.ts"
-import { JoinGuard, type OwnData } from "../../cluster/membership/JoinGuard.ts"
-import { Membership } from "../../cluster/membership/Membership.ts"
-import { PeerClocks } from "../../cluster/PeerClocks.ts"
-import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
-import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
-import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
-import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
-import { formatDuration } from "../../config/Quantity.ts"
+import { discovering } from "../../cluster/discovery.ts"
+import type { Links } from "../../cluster/links/Links.ts"
+import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
-import type { ClusterSettings } from "../../config/Settings.ts"
-import { uniformSettings } from "../../config/uniformSettings.ts"
-import { isOnNetwork } from "../../config/workerSettings.ts"
-import { otherNodes, serveOtherNodes } from "../../manage/server/requestsBetweenNodes.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
-import type { ClientTls } from "../../platform/connect.ts"
-import type { HeldLease } from "../../store/shared/HeldLease.ts"
-import { thisNode } from "../startSystemTopics.ts"
-import { admitLeaseHolders } from "./adoption/admitLeaseHolders.ts"
-import { type ClusteredNode, RecoveryDetails } from "./ClusteredNode.ts"
-import type { ClusterFailed } from "./ClusterFailed.ts"
-import { Leaving } from "./handOver/Leaving.ts"
-import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
-import { makeClusterTransport } from "./makeClusterTransport.ts"
-import { nextEpoch } from "./nextEpoch.ts"
-import { ownSecret, readClusterFiles, readSecrets } from "./readClusterFiles.ts"
+import { nextBeat } from "../../otp/beats.ts"
+import type { TreeNode } from "../../otp/ChildSpec.ts"
+import type { Timed } from "../../otp/TimerWheel.ts"
+import { markManagementPort } from "../../platform/limitedTo.ts"
+import { tcp } from "../../platform/runtimeTcp.ts"
+import { hostPort, unixPath } from "../../platform/Tcp.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import { leaseOf } from "../../store/shared/HeldLease.ts"
+import type { RecordSource } from "../../store/StoredState.ts"
+import type { Core } from "../startCore.ts"
+import type { ClusteredNode, PreparedNode, RestoredNode } from "./ClusteredNode.ts"
+import { ClusterFailed } from "./ClusterFailed.ts"
+import { Leaving, type StartedBroker } from "./handOver/Leaving.ts"
+import { queueHandOvers } from "./handOver/queueHandOvers.ts"
+import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
+import { outboxState, sessionKnowledge } from "./makeClusterRoutes.ts"
+import { warnOfProtocol1 } from "./prepareNode.ts"
+import { prepareStop } from "./prepareStop.ts"
+import { shareStreams } from "./shareStreams.ts"
+import { startDelayedHandOver } from "./startDelayedHandOver.ts"
+import { makeReplicas, type ReplicatedParts, startReplication } from "./startReplication.ts"
+import { startTakeover } from "./startTakeover.ts"
 
-/** The node does not listen or connect yet, so parts can still be added to `cluster`. */
+interface NodeNeeds {
+  readonly store: RecordSource
+  readonly replicated: ReplicatedParts
+  readonly started: StartedBroker
+}
+
+/** A tick visits every part of the cluster and every peer. So a large cluster has fewer ticks. */
+const tickMillisFor = (peers: number): number => peers < 16 ? 100 : 200
+
+/** Call this after the recovery, so that other nodes find the sessions of this one. */
 export const makeClusteredNode = Effect.fnUntraced(function* (
-  needs: ClusterRoutesNeeds,
-  lease: HeldLease | undefined,
-  data: OwnData | undefined
-): Effect.fn.Return<ClusteredNode, ClusterFailed> {
-  const { counters, log, scheduler, settings } = needs
-  const secrets = yield* readSecrets(settings.cluster)
-  const transport = yield* makeClusterTransport(settings.cluster, log, counters, () => scheduler.now)
-  const links = new Links({
-    settings: settings.cluster,
-    secrets,
-    localSecret: yield* ownSecret(settings.node.dataDir),
-    program: packageJson.version,
-    name: settings.node.name,
-    epoch: yield* nextEpoch(settings.node.dataDir, lease?.epoch ?? Date.now()),
-    database: lease?.access.database.id,
-    scheduler,
-    counters,
-    log,
-    wake: () => cluster.wake(),
-    tls: transport.tls
-  })
-  const cluster = new Cluster(scheduler, links)
-  const guard = data && new JoinGuard(links, needs.journal, () => scheduler.now, data)
-  links.guard = guard
-  // The first part sends the first frame on a link.
-  if (guard !== undefined) cluster.add(guard)
-  const membership = new Membership({
-    ...settings.cluster,
-    bus: links,
-    address: "",
-    now: scheduler.refresh(),
-    tickMillis: tickMillisAt(slowdownOf(settings)),
-    random: Math.random,
-    onAddress: (name, text) => {
-      const address = text === undefined ? undefined : nodeAddressOf(text)
-      links.dialer.member(name, address, scheduler.now)
-    },
-    onMajority: (seen) => {
-      const { minority } = settings.cluster
-      if (seen) log.info("cluster: more than half of the members are seen again", {})
-      else if (!clustered.isStopping) log.warning("cluster: no more than half of the members are seen", { minority })
-    },
-    onFull: (name) =>
-      log.warning("cluster: node refused, the cluster is full", { node: name, limit: "cluster.max_members" }),
-    // When the node comes back, the parts must repeat their setup for a new link.
-    onDeadLink: (name) => links.drop(name, "it did not respond in time"),
-    onSameName: () => {
-      // Only a later holder of the lease can have the name of this node.
-      if (lease !== undefined) return links.onAdopted()
-      log.error("cluster: another node has this node's name (node.name)", { node: settings.node.name })
-    }
-  })
-  links.isMember = (name) => membership.status(name) !== undefined
-  links.admits = (name) => membership.admits(name) ? undefined : Refusal.Full
-  if (lease !== undefined) admitLeaseHolders({ cluster, links, membership }, lease)
-  membership.listen({
-    memberChanged: (node, status) => {
-      // The workers of a node stop together, which is no reason for a warning.
-      if (status === "dead" && !clustered.isStopping) {
-        log.warning("cluster: member is dead", {
-          node,
-          forget_after: formatDuration(settings.cluster.forgetAfterMillis)
-        })
-      } else log.info(`cluster: member ${status === "left" ? "has left" : `is ${status}`}`, { node })
-    }
-  })
-  const introductions = new Introductions({ bus: links, own: thisNode })
-  introductions.change((yield* RecoveryDetails) ?? {})
-  membership.listen(introductions)
-  // The bound protects against the wrong clock of another machine. Without one, or if the own clock is not set, it would
-  // only make new changes lose against stored ones.
-  const isBounded = () => isOnNetwork(settings.cluster) && scheduler.clock.isSystemSet
-  const time = new ClusterTime(links, Date.now, scheduler.clock.now, isBounded)
-  const tokens = new HybridClock(time.ofTimestamps, (millis) => time.follow(millis))
-  const bridges = new BridgePlacement({
-    bus: links,
-    members: membership,
-    clock: tokens,
-    now: () => scheduler.now,
-    expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""
-  })
-  membership.listen(bridges)
-  const requests = new PeerRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
-  introductions.onIntroduced = (name) => requests.introduced(name)
-  const apiRequests = new ApiRequests(requests)
-  cluster.add(time, membership, requests, introductions, bridges)
-  const read = () => ({ system: Date.now(), steady: scheduler.clock.now() })
-  const clocks = new PeerClocks({ bus: links, requests, read, counters, log })
-  time.onJump = () => links.peers.size > 0 && cluster.post(() => time.tick())
-  time.onRejected = (millis) => clocks.rejected(millis)
-  membership.listen(clocks)
-  // The workers of a single node have one clock.
-  if (isOnNetwork(settings.cluster) || settings.node.worker === 0) cluster.add(clocks)
-  /** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
-  const inClusterTurn = (act: () => void): Effect.Effect<void> =>
-    Effect.callback<void>((resume) => {
-      const posted = cluster.post(() => {
-        act()
-        resume(Effect.void)
-      })
-      if (!posted) resume(Effect.void)
-    }).pipe(Effect.andThen(Effect.sleep(0)))
-  const clustered: Omit<ClusteredNode, "leaving" | "otherNodes"> = {
-    cluster,
-    links,
-    guard,
-    membership,
-    introductions,
-    bridges,
-    tokens,
-    time,
-    requests,
-    clocks,
-    apiRequests,
-    serveApi: (api) => serveOtherNodes(apiRequests, api),
-    transport,
-    routes: makeClusterRoutes(needs, cluster, links, membership),
-    later: {},
+  prepared: PreparedNode,
+  core: Core,
+  { replicated, started, store }: NodeNeeds
+): Effect.fn.Return<ClusteredNode, StoreFailure> {
+  const { lifecycle, links, membership, routes } = prepared
+  const { services, sessions } = core
+  const lease = leaseOf(store.engine)
+  const replicas = makeReplicas(prepared, services, replicated, sessions.bridges)
+  const moves = yield* startTakeover(prepared, core, lease, replicas.retained)
+  const node: RestoredNode = { ...prepared, ...replicas, ...moves }
+  const streams = yield* shareStreams(node, services, store)
+  routes.sessions = sessionKnowledge(core)
+  yield* startReplication(node, services, store)
+  const delayed = yield* startDelayedHandOver(node, services, store.engine)
+  const { retained, ...records } = replicaHandOvers(node, services, started)
+  // Each kind can add to the later ones: a will goes into queues, is retained, and becomes history.
+  const handOvers = { ...records, delayed, ...queueHandOvers(node, core, started), retained, streams }
+  const leaving = new Leaving(node, services, handOvers, started)
+  // A new node has to keep messages for a member that is down, although it has never seen its subscriptions.
+  for (const { name } of lease?.watch.members ?? []) if (name !== membership.self) routes.expect(name)
+  const outboxes = outboxState(store, routes)
+  yield* outboxes.restore
+  return {
+    ...node,
     get state() {
-      return leaving.state
+      return lifecycle.state
     },
+    outboxes,
+    leaving,
+    connect: connect(node, core),
     join: (address) => {
-      if (leaving.state === "left") {
+      if (lifecycle.state === "left") {
         leaving.resume()
         links.open()
         membership.rejoin()
-        log.info("cluster: joined again", {})
+        services.log.info("cluster: joined again", {})
       }
-      return links.dialer.callNow(address, scheduler.now)
+      return links.dialer.callNow(address, services.scheduler.now)
     },
     leave: (notTo, options) => leaving.leave({ ...options, notTo }),
-    isStopping: false,
-    recoveries: 0,
-    prepareStop: () => Effect.void,
-    goAway: inClusterTurn(() => membership.goAway()),
-    shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),
-    reload: (next) =>
-      Effect.gen(function* () {
-        // A reload cannot turn TLS or the secret on or off.
-        const found = yield* readClusterFiles({ ...next, tls: settings.cluster.tls })
-        if ((found.secrets.length === 0) !== (links.secrets.length === 0)) {
-          return log.warning("setting changed: needs a restart", { key: "cluster.secret" })
-        }
-        const { tls } = found
-        if (tls !== undefined && !sameTls(tls, links.tls)) {
-          yield* transport.exchange(tls)
-          links.tls = tls
-          log.info("cluster: certificates changed for new links", {})
-        }
-        const versions = versionsSpoken(next.allowProtocol1)
-        if (versions.lowest !== links.identity.versions.lowest) {
-          yield* inClusterTurn(() => {
-            log.info("cluster: setting changed", {
-              key: "cluster.allow_protocol_1",
-              value: next.allowProtocol1,
-              links_closed: links.useVersions(versions)
-            })
-          })
-          warnOfProtocol1(next, log)
-        }
-        if (found.secrets.join("\n") === links.secrets.join("\n")) return
-        yield* inClusterTurn(() => {
-          const anew = links.useSecrets(found.secrets)
-          log.info("cluster: secret changed", { secrets: found.secrets.length, links_made_anew: anew })
-        })
-      })
+    prepareStop: () => prepareStop(node, sessions)
   }
-  const leaving: Leaving = new Leaving(clustered, needs)
-  return Object.assign(clustered, { leaving, otherNodes: otherNodes(clustered, settings) })
 })
 
-const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>
-  one.certificate === other?.certificate && one.key === other.key && one.ca === other.ca
-
-export const warnOfProtocol1 = ({ allowProtocol1 }: ClusterSettings, log: EventLog): void => {
-  if (!allowProtocol1) return
-  log.warning(
-    "cluster: nodes of release 0.1.0 can take part, and nothing protects their links against changes on the path",
-    {
-      remove_after_the_upgrade: "cluster.allow_protocol_1"
-    }
+const connect = Effect.fnUntraced(function* (
+  { cluster, links, membership, transport }: PreparedNode,
+  { root, services: { log, scheduler, settings, wheel } }: Core
+) {
+  warnOfProtocol1(settings.cluster, log)
+  const { host, port } = clusterListensOn(settings.cluster)
+  const carrier = unixPath(host) === undefined ? transport.tcp : tcp
+  const listener = yield* carrier.listen({ address: host, port, backlog: 511, unixMode: 0o600 }, links.handlers).pipe(
+    Effect.mapError(({ message }) => new ClusterFailed({ message: `cluster.listen: ${message}`, exitCode: 69 }))
   )
+  yield* markManagementPort(listener.port)
+  const advertised = clusterAdvertises(settings.cluster, listener.port)
+  membership.announce(hostPort(advertised.host, advertised.port))
+  links.onPortClosed = (name) => cluster.post(() => membership.refused(name))
+  const peers = settings.cluster.peers.map(nodeAddressOf).filter((address) => address !== undefined)
+  links.dialer.add(peers, scheduler.now)
+  const timer: Timed = {
+    onTimer: () => {
+      wheel.schedule(nextBeat(scheduler.now, tickMillisFor(links.peers.size)), timer)
+      cluster.onTimer()
+    }
+  }
+  timer.onTimer()
+  const { discovery, discoveryIntervalMillis } = settings.cluster
+  if (discovery !== "") {
+    const start = discovering(discovery, discoveryIntervalMillis, log, ({ added, gone }) => {
+      links.dialer.add(added, scheduler.refresh())
+      links.dialer.remove(gone)
+    })
+    root.startChild({ id: "cluster discovery", kind: "worker", restart: "permanent", start })
+  }
+  root.startChild({
+    id: "cluster",
+    kind: "worker",
+    restart: "permanent",
+    start: cluster,
+    inspect: (limit) => linksAsTree(links, limit)
+  })
+  log.info("cluster: listening", {
+    node: settings.node.name,
+    cluster: settings.cluster.name,
+    address: hostPort(host, listener.port),
+    advertised: hostPort(advertised.host, advertised.port)
+  })
+})
+
+const linksAsTree = (links: Links, limit: number): Pick<TreeNode, "children" | "omitted"> => {
+  const children: Array<TreeNode> = []
+  for (const name of links.peers.keys()) {
+    if (children.length >= limit) break
+    children.push({
+      name: `link to ${name}`,
+      kind: "worker",
+      restart: "temporary",
+      status: "running",
+      restarts: 0,
+      children: []
+    })
+  }
+  return links.peers.size > children.length ? { children, omitted: links.peers.size - children.length } : { children }
 }

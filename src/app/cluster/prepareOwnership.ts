@@ -11,10 +11,10 @@ import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../startCore.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
+import type { PreparedNode } from "./ClusteredNode.ts"
 
 interface OwnershipNeeds {
-  readonly clusteredNode: ClusteredNode
+  readonly clusteredNode: PreparedNode
   readonly core: Core
   readonly reconciler: ClusterReconciler
   readonly owners: OwnerTable | undefined
@@ -64,7 +64,7 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
     ...sharedOptions(needs),
     table,
     databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
-    isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.recoveries === 0,
+    isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.lifecycle.recoveries === 0,
     onFailure: (failure) => {
       const { log } = needs.core.services
       if (failure === undefined) return log.info("cluster: the table of owners responds again", {})

@@ -8,12 +8,12 @@ import type { Owner } from "../../ledger/Owner.ts"
 import { readJson } from "../../platform/json/readJson.ts"
 import type { Found, OwnPart } from "../../session/OpenRequest.ts"
 import type { Core } from "../startCore.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
+import type { PreparedNode } from "./ClusteredNode.ts"
 
 const lookupMillis = 2_000
 
 /** Call this before the first link is up. */
-export const shareQuotas = (node: ClusteredNode, { services, sessions }: Core): void => {
+export const shareQuotas = (node: PreparedNode, { services, sessions }: Core): void => {
   const { cluster, links: bus, requests } = node
   const { ledger, settings, tallies } = services
   const lookup = sessionLookup(slowdownOf(settings))
@@ -51,7 +51,7 @@ const nothing: OwnPart = { connections: false, sessions: false }
 
 /** Such a node knows no owners, but its management API knows its sessions. */
 const askEarlierRelease = async (
-  { apiRequests, links }: ClusteredNode,
+  { apiRequests, links }: PreparedNode,
   peer: string,
   clientId: string
 ): Promise<OwnPart> => {

@@ -9,7 +9,7 @@ import type { SessionServices } from "../../session/SessionServices.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
 import { holderKind } from "../../stream/log/records.ts"
 import type { LogSource } from "../../stream/reading/LogSource.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
+import type { PreparedNode } from "./ClusteredNode.ts"
 
 /**
  * After its start, a node waits this long for its links before it counts a member as absent. So a restart of all nodes
@@ -24,7 +24,7 @@ const mostStoredLeadMillis = 600_000
 const formerRelease: LogSource = { ask: () => Effect.fail({ reason: "its version has no streams" }) }
 
 /** Reads the cluster's time once in a millisecond, so a message costs one look at a clock. */
-const timeOf = (node: ClusteredNode, system: () => number) => {
+const timeOf = (node: PreparedNode, system: () => number) => {
   let [readAt, time] = [0, 0]
   return () => {
     const now = system()
@@ -37,7 +37,7 @@ const timeOf = (node: ClusteredNode, system: () => number) => {
 }
 
 export const shareStreams = Effect.fnUntraced(function* (
-  node: ClusteredNode,
+  node: PreparedNode,
   { scheduler, settings, streams }: Pick<SessionServices, "scheduler" | "settings" | "streams">,
   store: RecordSource
 ) {
@@ -80,7 +80,8 @@ export const shareStreams = Effect.fnUntraced(function* (
       catalog.onSecond()
     },
     // The store remembers members that this node has not met since its start.
-    names: () => node.state === "left" ? [] : [...new Set([...otherNodes.members(), ...routes.others(), ...workers])],
+    names: () =>
+      node.lifecycle.state === "left" ? [] : [...new Set([...otherNodes.members(), ...routes.others(), ...workers])],
     of: (member) => ({
       ask: (kind, question) => Effect.flatMap(whenLinked(member), () => sourceOf(member).ask(kind, question))
     })

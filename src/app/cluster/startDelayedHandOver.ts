@@ -6,11 +6,11 @@ import { untilNone } from "../../otp/until.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine } from "../../store/Engine.ts"
 import type { HandOver, Receivers } from "../../store/StoredState.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
+import type { PreparedNode } from "./ClusteredNode.ts"
 
 /** Call this after the recovery, and before the first link is up. */
 export const startDelayedHandOver = Effect.fnUntraced(function* (
-  node: ClusteredNode,
+  node: PreparedNode,
   services: ConnectionServices,
   engine: Engine | undefined
 ) {
@@ -23,7 +23,7 @@ export const startDelayedHandOver = Effect.fnUntraced(function* (
     requests: node.requests,
     now: () => scheduler.now,
     post: (task) => cluster.post(task),
-    isMember: () => node.state === "member"
+    isMember: () => node.lifecycle.state === "member"
   })
   if (engine !== undefined) {
     yield* eachRecord(engine, intentKind, ({ key, value }) => part.restoreIntent(key, value))

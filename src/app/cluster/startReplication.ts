@@ -22,23 +22,18 @@ import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
 import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
 import type { Revisions } from "../settings/Revisions.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
+import type { PreparedNode, RestoredNode } from "./ClusteredNode.ts"
 
 const digestMillis = 10_000
 
 export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 
-/** Called once the store has been read. */
-export const startReplication = Effect.fnUntraced(function* (
-  { cluster, later, links, tokens }: ClusteredNode,
-  { bans, journal, retainer, scheduler, settings, topics }: Pick<
-    ConnectionServices,
-    "bans" | "journal" | "retainer" | "scheduler" | "settings" | "topics"
-  >,
+export const makeReplicas = (
+  { cluster, links, tokens }: PreparedNode,
+  { bans, journal, retainer, scheduler, settings, topics }: ConnectionServices,
   { keys, revisions, rules, scram, uploads, users }: ReplicatedParts,
-  bridges: BridgeRegister,
-  store: RecordSource
-): Effect.fn.Return<void, StoreFailure> {
+  bridges: BridgeRegister
+) => {
   const now = () => scheduler.now
   const shared = {
     bus: links,
@@ -68,19 +63,25 @@ export const startReplication = Effect.fnUntraced(function* (
     ]),
     wake: () => cluster.post(() => records.flush())
   })
+  return { retained, records }
+}
+
+export const startReplication = Effect.fnUntraced(function* (
+  { cluster, reconciler, records, retained }: RestoredNode,
+  { journal, retainer }: ConnectionServices,
+  store: RecordSource
+): Effect.fn.Return<void, StoreFailure> {
   const restore = (kind: string, part: Pick<Replica<unknown>, "restore">) =>
     recordState(store, { [kind]: ({ key, value }) => part.restore(key, value) }).restore
   const { engine, losses } = store
   if (engine !== undefined) {
     yield* restore(retainedTimeKind, retained)
     yield* restore(recordTimeKind, records)
-    if (later.reconciler !== undefined) {
-      const windows = new StoredWindows()
-      yield* restore(connectionRecordKind, later.reconciler.records)
-      yield* restore(awaitedKind, later.reconciler.awaited)
-      yield* restore(dedupKind, windows)
-      later.reconciler.restored(windows)
-    }
+    const windows = new StoredWindows()
+    yield* restore(connectionRecordKind, reconciler.records)
+    yield* restore(awaitedKind, reconciler.awaited)
+    yield* restore(dedupKind, windows)
+    reconciler.restored(windows)
     for (const kind of [userKind, scramKind, ruleKind, keyKind, uploadKind, revisionKind, banRecords, bridgeRecords]) {
       yield* eachRecord(engine, kind, (row) => losses.isUndecodable(row) || records.has(kind, row.key, row.value))
     }
@@ -90,7 +91,5 @@ export const startReplication = Effect.fnUntraced(function* (
   for (const topic of retainer.topics()) retained.adopt(topic)
   cluster.add(retained, records)
   retainer.replicas = retained
-  later.retained = retained
-  later.records = records
   journal.onRecord = (kind, key, value) => records.recorded(kind, key, value)
 })

@@ -2,26 +2,26 @@
 // the store before the first link is up.
 import { Effect } from "effect"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
+import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import type { Core } from "../startCore.ts"
 import { prepareOwnership } from "./prepareOwnership.ts"
-import type { ClusteredNode } from "./ClusteredNode.ts"
-import { prepareStopping } from "./prepareStopping.ts"
+import type { PreparedNode } from "./ClusteredNode.ts"
 import { shareQuotas } from "./shareQuotas.ts"
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 
 /** Called once the store has been read. */
 export const startTakeover = Effect.fnUntraced(function* (
-  clusteredNode: ClusteredNode,
+  clusteredNode: PreparedNode,
   core: Core,
-  lease: HeldLease | undefined
-): Effect.fn.Return<void, StoreFailure> {
+  lease: HeldLease | undefined,
+  retained: RetainedReplica
+) {
   const { services, sessions } = core
-  const { cluster, later, links, membership, requests, routes, tokens } = clusteredNode
+  const { cluster, links, membership, requests, routes, tokens } = clusteredNode
   const { journal, scheduler, settings } = services
   const { claimTimeoutMillis, discovery, peers, takeoverTimeoutMillis } = settings.cluster
   const now = () => scheduler.now
@@ -38,7 +38,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     slowdown: slowdownOf(settings),
     expectsPeers: () => peers.length > 0 || discovery !== "" || routes.expectsPeers
   }
-  const reconciler = services.cluster.reconciler = later.reconciler = new ClusterReconciler({
+  const reconciler = services.cluster.reconciler = new ClusterReconciler({
     ...context,
     services,
     hasLease: (name) => lease?.seesRunning(name) === true,
@@ -46,7 +46,7 @@ export const startTakeover = Effect.fnUntraced(function* (
       [...routes.others(), ...membership.table.members.keys()].filter((name) =>
         name !== membership.self && membership.table.get(name)?.status !== "left"
       ),
-    retained: () => later.retained,
+    retained: () => retained,
     idOf: (message) => routes.idOf(message),
     post: (task) => takeover.post(task)
   })
@@ -73,7 +73,7 @@ export const startTakeover = Effect.fnUntraced(function* (
       afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
       post: (task) => cluster.post(task),
       isFull: () =>
-        clusteredNode.state !== "member" || sessions.clientCount >= services.nodeLimits.sessions ||
+        clusteredNode.lifecycle.state !== "member" || sessions.clientCount >= services.nodeLimits.sessions ||
         (journal.enabled ? journal.failing !== null || journal.isReserveLow : services.memory.isFull)
     },
     ownership.make
@@ -87,7 +87,6 @@ export const startTakeover = Effect.fnUntraced(function* (
   })
   ownership.start(takeover)
   cluster.add(takeover, earlyCopies)
-  prepareStopping(clusteredNode, takeover, sessions, services)
   services.pendingEnds.peers = (done) => takeover.roundTrip(done)
-  later.takeover = takeover
+  return { reconciler, takeover }
 })

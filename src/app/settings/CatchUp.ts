@@ -43,9 +43,8 @@ export class CatchUp {
     this.lease = node && leaseOf(store.engine)
     this.closedBecause = this.lease && "this node waits for the settings, users and access rules of its cluster"
     node?.requests.serve(progress, ({ compares }, { peer }) => {
-      const { records } = node.later
-      if (compares) records?.sendDigest([peer])
-      return { hasCaughtUp: this.closedBecause === undefined, hasSentAll: records?.hasSentAll(peer) === true }
+      if (compares) node.records.sendDigest([peer])
+      return { hasCaughtUp: this.closedBecause === undefined, hasSentAll: node.records.hasSentAll(peer) }
     })
   }
 

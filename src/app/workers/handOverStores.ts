@@ -130,7 +130,7 @@ const forgetNames = Effect.fnUntraced(function* (
 ) {
   const countPairs = (holds: (node: ClusteredNode, name: string) => boolean) => () =>
     sum(staying, (one) => sum([...left, ...renamed], ({ name }) => Number(name !== one.name && holds(one.node, name))))
-  for (const { node } of staying) node.isStopping = true
+  for (const { node } of staying) node.lifecycle.isStopping = true
   for (const { node } of renamed) node.cluster.post(() => node.membership.leave())
   yield* untilNone(countPairs(({ membership }, name) => membership.status(name) !== undefined), patienceMillis)
   for (const { node } of renamed) node.cluster.post(() => node.links.withdraw("this worker gets another name"))

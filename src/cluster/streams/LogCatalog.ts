@@ -96,7 +96,7 @@ export class LogCatalog implements BusPart, MembersListener {
       for (const worker of workers) this.fresh.delete(`${name}/${worker}`)
     }
     for (const one of this.holdings.values()) {
-      if (node.state === "left" || streams.find(one.stream) === undefined) {
+      if (node.lifecycle.state === "left" || streams.find(one.stream) === undefined) {
         this.record({ ...one, logs: [], missing: [] })
       }
     }
@@ -104,7 +104,7 @@ export class LogCatalog implements BusPart, MembersListener {
   }
 
   private get isActive(): boolean {
-    return this.options.node.state === "member" && !this.options.node.isStopping
+    return this.options.node.lifecycle.state === "member" && !this.options.node.lifecycle.isStopping
   }
 
   private survey(): void {

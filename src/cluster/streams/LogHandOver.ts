@@ -20,8 +20,7 @@ import { requestKind } from "../requests/RequestKind.ts"
 export interface StreamNode {
   readonly links: Bus
   readonly requests: PeerRequests
-  readonly state: "member" | "leaving" | "left"
-  readonly isStopping: boolean
+  readonly lifecycle: { readonly state: "member" | "leaving" | "left"; readonly isStopping: boolean }
 }
 
 interface Options {
@@ -114,7 +113,7 @@ export class LogHandOver implements HandOver, BusPart {
 
   onSecond(): void {
     for (const [peer, arrival] of this.arrivals) if (++arrival.idleSeconds > mostIdleSeconds) this.discard(peer)
-    for (const stream of this.streams.all()) stream.hasSpareLog &&= this.options.node.state !== "member"
+    for (const stream of this.streams.all()) stream.hasSpareLog &&= this.options.node.lifecycle.state !== "member"
   }
 
   // --- the sender --------------------------------------------------------------------------------------------------
@@ -246,7 +245,9 @@ export class LogHandOver implements HandOver, BusPart {
     const stream = streams.find(row.stream)
     const present = stream?.logs.get(id)
     const accepted = { hasLog: present !== undefined, bytes: stream?.bytes ?? 0 }
-    if (node.state !== "member" || stream?.moving?.id === id) return { message: "it hands its own history over" }
+    if (node.lifecycle.state !== "member" || stream?.moving?.id === id) {
+      return { message: "it hands its own history over" }
+    }
     if (present !== undefined) {
       // A restored backup may have continued a log that had moved.
       return row.isTombstone || present.segmentsEnd >= row.segmentsEnd

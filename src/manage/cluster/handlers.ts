@@ -112,7 +112,7 @@ const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, all: Set
 
 export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: ClusteredNode): ClusterStatus => {
   const { scheduler: { clock: { toSystemTime } }, settings: { cluster: settings } } = services
-  const { introductions, later, links, membership, routes } = clusteredNode
+  const { introductions, links, membership, retained, routes, takeover } = clusteredNode
   const { self, table } = membership
   const recoveryOf = (name: string) => {
     const host = leaseOf(engine)?.watch.row(name)?.host ?? ""
@@ -133,14 +133,14 @@ export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: 
       .filter(({ name, status }) => status !== "left" || name === self)
       .sort((one, other) => one.name < other.name ? -1 : 1)
       .map((member) => ({ ...memberOf(member, links, self, routes, toSystemTime), ...recoveryOf(member.name) })),
-    ownership: later.takeover?.ownership.name ?? "gossip",
+    ownership: takeover.ownership.name,
     configured_ownership: settings.ownership,
     sessions: {
-      held: later.takeover?.ownership.counts.held ?? 0,
-      known: later.takeover?.ownership.counts.known ?? 0,
-      moving: later.takeover?.moving ?? 0
+      held: takeover.ownership.counts.held,
+      known: takeover.ownership.counts.known,
+      moving: takeover.moving
     },
-    retained_digest: later.retained === undefined ? "" : folded(later.retained.timestamps.digest),
+    retained_digest: folded(retained.timestamps.digest),
     different_settings: differentSettings(
       new Map(membership.present.map((name) => [name, introductions.details.get(name)?.settings ?? new Map()]))
     ),

@@ -19,7 +19,7 @@ const patienceMillis = 2_000
 const forAdministrators = 8
 
 export const otherNodes = (
-  clusteredNode: Pick<ClusteredNode, "apiRequests" | "membership" | "state">,
+  clusteredNode: Pick<ClusteredNode, "apiRequests" | "lifecycle" | "membership">,
   settings: Pick<Settings, "node">
 ): OtherNodes => {
   const { apiRequests, membership } = clusteredNode
@@ -46,7 +46,7 @@ export const otherNodes = (
     ask,
     workers: otherWorkers(settings),
     members: () =>
-      clusteredNode.state === "left"
+      clusteredNode.lifecycle.state === "left"
         ? []
         : [...table.members.values()].flatMap(({ name, status }) => name === self || status === "left" ? [] : [name])
           .sort(),

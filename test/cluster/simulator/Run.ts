@@ -135,12 +135,12 @@ export class Run {
     for (const { row: { name } } of this.database?.members.values() ?? []) {
       if (this.history.lost.has(name)) return `${name} is not adopted`
     }
-    for (const { broker: { clusteredNode: { later, links, routes }, sessions }, name } of running) {
+    for (const { broker: { clusteredNode: { links, routes, takeover }, sessions }, name } of running) {
       if (links.peers.size !== running.length - 1) return `${name} has ${links.peers.size} links`
-      if (later.takeover.moving > 0) return `sessions are moving on ${name}`
-      if (later.takeover.ownership.checks?.isIdle === false) return `${name} checks its owners`
+      if (takeover.moving > 0) return `sessions are moving on ${name}`
+      if (takeover.ownership.checks?.isIdle === false) return `${name} checks its owners`
       if (sessions.departingCount > 0) return `sessions are leaving ${name}`
-      if (this.history.lost.size === 0 && later.takeover.departures.relaying > 0) return `${name} still relays`
+      if (this.history.lost.size === 0 && takeover.departures.relaying > 0) return `${name} still relays`
       for (const peer of links.peers.keys()) {
         if (routes.forwarder.owedTo(peer).messages > 0) return `${name} has messages for ${peer}`
       }

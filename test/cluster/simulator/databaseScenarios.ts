@@ -60,7 +60,7 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
   "a claim that reaches the database late leaves no session after the end of a later one": async (stage) => {
     const { a, b, network, world } = stage
     const client = stage.client()
-    assert.ok(!b.broker.clusteredNode.later.reconciler.isUnsettled)
+    assert.ok(!b.broker.clusteredNode.reconciler.isUnsettled)
     const heal = network.cut([[a.name, databaseHost]])
     await stage.visit(client, a, 450)
     client.terms = { cleanStart: true, isDurable: false }
@@ -108,7 +108,7 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     const client = stage.client()
     await stage.visit(client, a)
     // The move fails at its end, and the copy stays on a.
-    const { clusteredNode: { later: { takeover: { departures, ownership } } }, services: { reads } } = a.broker
+    const { clusteredNode: { takeover: { departures, ownership } }, services: { reads } } = a.broker
     departures.taken = (clientId, token) => departures.refused(clientId, token)
     ownership.keeps = () => {}
     await stage.visit(client, b, 12_000)

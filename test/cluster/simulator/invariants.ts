@@ -8,7 +8,7 @@ import { rule, same, sum } from "../../support/invariants/rule.ts"
 
 /** These rules hold between any two turns, also during faults. */
 export const checkNode = (
-  { clusteredNode: { later: { reconciler, takeover }, routes: { forwarder, gaps } } }
+  { clusteredNode: { reconciler, takeover, routes: { forwarder, gaps } } }
 ): void => {
   for (const stream of forwarder.streams.values()) checkStream(stream)
   for (const { done, position } of forwarder.receptions.values()) {
@@ -100,7 +100,7 @@ export const checkCluster = (brokers, database): void => {
 }
 
 const holderInDirectory = (nodes, self: string, clientId: string): string | undefined => {
-  const directoryOf = (name: string) => nodes.get(name).later.takeover.ownership.directory
+  const directoryOf = (name: string) => nodes.get(name).takeover.ownership.directory
   return directoryOf(directoryOf(self).view.memberFor(clientId)).table.holder(clientId)
 }
 

@@ -11,7 +11,7 @@ const frameNames = new Map<number, string>(Object.entries(FrameKind).map(([name,
 /** Returns the function to call when the broker has ended. */
 export const observe = ({ clusteredNode, services }: Broker, history: RunHistory, world: World): () => void => {
   if (clusteredNode === undefined) return () => {}
-  const { cluster, later: { takeover }, links } = clusteredNode
+  const { cluster, takeover, links } = clusteredNode
   const { name } = links.self
   cluster.add({
     kinds: [],

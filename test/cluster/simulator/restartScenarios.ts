@@ -80,7 +80,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await world.advance(4_000)
     const client = await sleeper(stage, a)
     await stop(stage, b)
-    const { awaited } = a.broker.clusteredNode.later.reconciler
+    const { awaited } = a.broker.clusteredNode.reconciler
     awaited.announceStop([client.id])
     // The node ends before it has read the first frames of its peer.
     awaited.receive = () => {}
@@ -138,7 +138,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     const { a, b, world } = stage
     const client = await sleeper(stage, a)
     await world.advance(restartTimeoutMillis)
-    a.broker.clusteredNode.later.reconciler.awaited.restore("forgotten")
+    a.broker.clusteredNode.reconciler.awaited.restore("forgotten")
     await stop(stage, a)
     await start(stage, a)
     assert.equal(await responseTo(stage, stage.client("sub1"), b, 100), "new")
@@ -171,7 +171,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
 
   "restart: a client finds its session although the directory does not list it": async (stage) => {
     const { a, b, c } = stage
-    const { directory } = a.broker.clusteredNode.later.takeover.ownership
+    const { directory } = a.broker.clusteredNode.takeover.ownership
     const id = [..."stuvwxyz"].find((one) => directory.view.memberFor(one) === a.name)
     const client = await sleeper(stage, b, id)
     await stop(stage, c)
@@ -217,7 +217,7 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
   "restart: with wait_after_crash, a crash during a CONNECT keeps the session": async (stage) => {
     const { a, b, machines } = stage
     for (const { broker } of machines) broker.services.settings.cluster.waitAfterCrash = true
-    for (const { broker } of machines) broker.clusteredNode.later.reconciler.absences.unsettle()
+    for (const { broker } of machines) broker.clusteredNode.reconciler.absences.unsettle()
     const client = await sleeper(stage, a)
     a.disk.slowness = 60_000
     assert.equal(await responseTo(stage, client, a, 20), "no response")

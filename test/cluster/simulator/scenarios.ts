@@ -14,10 +14,10 @@ import { statusScenarios } from "./statusScenarios.ts"
 
 /** The directory names no holder, as after a change of the members. So each CONNECT has to search. */
 const blindDirectory = ({ machines }: Stage): void => {
-  for (const { broker: { clusteredNode: { later } } } of machines) {
-    later.takeover.ownership.directory.table.holder = () => undefined
-    later.takeover.ownership.directory.table.announce = () => {}
-    later.reconciler.absences.unsettle()
+  for (const { broker: { clusteredNode: { reconciler, takeover } } } of machines) {
+    takeover.ownership.directory.table.holder = () => undefined
+    takeover.ownership.directory.table.announce = () => {}
+    reconciler.absences.unsettle()
   }
 }
 
@@ -26,10 +26,10 @@ const serveLate = async (stage: Stage, cleanStart: boolean): Promise<void> => {
   const { a, b, c, world } = stage
   const client = stage.client()
   await stage.visit(client, b)
-  const { takeover } = a.broker.clusteredNode.later
+  const { takeover } = a.broker.clusteredNode
   const parts = []
   takeover.onPart = (...part) => parts.push(part)
-  for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.unsettle()
+  for (const { broker } of stage.machines) broker.clusteredNode.reconciler.absences.unsettle()
   await stage.visit(client, a, 300)
   client.leave("close")
   client.terms = { cleanStart, isDurable: true }
@@ -46,9 +46,9 @@ const endLater = async (stage: Stage, how: "close" | "vanish"): Promise<void> =>
   const client = stage.client()
   await stage.visit(client, b)
   // The session never arrives on a, so that CONNECT is served only after a time-out.
-  const { takeover } = a.broker.clusteredNode.later
+  const { takeover } = a.broker.clusteredNode
   takeover.onPart = () => {}
-  for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.unsettle()
+  for (const { broker } of stage.machines) broker.clusteredNode.reconciler.absences.unsettle()
   await stage.visit(client, a, 300)
   client.leave(how)
   client.terms = { cleanStart: true, isDurable: false }
@@ -75,7 +75,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const { machines, world } = stage
     if (world.chance(0.5)) await stage.restart(stage.c)
     for (const machine of machines) {
-      machine.broker.clusteredNode.later.reconciler.absences.unsettle()
+      machine.broker.clusteredNode.reconciler.absences.unsettle()
       machine.disk.slowness = world.pick([0, 20, 200])
       stage.starve(machine, world.pick([20, 200, 600]))
     }
@@ -115,7 +115,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     await world.advance(40_000)
     await stage.visit(device, a)
     // The backup node misses the new will, but gets the new status.
-    const { copies } = a.broker.clusteredNode.later.reconciler
+    const { copies } = a.broker.clusteredNode.reconciler
     copies.willChanged = () => {}
     await stage.visit(device, a)
     delete copies.willChanged
@@ -171,7 +171,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
     await stage.visit(device, a)
     // After its pause, the node waits in vain for the responses of its peers.
-    a.broker.clusteredNode.later.reconciler.resync.onResponse = () => {}
+    a.broker.clusteredNode.reconciler.resync.onResponse = () => {}
     a.process.frozen = []
     await world.advance(2_000)
     device.leave("close")
@@ -187,7 +187,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const device = stage.device()
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
     // No backup node gets a copy of the will.
-    for (const { broker } of [b, c]) broker.clusteredNode.later.reconciler.parts.at(-2).receive = () => {}
+    for (const { broker } of [b, c]) broker.clusteredNode.reconciler.parts.at(-2).receive = () => {}
     await stage.visit(device, a)
     await stage.restart(a)
     a.kill()
@@ -208,7 +208,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     device.onAccepted = () => {}
     await stage.visit(device, a)
     a.disk.slowness = 60_000
-    const { retained } = c.broker.clusteredNode.later
+    const { retained } = c.broker.clusteredNode
     retained.receive = () => {}
     onAccepted()
     await world.advance(200)
@@ -225,14 +225,14 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "a crash keeps a leaving session whose client has got a new one on the same node": async (stage) => {
     const { a, b, world } = stage
-    const { view } = b.broker.clusteredNode.later.takeover.ownership.directory
+    const { view } = b.broker.clusteredNode.takeover.ownership.directory
     const [mover, publisher] = [[..."stuvwxyz"].find((id) => view.memberFor(id) === b.name), "pub0"]
       .map((id) => stage.client(id))
     mover.topicFilter = "data"
     await stage.visit(mover, b)
     await stage.visit(publisher, b)
     // The move to a hangs, so b gives the client a new session after `claim_timeout`.
-    a.broker.clusteredNode.later.takeover.onPart = () => {}
+    a.broker.clusteredNode.takeover.onPart = () => {}
     await stage.visit(mover, a, 100)
     publisher.publish("data", "first", 1)
     mover.topicFilter = undefined
@@ -337,7 +337,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     blindDirectory(stage)
     await stage.visit(client, c)
     // The first search of a finds nothing.
-    const { directory } = a.broker.clusteredNode.later.takeover.ownership
+    const { directory } = a.broker.clusteredNode.takeover.ownership
     directory.askAll = () => delete directory.askAll
     await stage.visit(client, a, 50)
     await stage.visit(client, b, 150)
@@ -349,7 +349,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const { a, b } = stage
     const client = stage.client()
     await stage.visit(client, a)
-    const { departures } = a.broker.clusteredNode.later.takeover
+    const { departures } = a.broker.clusteredNode.takeover
     const order = departures.order.bind(departures)
     departures.order = (one) => [one, { ...one, token: one.token + 1 }].forEach(order)
     // The client is back before the first move has ended, so the second order still waits then.
@@ -361,14 +361,14 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "the directory keeps a session whose node notices a lost member long before the others": async (stage) => {
     const { a, b, c, world } = stage
-    const { links, later: { takeover: { ownership: { directory } } } } = b.broker.clusteredNode
+    const { links, takeover: { ownership: { directory } } } = b.broker.clusteredNode
     const names = [..."ghijklmnopqrstuvwxyz"]
     const id = names.find((one) => directory.view.memberFor(one) === a.name && rendezvous(["b", "c"], one) === c.name)
     await stage.visit(stage.client(id), b)
     a.losePower()
     world.after(0, () => links.drop(a.name, "the test"), b.process)
     await world.advance(12_000)
-    assert.equal(c.broker.clusteredNode.later.takeover.ownership.directory.table.holder(id), b.name)
+    assert.equal(c.broker.clusteredNode.takeover.ownership.directory.table.holder(id), b.name)
   },
 
   "a CONNECT that its client has given up leaves no session after the end of a later one": (stage) =>
@@ -380,8 +380,8 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a late CONNECT leaves no session if its claim meets the end of a later one": async (stage) => {
     const { b, c, world } = stage
     const client = stage.client()
-    for (const { broker } of stage.machines) broker.clusteredNode.later.reconciler.absences.unsettle()
-    const { claims } = c.broker.clusteredNode.later.takeover.ownership.directory
+    for (const { broker } of stage.machines) broker.clusteredNode.reconciler.absences.unsettle()
+    const { claims } = c.broker.clusteredNode.takeover.ownership.directory
     const open = claims.open.bind(claims)
     claims.open = (...claim) => world.after(2_000, () => open(...claim), c.process)
     await stage.visit(client, c)
@@ -396,7 +396,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "a former member ends the move for its own claim that another member has responded": async (stage) => {
     const { a, b, world } = stage
-    const { table, view } = a.broker.clusteredNode.later.takeover.ownership.directory
+    const { table, view } = a.broker.clusteredNode.takeover.ownership.directory
     const clientId = [..."stuvwxyz"].find((id) => view.memberFor(id) !== a.name)
     await stage.visit(stage.client(clientId), b)
     world.after(0, () => {
@@ -439,7 +439,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     await stage.visit(mover, a)
     await stage.visit(publisher, c)
     // The move fails at its end, so the copy on a comes back and is merged. In that move c is slow to confirm.
-    const { departures } = a.broker.clusteredNode.later.takeover
+    const { departures } = a.broker.clusteredNode.takeover
     const taken = departures.taken.bind(departures)
     let responses = 0
     departures.taken = (clientId, token, routes) => {
@@ -461,7 +461,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "a client waits for its offered session when the responsible member leaves too": async (stage) => {
     const { a, b, c, world } = stage
-    const { view } = a.broker.clusteredNode.later.takeover.ownership.directory
+    const { view } = a.broker.clusteredNode.takeover.ownership.directory
     const client = stage.client([..."stuvwxyz"].find((id) => view.memberFor(id) === b.name))
     await stage.visit(client, a)
     a.disk.slowness = 3_000
@@ -478,7 +478,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     const client = stage.client()
     await stage.visit(client, a)
     // The claim of c gets a response only after c has handed its sessions over.
-    const { claims } = c.broker.clusteredNode.later.takeover.ownership.directory
+    const { claims } = c.broker.clusteredNode.takeover.ownership.directory
     const open = claims.open.bind(claims)
     claims.open = (...claim) => world.after(2_000, () => open(...claim), c.process)
     await stage.visit(client, c, 100)
@@ -490,7 +490,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 
   "a node does not hang if a retained message changes while a link closes": async (stage) => {
     const { a, b, world } = stage
-    const { broker: { clusteredNode: { links, later: { retained } }, services: { retainer } } } = a
+    const { broker: { clusteredNode: { links, retained }, services: { retainer } } } = a
     const device = stage.device()
     await stage.visit(device, a)
     world.after(0, () => {

@@ -42,7 +42,7 @@ export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     await world.advance(20_000)
     const device = stage.device()
     // Each node grants the claim itself, as when they see different members.
-    for (const { broker: { clusteredNode: { later: { reconciler, takeover } } } } of [b, c]) {
+    for (const { broker: { clusteredNode: { reconciler, takeover } } } of [b, c]) {
       takeover.ownership.claim = (_, done) => {
         delete takeover.ownership.claim
         done({ _tag: "Granted", token: reconciler.arrivalToken(), state: null, from: "" })

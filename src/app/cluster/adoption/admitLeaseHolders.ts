@@ -3,10 +3,10 @@
 // cluster uses the table of owners, a node without the setting gets none either.
 import { Refusal } from "../../../cluster/links/handshake.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
-import type { ClusteredNode } from "../ClusteredNode.ts"
+import type { PreparedNode } from "../ClusteredNode.ts"
 
 export const admitLeaseHolders = (
-  { cluster, links, membership }: Pick<ClusteredNode, "cluster" | "links" | "membership">,
+  { cluster, links, membership }: Pick<PreparedNode, "cluster" | "links" | "membership">,
   lease: HeldLease
 ): void => {
   /** The epoch of each member's last holder. It outlives the member's row for as long as gossip knows the member. */

@@ -55,7 +55,11 @@ export const runRecoveryBroker = Effect.fnUntraced(function* (
   name: string,
   store: AdoptedStore
 ) {
-  yield* Effect.acquireRelease(Effect.sync(() => hostNode.recoveries++), () => Effect.sync(() => hostNode.recoveries--))
+  const { lifecycle } = hostNode
+  yield* Effect.acquireRelease(
+    Effect.sync(() => lifecycle.recoveries++),
+    () => Effect.sync(() => lifecycle.recoveries--)
+  )
   // If all nodes have new names, only the dead stores know the stored limits, bridges and message rules.
   const { revisions } = host.nodeSettings
   const stored = yield* readLatestRevision(store.engine)

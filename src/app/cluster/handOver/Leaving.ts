@@ -1,32 +1,44 @@
 // Takes a node out of its cluster. `ctl cluster leave`, a recovery broker and a former worker all go this way.
 // Invariant: without `force`, a node leaves only in a turn in which it holds nothing. Otherwise it stays a member.
 import { Effect, Record } from "effect"
+import type { Settings } from "../../../config/Settings.ts"
+import type { Listeners } from "../../../listener/Listeners.ts"
+import type { MessageRules } from "../../../messageRules/MessageRules.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { until } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../store/commitLastBatches.ts"
-import { type ClusteredNode, type HeldState, type LeaveOptions, leavingReason } from "../ClusteredNode.ts"
+import { type HeldState, type LeaveOptions, leavingReason, type RestoredNode } from "../ClusteredNode.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const mostRounds = 10
 
-type Node = Omit<ClusteredNode, "leaving" | "otherNodes">
+/** Returns undefined during the start. Other nodes can send requests before it is over. */
+export type StartedBroker = () => {
+  readonly currentSettings: Settings
+  readonly nodeSettings: { applyLatest(): Effect.Effect<unknown> }
+  readonly listeners: Listeners
+  readonly messageRules: { readonly current: MessageRules | undefined }
+} | undefined
+
 type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "settings">
 
 export class Leaving {
-  state: ClusteredNode["state"] = "member"
   /** The state that the last leave has not moved. */
   leftovers: ReadonlyArray<HeldState> = []
-  /** Set before the first link is up. The kinds move in the order of their keys. */
-  handOvers: HandOvers | undefined
+  /** The kinds move in the order of their keys. */
+  private readonly handOvers: HandOvers
   private readonly failures = new Map<StateKind, string>()
-  private readonly node: Node
+  private readonly node: RestoredNode
   private readonly services: Services
+  private readonly started: StartedBroker
 
-  constructor(node: Node, services: Services) {
+  constructor(node: RestoredNode, services: Services, handOvers: HandOvers, started: StartedBroker) {
     this.node = node
     this.services = services
+    this.handOvers = handOvers
+    this.started = started
   }
 
   /** Lists what this node holds. A kind has a reason if it is known that it cannot move. */
@@ -34,7 +46,7 @@ export class Leaving {
     const receivers = () => this.receivers(options)
     const unfit = this.candidates(options).map((name) => `${name} ${this.whyUnfit(name)}`).join(", ")
     const noReceiver = receivers().length > 0 ? undefined : unfit || "no other member stays"
-    return this.kinds.map(([kind, handOver]) => {
+    return Record.toEntries(this.handOvers).map(([kind, handOver]) => {
       const count = handOver.held()
       return { kind, count, reason: count === 0 ? undefined : noReceiver ?? handOver.obstacle?.(receivers) }
     })
@@ -52,30 +64,30 @@ export class Leaving {
   /** Returns what has not moved. A second call waits for the first one. */
   leave(options: LeaveOptions): Effect.Effect<ReadonlyArray<HeldState>> {
     return Effect.gen({ self: this }, function* () {
-      if (this.state === "member") yield* Effect.ensuring(this.attempt(options), this.stayUnlessLeft)
-      yield* until(() => this.state !== "leaving")
+      if (this.node.lifecycle.state === "member") yield* Effect.ensuring(this.attempt(options), this.stayUnlessLeft)
+      yield* until(() => this.node.lifecycle.state !== "leaving")
       return this.leftovers
     })
   }
 
   /** The node serves clients and takes state again. */
   resume(): void {
-    const { bridges, cluster, introductions, isStopping } = this.node
-    this.state = "member"
+    const { bridges, cluster, introductions, lifecycle: { isStopping } } = this.node
+    this.node.lifecycle.state = "member"
     cluster.post(() => {
       introductions.change({ isLeaving: false })
       if (!isStopping) bridges.rejoin()
     })
   }
 
-  private readonly stayUnlessLeft = Effect.sync(() => this.state === "leaving" && this.resume())
+  private readonly stayUnlessLeft = Effect.sync(() => this.node.lifecycle.state === "leaving" && this.resume())
 
   private readonly attempt = Effect.fnUntraced(function* (this: Leaving, options: LeaveOptions) {
-    const { node: { cluster, introductions, later }, services: { log, settings } } = this
-    this.state = "leaving"
+    const { node: { cluster, introductions, reconciler }, services: { log, settings } } = this
+    this.node.lifecycle.state = "leaving"
     log.info("cluster: leaving", {})
     // A node that has just started has no links yet, and may have sessions that have ended elsewhere.
-    const resynced = until(() => later.reconciler?.isResyncing !== true)
+    const resynced = until(() => !reconciler.isResyncing)
     yield* Effect.timeoutOption(resynced, settings.cluster.takeoverTimeoutMillis)
     this.leftovers = this.plan(options).filter(({ reason }) => reason !== undefined)
     if (this.leftovers.length === 0 || options.force === true || options.mayLeave !== undefined) {
@@ -93,7 +105,7 @@ export class Leaving {
   private readonly moveAll = Effect.fnUntraced(function* (this: Leaving, options: LeaveOptions) {
     const stuck = new Set<StateKind>()
     this.failures.clear()
-    for (const [kind, handOver] of this.kinds) {
+    for (const [kind, handOver] of Record.toEntries(this.handOvers)) {
       if (kind === "sessions") yield* this.disconnectClients
       const before = handOver.held()
       const note = ({ message }: { readonly message: string }) => Effect.sync(() => this.failures.set(kind, message))
@@ -115,24 +127,20 @@ export class Leaving {
     if ((this.leftovers.length > 0 && options.force !== true) || options.mayLeave?.() === false) return true
     membership.leave()
     links.withdraw("this node leaves the cluster")
-    this.state = "left"
+    this.node.lifecycle.state = "left"
     log.info("cluster: left", {})
     return true
   }
 
   private readonly disconnectClients = Effect.suspend(() => {
-    const open = [...this.node.later.broker?.listeners.open ?? []]
+    const open = [...this.started()?.listeners.open ?? []]
     for (const listener of open) listener.disconnectAll(ReasonCode.ServerMoved, leavingReason)
     const emptied = Effect.forEach(open, (listener) => listener.emptied)
     return Effect.timeoutOption(emptied, this.services.settings.node.shutdownTimeoutMillis)
   })
 
   private inTurn<A>(act: () => A): Effect.Effect<A> {
-    return Effect.callback((resume) => this.node.later.takeover?.post(() => resume(Effect.succeed(act()))))
-  }
-
-  private get kinds() {
-    return this.handOvers === undefined ? [] : Record.toEntries(this.handOvers)
+    return Effect.callback((resume) => this.node.takeover.post(() => resume(Effect.succeed(act()))))
   }
 
   private candidates({ notTo }: LeaveOptions): ReadonlyArray<string> {
@@ -149,11 +157,11 @@ export class Leaving {
   }
 
   private whyAway(name: string): string | undefined {
-    const { introductions, later, links } = this.node
+    const { introductions, links, takeover } = this.node
     const details = introductions.details.get(name)
     if (!links.peers.has(name) || details === undefined) return "has no link to this node"
     if (details.isLeaving || details.replacedEpoch !== 0) return "leaves too"
-    return later.takeover?.closing.has(name) === true ? "stops" : undefined
+    return takeover.closing.has(name) ? "stops" : undefined
   }
 
   private whyUnfit(name: string): string | undefined {

@@ -6,7 +6,8 @@ import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import { awaitBatch } from "../../../store/awaitBatch.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import type { HandOver } from "../../../store/StoredState.ts"
-import type { ClusteredNode } from "../ClusteredNode.ts"
+import type { PreparedNode } from "../ClusteredNode.ts"
+import type { StartedBroker } from "./Leaving.ts"
 
 /** The response is true when the record is committed, and false if the member does not take it. */
 const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Array }, boolean>("dead letter", {
@@ -19,12 +20,12 @@ const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Arra
   }
 })
 
-export const deadLetterHandOver = (node: ClusteredNode, journal: Journal): HandOver => {
-  const letters = () => node.later.broker?.messageRules.current?.deadLetters
+export const deadLetterHandOver = (node: PreparedNode, journal: Journal, started: StartedBroker): HandOver => {
+  const letters = () => started()?.messageRules.current?.deadLetters
   node.requests.serve(
     deadLetter,
     ({ key, value }) =>
-      node.state === "member" && letters()?.receive(key, value) === true &&
+      node.lifecycle.state === "member" && letters()?.receive(key, value) === true &&
       Effect.runPromise(Effect.isSuccess(awaitBatch(journal, journal.barrier())))
   )
   const held = () => letters()?.size ?? 0

@@ -4,12 +4,12 @@ import type { SessionKind } from "../../../config/sessionIds.ts"
 import { lacksTable } from "../../../config/uniformSettings.ts"
 import { until, untilNone } from "../../../otp/until.ts"
 import type { Session } from "../../../session/Session.ts"
-import { invariant } from "../../../std/invariant.ts"
 import type { HandOver, Receivers } from "../../../store/StoredState.ts"
 import type { Core } from "../../startCore.ts"
 import { handOverBridges } from "../bridgesOfCluster.ts"
-import type { ClusteredNode } from "../ClusteredNode.ts"
+import type { RestoredNode } from "../ClusteredNode.ts"
 import { deadLetterHandOver } from "./deadLetterHandOver.ts"
+import type { StartedBroker } from "./Leaving.ts"
 
 /** A result that is on its way to a sink would be written again after the move. A sink may be down, though. */
 const sinkMillis = 3_000
@@ -20,11 +20,10 @@ const owedBy = (sessions: ReadonlyArray<Session>): number => sessions.reduce((su
 /** The name of the bridge or message rule. */
 const nameOf = ({ clientId }: Session): string => clientId.split(":")[1] ?? ""
 
-export const queueHandOvers = (node: ClusteredNode, { services, sessions }: Core) => {
-  const { introductions, later: { takeover }, links, routes: { forwarder, otherMembers } } = node
-  invariant(takeover !== undefined, "sessions can move")
+export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core, started: StartedBroker) => {
+  const { introductions, links, routes: { forwarder, otherMembers }, takeover } = node
   const { counters, groups, log, settings: { cluster: { takeoverTimeoutMillis } } } = services
-  const deadLetters = deadLetterHandOver(node, services.journal)
+  const deadLetters = deadLetterHandOver(node, services.journal, started)
   const moving = () => Number(sessions.claiming.size > 0) + takeover.moving + takeover.departures.relaying
   const ofKind = (kind: SessionKind) => [...sessions.ofBridgesAndRules()].filter((one) => one.kind === kind)
   const stored = (kind: SessionKind) => ofKind(kind).filter(({ expiryMillis, owed }) => expiryMillis > 0 && owed > 0)
@@ -49,7 +48,7 @@ export const queueHandOvers = (node: ClusteredNode, { services, sessions }: Core
     const table = session.kind === "bridge" ? "bridges" : "message_rules"
     const lacks = (member: string) => lacksTable(introductions.details.get(member)?.settings, table, nameOf(session))
     const readers = receivers().filter((member) => !lacks(member))
-    const isReadHere = node.later.broker?.currentSettings[table].some(({ name }) => name === nameOf(session))
+    const isReadHere = started()?.currentSettings[table].some(({ name }) => name === nameOf(session))
     return readers.length > 0 || isReadHere ? readers : receivers()
   }
   const offerToReaders = (offered: ReadonlyArray<Session>, receivers: Receivers) =>

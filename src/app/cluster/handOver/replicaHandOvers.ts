@@ -8,10 +8,10 @@ import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import { revisionKind } from "../../../config/stored/Revision.ts"
 import { untilNone } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
-import { invariant } from "../../../std/invariant.ts"
 import { awaitBatch } from "../../../store/awaitBatch.ts"
 import type { HandOver } from "../../../store/StoredState.ts"
-import type { ClusteredNode } from "../ClusteredNode.ts"
+import type { RestoredNode } from "../ClusteredNode.ts"
+import type { StartedBroker } from "./Leaving.ts"
 
 type AnyReplica = Pick<Replica<unknown>, "requestTimestamps" | "timestampListeners" | "timestamps">
 type Entry = readonly [key: string, timestamp: Timestamp & { readonly deleted: boolean }]
@@ -27,14 +27,13 @@ const isCovered = ([key, own]: Entry, timestamps: ReadonlyMap<string, Timestamp>
 }
 
 export const replicaHandOvers = (
-  node: ClusteredNode,
-  { journal, settings: { cluster: { takeoverTimeoutMillis: limitMillis } } }: SessionServices
+  { cluster, lifecycle, links, records, requests, retained }: RestoredNode,
+  { journal, settings: { cluster: { takeoverTimeoutMillis: limitMillis } } }: SessionServices,
+  started: StartedBroker
 ) => {
-  const { cluster, later, later: { records, retained }, links, requests } = node
-  invariant(records !== undefined && retained !== undefined, "the replication has started")
   const committed = Effect.gen(function* () {
     // The other kinds may need the streams, bridges and limits of the stored settings.
-    yield* later.broker?.nodeSettings.applyLatest() ?? Effect.void
+    yield* started()?.nodeSettings.applyLatest() ?? Effect.void
     yield* awaitBatch(journal, journal.barrier())
   })
   requests.serve(commit, () => Effect.runPromise(Effect.isSuccess(committed)))
@@ -70,7 +69,7 @@ export const replicaHandOvers = (
       confirmed === undefined || (timestamp.node === links.self.name && !confirmed.timestamps.has(timestamp))
     return {
       held: () => {
-        if (node.state === "member") confirmed = undefined
+        if (lifecycle.state === "member") confirmed = undefined
         let count = 0
         for (let at = 0; at < bucketCount; at++) {
           for (const entry of replica.timestamps.bucket(at)) if (isHeld(entry[1]) && selects(entry)) count++

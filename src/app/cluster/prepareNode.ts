@@ -1,0 +1,229 @@
+// Makes the first parts of a node in a cluster: links, membership and the actor that runs them. This comes before the
+// core, because the router asks the cluster for routes. A broker without a cluster does not load this file.
+import packageJson from "../../../package.json" with { type: "json" }
+import { Effect } from "effect"
+import { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
+import { Cluster } from "../../cluster/Cluster.ts"
+import { HybridClock } from "../../cluster/HybridClock.ts"
+import { Introductions } from "../../cluster/Introductions.ts"
+import { Refusal, versionsSpoken } from "../../cluster/links/handshake.ts"
+import { Links } from "../../cluster/links/Links.ts"
+import { JoinGuard, type OwnData } from "../../cluster/membership/JoinGuard.ts"
+import { Membership } from "../../cluster/membership/Membership.ts"
+import { PeerClocks } from "../../cluster/PeerClocks.ts"
+import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
+import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
+import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
+import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
+import { formatDuration } from "../../config/Quantity.ts"
+import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import type { ClusterSettings } from "../../config/Settings.ts"
+import { uniformSettings } from "../../config/uniformSettings.ts"
+import { isOnNetwork } from "../../config/workerSettings.ts"
+import { otherNodes, serveOtherNodes } from "../../manage/server/requestsBetweenNodes.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import type { ClientTls } from "../../platform/connect.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
+import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
+import type { Foundation } from "../makeFoundation.ts"
+import { thisNode } from "../startSystemTopics.ts"
+import type { DurableStore } from "../store/openStore.ts"
+import { admitLeaseHolders } from "./adoption/admitLeaseHolders.ts"
+import { type Lifecycle, type PreparedNode, RecoveryDetails } from "./ClusteredNode.ts"
+import type { ClusterFailed } from "./ClusterFailed.ts"
+import { keepClusterTime } from "./keepClusterTime.ts"
+import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
+import { makeClusterTransport } from "./makeClusterTransport.ts"
+import { nextEpoch } from "./nextEpoch.ts"
+import { ownSecret, readClusterFiles, readSecrets } from "./readClusterFiles.ts"
+import { readOwnData } from "./readOwnData.ts"
+import type { ReplicatedParts } from "./startReplication.ts"
+
+/** The node does not listen or connect yet, so parts can still be added to `cluster`. */
+export const prepareNode = Effect.fnUntraced(function* (
+  foundation: Foundation,
+  store: DurableStore,
+  replicated: ReplicatedParts
+): Effect.fn.Return<PreparedNode, ClusterFailed | StoreFailure> {
+  const { settings } = foundation
+  const { engine, journal } = store
+  const data = yield* readOwnData(settings, store, replicated)
+  // A restored store may come from a machine whose clock was ahead. With a lower epoch, new messages would count as old.
+  const former = engine === undefined ? undefined : yield* readStoredMember(engine)
+  if (former !== undefined && former.epoch >= Date.now()) yield* nextEpoch(settings.node.dataDir, former.epoch)
+  const node = yield* makeParts({ ...foundation, journal }, leaseOf(engine), data)
+  yield* keepClusterTime(node.time, store)
+  const { key, kind, value } = storedMemberRecord(node.links.self)
+  journal.putRecord(kind, key, value)
+  return node
+})
+
+const makeParts = Effect.fnUntraced(function* (
+  needs: ClusterRoutesNeeds,
+  lease: HeldLease | undefined,
+  data: OwnData | undefined
+): Effect.fn.Return<PreparedNode, ClusterFailed> {
+  const { counters, log, scheduler, settings } = needs
+  const secrets = yield* readSecrets(settings.cluster)
+  const transport = yield* makeClusterTransport(settings.cluster, log, counters, () => scheduler.now)
+  const links = new Links({
+    settings: settings.cluster,
+    secrets,
+    localSecret: yield* ownSecret(settings.node.dataDir),
+    program: packageJson.version,
+    name: settings.node.name,
+    epoch: yield* nextEpoch(settings.node.dataDir, lease?.epoch ?? Date.now()),
+    database: lease?.access.database.id,
+    scheduler,
+    counters,
+    log,
+    wake: () => cluster.wake(),
+    tls: transport.tls
+  })
+  const cluster = new Cluster(scheduler, links)
+  const guard = data && new JoinGuard(links, needs.journal, () => scheduler.now, data)
+  links.guard = guard
+  // The first part sends the first frame on a link.
+  if (guard !== undefined) cluster.add(guard)
+  const lifecycle: Lifecycle = { state: "member", isStopping: false, recoveries: 0 }
+  const membership = new Membership({
+    ...settings.cluster,
+    bus: links,
+    address: "",
+    now: scheduler.refresh(),
+    tickMillis: tickMillisAt(slowdownOf(settings)),
+    random: Math.random,
+    onAddress: (name, text) => {
+      const address = text === undefined ? undefined : nodeAddressOf(text)
+      links.dialer.member(name, address, scheduler.now)
+    },
+    onMajority: (seen) => {
+      const { minority } = settings.cluster
+      if (seen) log.info("cluster: more than half of the members are seen again", {})
+      else if (!lifecycle.isStopping) log.warning("cluster: no more than half of the members are seen", { minority })
+    },
+    onFull: (name) =>
+      log.warning("cluster: node refused, the cluster is full", { node: name, limit: "cluster.max_members" }),
+    // When the node comes back, the parts must repeat their setup for a new link.
+    onDeadLink: (name) => links.drop(name, "it did not respond in time"),
+    onSameName: () => {
+      // Only a later holder of the lease can have the name of this node.
+      if (lease !== undefined) return links.onAdopted()
+      log.error("cluster: another node has this node's name (node.name)", { node: settings.node.name })
+    }
+  })
+  links.isMember = (name) => membership.status(name) !== undefined
+  links.admits = (name) => membership.admits(name) ? undefined : Refusal.Full
+  if (lease !== undefined) admitLeaseHolders({ cluster, links, membership }, lease)
+  membership.listen({
+    memberChanged: (node, status) => {
+      // The workers of a node stop together, which is no reason for a warning.
+      if (status === "dead" && !lifecycle.isStopping) {
+        log.warning("cluster: member is dead", {
+          node,
+          forget_after: formatDuration(settings.cluster.forgetAfterMillis)
+        })
+      } else log.info(`cluster: member ${status === "left" ? "has left" : `is ${status}`}`, { node })
+    }
+  })
+  const introductions = new Introductions({ bus: links, own: thisNode })
+  introductions.change((yield* RecoveryDetails) ?? {})
+  membership.listen(introductions)
+  // The bound protects against the wrong clock of another machine. Without one, or if the own clock is not set, it would
+  // only make new changes lose against stored ones.
+  const isBounded = () => isOnNetwork(settings.cluster) && scheduler.clock.isSystemSet
+  const time = new ClusterTime(links, Date.now, scheduler.clock.now, isBounded)
+  const tokens = new HybridClock(time.ofTimestamps, (millis) => time.follow(millis))
+  const bridges = new BridgePlacement({
+    bus: links,
+    members: membership,
+    clock: tokens,
+    now: () => scheduler.now,
+    expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""
+  })
+  membership.listen(bridges)
+  const requests = new PeerRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
+  introductions.onIntroduced = (name) => requests.introduced(name)
+  const apiRequests = new ApiRequests(requests)
+  cluster.add(time, membership, requests, introductions, bridges)
+  const read = () => ({ system: Date.now(), steady: scheduler.clock.now() })
+  const clocks = new PeerClocks({ bus: links, requests, read, counters, log })
+  time.onJump = () => links.peers.size > 0 && cluster.post(() => time.tick())
+  time.onRejected = (millis) => clocks.rejected(millis)
+  membership.listen(clocks)
+  // The workers of a single node have one clock.
+  if (isOnNetwork(settings.cluster) || settings.node.worker === 0) cluster.add(clocks)
+  /** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
+  const inClusterTurn = (act: () => void): Effect.Effect<void> =>
+    Effect.callback<void>((resume) => {
+      const posted = cluster.post(() => {
+        act()
+        resume(Effect.void)
+      })
+      if (!posted) resume(Effect.void)
+    }).pipe(Effect.andThen(Effect.sleep(0)))
+  return {
+    lifecycle,
+    cluster,
+    links,
+    guard,
+    membership,
+    introductions,
+    bridges,
+    tokens,
+    time,
+    requests,
+    clocks,
+    apiRequests,
+    serveApi: (api) => serveOtherNodes(apiRequests, api),
+    transport,
+    routes: makeClusterRoutes(needs, cluster, links, membership),
+    otherNodes: otherNodes({ apiRequests, lifecycle, membership }, settings),
+    goAway: inClusterTurn(() => membership.goAway()),
+    shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),
+    reload: (next) =>
+      Effect.gen(function* () {
+        // A reload cannot turn TLS or the secret on or off.
+        const found = yield* readClusterFiles({ ...next, tls: settings.cluster.tls })
+        if ((found.secrets.length === 0) !== (links.secrets.length === 0)) {
+          return log.warning("setting changed: needs a restart", { key: "cluster.secret" })
+        }
+        const { tls } = found
+        if (tls !== undefined && !sameTls(tls, links.tls)) {
+          yield* transport.exchange(tls)
+          links.tls = tls
+          log.info("cluster: certificates changed for new links", {})
+        }
+        const versions = versionsSpoken(next.allowProtocol1)
+        if (versions.lowest !== links.identity.versions.lowest) {
+          yield* inClusterTurn(() => {
+            log.info("cluster: setting changed", {
+              key: "cluster.allow_protocol_1",
+              value: next.allowProtocol1,
+              links_closed: links.useVersions(versions)
+            })
+          })
+          warnOfProtocol1(next, log)
+        }
+        if (found.secrets.join("\n") === links.secrets.join("\n")) return
+        yield* inClusterTurn(() => {
+          const anew = links.useSecrets(found.secrets)
+          log.info("cluster: secret changed", { secrets: found.secrets.length, links_made_anew: anew })
+        })
+      })
+  }
+})
+
+const sameTls = (one: ClientTls, other: ClientTls | undefined): boolean =>
+  one.certificate === other?.certificate && one.key === other.key && one.ca === other.ca
+
+export const warnOfProtocol1 = ({ allowProtocol1 }: ClusterSettings, log: EventLog): void => {
+  if (!allowProtocol1) return
+  log.warning(
+    "cluster: nodes of release 0.1.0 can take part, and nothing protects their links against changes on the path",
+    {
+      remove_after_the_upgrade: "cluster.allow_protocol_1"
+    }
+  )
+}
