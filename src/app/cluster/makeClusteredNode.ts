@@ -1,19 +1,23 @@
 // Makes a node that can join its cluster. It starts the parts that move sessions and copy state between the nodes, and
 // reads their records from the store. The first link comes up only in `connect`.
 import { Effect } from "effect"
+import { ackKind, DelayedHandOver, intentKind } from "../../cluster/DelayedHandOver.ts"
 import { discovering } from "../../cluster/discovery.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import { clusterAdvertises, clusterListensOn } from "../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { nextBeat } from "../../otp/beats.ts"
 import type { TreeNode } from "../../otp/ChildSpec.ts"
 import type { Timed } from "../../otp/TimerWheel.ts"
+import { untilNone } from "../../otp/until.ts"
 import { markManagementPort } from "../../platform/limitedTo.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
-import type { RecordSource } from "../../store/StoredState.ts"
+import type { HandOver, Receivers, RecordSource } from "../../store/StoredState.ts"
 import type { Core } from "../startCore.ts"
 import type { ClusteredNode, PreparedNode, RestoredNode } from "./ClusteredNode.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
@@ -24,7 +28,6 @@ import { outboxState, sessionKnowledge } from "./makeClusterRoutes.ts"
 import { warnOfProtocol1 } from "./prepareNode.ts"
 import { prepareStop } from "./prepareStop.ts"
 import { shareStreams } from "./shareStreams.ts"
-import { startDelayedHandOver } from "./startDelayedHandOver.ts"
 import { makeReplicas, type ReplicatedParts, startReplication } from "./startReplication.ts"
 import { startTakeover } from "./startTakeover.ts"
 
@@ -144,3 +147,40 @@ const linksAsTree = (links: Links, limit: number): Pick<TreeNode, "children" | "
   }
   return links.peers.size > children.length ? { children, omitted: links.peers.size - children.length } : { children }
 }
+
+/**
+ * Adds the part of the cluster that moves delayed messages, and returns their hand-over. Call this after the recovery,
+ * and before the first link is up.
+ */
+const startDelayedHandOver = Effect.fnUntraced(function* (
+  node: PreparedNode,
+  services: ConnectionServices,
+  engine: Engine | undefined
+) {
+  const { cluster, links } = node
+  const { delayed, scheduler, settings } = services
+  const part = new DelayedHandOver({
+    ...services,
+    bus: links,
+    members: node.membership,
+    requests: node.requests,
+    now: () => scheduler.now,
+    post: (task) => cluster.post(task),
+    isMember: () => node.lifecycle.state === "member"
+  })
+  if (engine !== undefined) {
+    yield* eachRecord(engine, intentKind, ({ key, value }) => part.restoreIntent(key, value))
+    yield* eachRecord(engine, ackKind, ({ key, value }) => part.restoreAck(key, value))
+  }
+  cluster.add(part)
+
+  return {
+    held: () => delayed.size,
+    move: Effect.fnUntraced(function* (receivers: Receivers) {
+      part.candidates = receivers
+      yield* untilNone(() => receivers().length === 0 ? 0 : delayed.size, settings.cluster.takeoverTimeoutMillis)
+      // An acknowledgement must not be known elsewhere while a crash of this node could still lose its messages.
+      if (delayed.size === 0) yield* Effect.promise(() => part.passAcks(receivers()))
+    }, Effect.ensuring(Effect.sync(() => part.candidates = undefined)))
+  } satisfies HandOver
+})

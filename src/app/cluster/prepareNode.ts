@@ -1,7 +1,7 @@
 // Makes the first parts of a node in a cluster: links, membership and the actor that runs them. This comes before the
 // core, because the router asks the cluster for routes. A broker without a cluster does not load this file.
-import packageJson from "../../../package.json" with { type: "json" }
 import { Effect } from "effect"
+import packageJson from "../../../package.json" with { type: "json" }
 import { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
 import { Cluster } from "../../cluster/Cluster.ts"
 import { HybridClock } from "../../cluster/HybridClock.ts"
@@ -23,16 +23,16 @@ import { isOnNetwork } from "../../config/workerSettings.ts"
 import { otherNodes, serveOtherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { ClientTls } from "../../platform/connect.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
 import { readStoredMember, storedMemberRecord } from "../../store/workers/storedMember.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { thisNode } from "../startSystemTopics.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import { admitLeaseHolders } from "./adoption/admitLeaseHolders.ts"
+import { clockKind } from "../store/StoredClock.ts"
 import { type Lifecycle, type PreparedNode, RecoveryDetails } from "./ClusteredNode.ts"
 import type { ClusterFailed } from "./ClusterFailed.ts"
-import { keepClusterTime } from "./keepClusterTime.ts"
 import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.ts"
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
@@ -226,4 +226,52 @@ export const warnOfProtocol1 = ({ allowProtocol1 }: ClusterSettings, log: EventL
       remove_after_the_upgrade: "cluster.allow_protocol_1"
     }
   )
+}
+
+const offsetKey = "cluster"
+/** Earlier releases would take a plain number for the offset of their own clock. */
+const offsetUnit = " ms"
+
+/**
+ * Stores how far the cluster's time is ahead of the broker's clock. A node that starts may serve clients before it
+ * reaches the node with the fastest clock. Without the record, these connections and changes would lose against earlier
+ * ones.
+ */
+const keepClusterTime = Effect.fnUntraced(function* (time: ClusterTime, { engine, journal }: DurableStore) {
+  if (engine === undefined) return
+  yield* eachRecord(engine, clockKind, (row) => {
+    if (row.key === offsetKey) time.restore(Number.parseInt(Buffer.from(row.value).toString()))
+  })
+  time.onOffset = (millis) => journal.putRecord(clockKind, offsetKey, Buffer.from(`${Math.floor(millis)}${offsetUnit}`))
+})
+
+/**
+ * Lets the table of members decide which processes get a link, if `cluster.ownership` is "database". A
+ * process that has lost its lease gets no link, because the sessions in its memory are outdated. Once the cluster uses
+ * the table of owners, a node without the setting gets none either.
+ */
+const admitLeaseHolders = (
+  { cluster, links, membership }: Pick<PreparedNode, "cluster" | "links" | "membership">,
+  lease: HeldLease
+): void => {
+  /** The epoch of each member's last holder. It outlives the member's row for as long as gossip knows the member. */
+  const epochs = new Map<string, number>()
+  const isReplaced = (name: string, epoch: number) => epoch < (epochs.get(name) ?? 0)
+
+  lease.onRoster = () => {
+    for (const name of epochs.keys()) if (membership.table.get(name) === undefined) epochs.delete(name)
+    for (const { epoch, name } of lease.watch.members) epochs.set(name, epoch)
+    for (const { epoch, name } of links.peers.values()) {
+      if (isReplaced(name, epoch)) cluster.post(() => links.drop(name, "another process has the lease of this member"))
+    }
+  }
+  lease.onRoster()
+
+  const { admits } = links
+  links.admits = (name, epoch) => isReplaced(name, epoch) ? Refusal.Adopted : admits(name, epoch)
+  links.requiresLease = () => lease.isRequired
+  // A node that reaches the database learns it from there.
+  links.onAdopted = () => {
+    if (lease.safeMillis <= 0) lease.lose()
+  }
 }

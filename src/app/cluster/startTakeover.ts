@@ -1,17 +1,20 @@
-// Starts the parts that let sessions follow their clients between the nodes of a cluster. Their records are read from
-// the store before the first link is up.
+// Starts the parts that let sessions follow their clients between the nodes of a cluster. It also chooses who decides
+// which node owns a session: gossip, or the table of owners (cluster/sessions/database/changeOver.ts).
 import { Effect } from "effect"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
+import { changeOver, hasChangedOver } from "../../cluster/sessions/database/changeOver.ts"
+import { DatabaseOwnership } from "../../cluster/sessions/database/DatabaseOwnership.ts"
+import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
+import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
+import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../startCore.ts"
-import { prepareOwnership } from "./prepareOwnership.ts"
 import type { PreparedNode } from "./ClusteredNode.ts"
 import { shareQuotas } from "./shareQuotas.ts"
-import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 
 /** Called once the store has been read. */
 export const startTakeover = Effect.fnUntraced(function* (
@@ -56,7 +59,8 @@ export const startTakeover = Effect.fnUntraced(function* (
   membership.isRemembered = (name) => routes.others().has(name) || reconciler.awaited.has(name)
   const owners = lease?.tenure.owners
   shareQuotas(clusteredNode, core)
-  const ownership = yield* prepareOwnership({ clusteredNode, core, reconciler, owners, context })
+  const needs = { clusteredNode, core, reconciler, context }
+  const stages = owners === undefined ? new Map<string, Stage>() : yield* owners.reach(Stage.Registered)
   const takeover: Takeover = new Takeover(
     {
       ...context,
@@ -76,7 +80,8 @@ export const startTakeover = Effect.fnUntraced(function* (
         clusteredNode.lifecycle.state !== "member" || sessions.clientCount >= services.nodeLimits.sessions ||
         (journal.enabled ? journal.failing !== null || journal.isReserveLow : services.memory.isFull)
     },
-    ownership.make
+    // With a table of owners, a node still begins with gossip, unless its cluster has gone over to the table before.
+    (made) => owners && hasChangedOver(stages) ? makeDatabase(needs, made, owners) : makeGossip(needs, made)
   )
   const earlyCopies = new EarlyCopies({
     topics: services.topics,
@@ -85,8 +90,89 @@ export const startTakeover = Effect.fnUntraced(function* (
     renewDedup: (clientId) => sessions.get(clientId)?.move.messages.renewDedup() === true,
     deliver: (message, clientIds, id) => routes.fillGap(message, clientIds, id)
   })
-  ownership.start(takeover)
+  cluster.add(takeover.ownership)
+  membership.listen({ memberChanged: (name, status) => takeover.ownership.memberChanged?.(name, status) })
+  sessions.remote = takeover.ownership
+  if (takeover.ownership instanceof GossipOwnership) takeover.ownership.begin()
+  if (owners !== undefined) startDatabase(needs, takeover, owners, stages)
   cluster.add(takeover, earlyCopies)
   services.pendingEnds.peers = (done) => takeover.roundTrip(done)
   return { reconciler, takeover }
 })
+
+interface OwnershipNeeds {
+  readonly clusteredNode: PreparedNode
+  readonly core: Core
+  readonly reconciler: ClusterReconciler
+  readonly context: ClusterContext
+}
+
+/** After its first link, a node knows all members within this time, in ms. */
+const meetingMillis = 500
+
+const sharedOptions = ({ context, core, reconciler }: OwnershipNeeds) => ({
+  ...context,
+  reconciler,
+  counts: core.services.counters
+})
+
+const makeGossip = (needs: OwnershipNeeds, takeover: Takeover): GossipOwnership =>
+  new GossipOwnership(takeover, { ...sharedOptions(needs), post: (task) => needs.clusteredNode.cluster.post(task) })
+
+const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTable): DatabaseOwnership =>
+  new DatabaseOwnership(takeover, {
+    ...sharedOptions(needs),
+    table,
+    databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
+    isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.lifecycle.recoveries === 0,
+    onFailure: (failure) => {
+      const { log } = needs.core.services
+      if (failure === undefined) return log.info("cluster: the table of owners responds again", {})
+      log.warning("cluster: the table of owners does not respond, durable clients wait", { reason: failure.message })
+    }
+  })
+
+const startDatabase = (
+  needs: OwnershipNeeds,
+  takeover: Takeover,
+  table: OwnerTable,
+  stages: ReadonlyMap<string, Stage>
+): void => {
+  const { clusteredNode: { cluster, links, tokens }, core: { root, services: { log }, sessions }, reconciler } = needs
+  const { ownership } = takeover
+  const database = ownership instanceof DatabaseOwnership ? ownership : makeDatabase(needs, takeover, table)
+  if (database === ownership) reconciler.hasDatabase = true
+  else cluster.add(database)
+  const changing = changeOver({
+    table,
+    database,
+    takeover,
+    sessions,
+    clock: tokens,
+    log,
+    self: links.self.name,
+    others: knownOthers(needs),
+    isGossipBusy: () => takeover.ownership instanceof GossipOwnership && takeover.ownership.directory.claims.size > 0,
+    mayRefuse: (name) =>
+      needs.clusteredNode.guard?.isOutsider === true && name !== links.self.name && !links.peers.has(name),
+    endGossip: () => {
+      if (takeover.ownership !== database) cluster.parts.remove(takeover.ownership)
+      takeover.ownership = database
+      reconciler.hasDatabase = true
+    }
+  }, stages)
+  root.startChild({ id: "session owners", kind: "worker", restart: "permanent", start: database.batches.run })
+  root.startChild({ id: "session owners start", kind: "worker", restart: "transient", start: changing })
+}
+
+/** The function returns undefined while the node may not know all members yet. */
+const knownOthers = ({ clusteredNode: { links }, context: { expectsPeers }, core, reconciler }: OwnershipNeeds) => {
+  let linkedAt = Infinity
+  return (): ReadonlyArray<string> | undefined => {
+    const now = core.services.scheduler.refresh()
+    if (links.peers.size > 0) linkedAt = Math.min(linkedAt, now)
+    const names = [...links.peers.keys(), ...reconciler.absences.absent]
+    const knowsAll = links.peers.size > 0 ? now - linkedAt >= meetingMillis : names.length > 0 || !expectsPeers()
+    return knowsAll ? names : undefined
+  }
+}

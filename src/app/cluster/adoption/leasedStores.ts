@@ -3,15 +3,15 @@
 // Invariant: gossip only proposes an adoption, because in a split each side counts the other as dead. Only a lost lease
 // permits it.
 import { Effect } from "effect"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { until } from "../../../otp/until.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
 import { openMemberStore } from "../../../store/shared/openMemberStore.ts"
 import type { MemberRow } from "../../../store/shared/SharedDatabase.ts"
 import type { Broker } from "../../Broker.ts"
 import type { ClusteredNode } from "../ClusteredNode.ts"
 import type { DeadStores } from "./adoptMembers.ts"
-import { releaseClientsIfCutOff } from "./releaseClientsIfCutOff.ts"
-import { RestartLoops } from "./RestartLoops.ts"
-import type { AdoptedStore } from "./runRecoveryBroker.ts"
+import { type AdoptedStore, checkMillis } from "./runRecoveryBroker.ts"
 
 /** For this time only waiting clients move their sessions. So a member that restarts finds the others in its store. */
 const lingerMillis = 10_000
@@ -53,3 +53,66 @@ const open = Effect.fnUntraced(function* ({ access, name: host }: HeldLease, see
     remove: tenure.remove
   } satisfies AdoptedStore
 })
+
+const inMinorityMillis = 15_000
+/** The absent member has more likely failed together with the database. This time allows for a failover. */
+const inMajorityMillis = 60_000
+
+/**
+ * Disconnects the clients of a node that is cut off from the database and from other members. Such a node cannot learn
+ * that it was adopted. Its clients would get no message for ever, while their sessions go on elsewhere. A
+ * failure of the database alone disconnects nobody.
+ */
+const releaseClientsIfCutOff = (
+  { listeners, services: { log } }: Broker,
+  { membership }: ClusteredNode,
+  lease: HeldLease
+): Effect.Effect<never> => {
+  const isCutOff = () =>
+    lease.age >= (membership.seesMajority ? inMajorityMillis : inMinorityMillis) &&
+    lease.watch.members.some(({ name }) => membership.status(name) === "dead")
+  return Effect.forever(Effect.gen(function* () {
+    yield* until(isCutOff, checkMillis)
+    log.error("cluster: this node reaches neither the database nor all members, so it disconnects its clients", {})
+    for (const listener of listeners.open) {
+      listener.disconnectAll(ReasonCode.ServerBusy, "this node is cut off from its cluster")
+    }
+    yield* until(() => !lease.hasRunOut, checkMillis)
+  }))
+}
+
+/** A start has failed if the member has renewed its lease for less than this time, in ms. */
+const healthyMillis = 30_000
+const startsOfALoop = 3
+
+interface Starts {
+  /** The number of starts since the member has last been healthy. */
+  readonly count: number
+  readonly row: MemberRow
+  readonly startedAt: number
+}
+
+/**
+ * Finds members in a crash loop. Each start takes the store back from its recovery broker, so the sessions of such a
+ * member would never reach a healthy one.
+ */
+class RestartLoops {
+  private starts = new Map<string, Starts>()
+
+  /** `now` is a monotonic time in ms. */
+  see(members: ReadonlyArray<MemberRow>, now: number): void {
+    this.starts = new Map(members.map((row) => [row.name, follow(this.starts.get(row.name), row, now)]))
+  }
+
+  has(name: string): boolean {
+    return (this.starts.get(name)?.count ?? 0) >= startsOfALoop
+  }
+}
+
+const follow = (before: Starts | undefined, row: MemberRow, now: number): Starts => {
+  if (before === undefined) return { count: 0, row, startedAt: now }
+  if (row.host !== "") return before
+  if (row.token !== before.row.token) return { count: before.count + 1, row, startedAt: now }
+  const isHealthy = row.beats !== before.row.beats && now - before.startedAt >= healthyMillis
+  return { ...before, row, count: isHealthy ? 0 : before.count }
+}

@@ -23,7 +23,7 @@ import { hostPort } from "../../../platform/Tcp.ts"
 import { errorMessage } from "../../../std/errors.ts"
 import { ClusterFailed } from "../ClusterFailed.ts"
 import { readTls, readToken } from "../readClusterFiles.ts"
-import { standingOnDisk } from "../standingOnDisk.ts"
+import { standingOnDisk } from "../readOwnData.ts"
 import {
   beginMembership,
   JoinRequest,
