@@ -10,7 +10,7 @@ const runEmqttd = async (command: string): Promise<void> => {
   const [NodeRuntime, { main }, { chooseExitCode }] = await Promise.all([
     import("@effect/platform-node/NodeRuntime"),
     import("./cli/Emqttd.ts"),
-    import("./cli/Exit.ts")
+    import("./terminal/Exit.ts")
   ])
   // Most runs of `ctl` end before compiled code would pay off.
   if (command !== "ctl") resumeCompiler()

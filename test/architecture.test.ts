@@ -11,7 +11,7 @@ const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["listener", "connection", "consumer", "extension"],
   ["bridge", "messageRules", "plugin", "sys", "trace"],
   ["app", "manage", "web"],
-  ["cli", "dashboard", "library"]
+  ["cli", "dashboard", "library", "terminal"]
 ]
 const entryPoint = "main.ts" // stands above all floors
 
@@ -21,8 +21,8 @@ const files = fs.readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => /\.tsx?$/.test(file))
   .sort()
 const textOf = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
-/** The subcommands of `emqttd ctl` stand in the folders of their resources, and belong to the command line. */
-const isSubcommand = (file: string): boolean => /^manage\/\w+\/ctl/.test(file)
+/** The subcommands of `emqttd ctl` and their client stand in manage/, and belong to the command line. */
+const isSubcommand = (file: string): boolean => /^manage\/(?:\w+\/)?ctl/.test(file)
 const floorOf = (file: string): number => {
   const folder = isSubcommand(file) ? "cli" : file.split("/")[0] ?? ""
   return file === entryPoint ? floors.length : floors.findIndex((folders) => folders.includes(folder))
@@ -81,7 +81,7 @@ const readsOwnJson = [
   "manage/server/OtherNodes.ts",
   "manage/server/mergePages.ts",
   "manage/support/diagnostics.ts",
-  "cli/ctl/remoteNode.ts",
+  "manage/ctl/remoteNode.ts",
   "manage/trace/ctl.ts",
   "web/emqx/askApi.ts",
   "web/emqx/emqxPart.ts",
@@ -89,7 +89,7 @@ const readsOwnJson = [
   "cluster/requests/RequestKind.ts",
   "cluster/streams/",
   // Invitations: own files, the local socket, and short frames of a node that has proved its token.
-  "app/cluster/invitations/",
+  "cluster/invitations/",
   "config/KeptMembership.ts",
   "manage/cluster/inviteMessages.ts",
   // The page runs in the browser.
@@ -224,7 +224,7 @@ describe("the building", () => {
 })
 
 describe("management", () => {
-  const inResources = files.filter((file) => /^manage\/(?!server\/)\w+\//.test(file))
+  const inResources = files.filter((file) => /^manage\/(?!server\/|ctl\/)\w+\//.test(file))
   const resources = [...new Set(inResources.map((file) => file.split("/")[1]))]
   const loaded = (start: string, pattern: RegExp) => [...loadedWith(start)].filter((file) => pattern.test(file))
 
@@ -235,7 +235,7 @@ describe("management", () => {
 
   it("the definition of the API loads no server code", () => {
     const server =
-      /^(?:manage\/server|app|web|cli|listener|connection|session|cluster|store)\/|\/(?:handlers|ctl\w*)\.ts$/
+      /^(?:manage\/(?:server|ctl|config\/stored)|app|web|cli|terminal|listener|connection|session|cluster|store)\/|\/(?:handlers|ctl\w*)\.ts$/
     assert.deepStrictEqual(loaded("manage/Api.ts", server), [])
   })
 
@@ -247,14 +247,17 @@ describe("management", () => {
 
   it("the command line loads the subcommands of ctl, but neither the API nor its client", () => {
     const api =
-      /^effect\/http|^manage\/(?:Api|\w+\/api|\w+\/handlers)\.ts$|^cli\/ctl\/(?:NodeClient|askWorkers|remoteNode)/
+      /^effect\/http|^manage\/(?:Api|\w+\/api|\w+\/handlers)\.ts$|^manage\/ctl\/(?:NodeClient|askWorkers|remoteNode)/
     assert.deepStrictEqual(loaded("cli/Emqttd.ts", api), [])
     assert.isNotEmpty(loaded("cli/Emqttd.ts", /^manage\/plugins\/ctl\.ts$/))
   })
 
   it("ctl loads neither the handlers nor the broker", () => {
     const starts = files.filter((file) => isSubcommand(file) || file.startsWith("cli/ctl/"))
-    assert.deepStrictEqual(starts.flatMap((file) => loaded(file, /^app\/|\/handlers\.ts$/)), [])
+    assert.deepStrictEqual(
+      starts.flatMap((file) => loaded(file, /^app\/|^manage\/config\/stored\/|\/handlers\.ts$/)),
+      []
+    )
   })
 
   it("only endpoint.ts makes groups of endpoints, so each endpoint says how it combines", () => {

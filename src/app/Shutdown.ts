@@ -3,8 +3,8 @@
 import { Effect } from "effect"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Listeners } from "../listener/Listeners.ts"
+import type { ClusteredNode } from "../manage/cluster/ClusteredNode.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import { commitLastBatches } from "./store/commitLastBatches.ts"
 
 export class Shutdown {

@@ -2,8 +2,8 @@
 // field. A lower limit removes nothing: it applies to what comes next. Only queues give memory back.
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import type { PreparedNode } from "./cluster/ClusteredNode.ts"
-import { nodeLimitsOf, queueMemory, retainWithin } from "./memoryGuard.ts"
+import type { PreparedNode } from "../manage/cluster/ClusteredNode.ts"
+import { nodeLimitsOf, queueMemory, retainWithin } from "../session/memoryGuard.ts"
 
 export const changeLimits = (
   { ledger, memory, nodeLimits, retainer, router }: ConnectionServices,

@@ -11,7 +11,7 @@ import type { CrashReport } from "../otp/ChildSpec.ts"
 import { Scheduler } from "../otp/Scheduler.ts"
 import { SteadyClock } from "../otp/SteadyClock.ts"
 import { collectGarbage } from "../platform/collectGarbage.ts"
-import { memoryGuard, ownMemory } from "./memoryGuard.ts"
+import { memoryGuard, ownMemory } from "../session/memoryGuard.ts"
 import { SlowActors, slowMillis } from "./SlowActors.ts"
 
 export interface Foundation {

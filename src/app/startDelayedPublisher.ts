@@ -1,6 +1,6 @@
 // Starts to publish the delayed messages. Plugins, message rules and listeners have to run by now.
+import type { ClusteredNode } from "../manage/cluster/ClusteredNode.ts"
 import { DelayedPublisher } from "../publish/delayed/DelayedPublisher.ts"
-import type { ClusteredNode } from "./cluster/ClusteredNode.ts"
 import type { Shutdown } from "./Shutdown.ts"
 import type { Core } from "./startCore.ts"
 

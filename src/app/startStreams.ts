@@ -1,9 +1,9 @@
 // Makes the streams of the node. restoreFromStore.ts reads them back, and a reload gives them new settings.
 import { Cause, Effect, FiberSet } from "effect"
 import type { Router } from "../router/Router.ts"
+import { queueMemory } from "../session/memoryGuard.ts"
 import { Streams } from "../stream/Streams.ts"
 import type { Foundation } from "./makeFoundation.ts"
-import { queueMemory } from "./memoryGuard.ts"
 import type { DurableStore } from "./store/openStore.ts"
 
 /** The work of readers ends with the scope. */

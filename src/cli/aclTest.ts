@@ -4,13 +4,13 @@ import { Console, Data, Effect } from "effect"
 import { AddressRange } from "../access/rules/AddressRange.ts"
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
+import { makeRulesReaderAlone } from "../access/rules/makeRulesReader.ts"
 import { Permissions } from "../access/rules/Permissions.ts"
 import type { Action } from "../access/rules/Rule.ts"
-import { makeRulesReaderAlone } from "../app/access/makeRulesReader.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
+import { ExitCode, exitWith } from "../terminal/Exit.ts"
 import { readBuiltInRules } from "./readBuiltInRules.ts"
-import { ExitCode, exitWith } from "./Exit.ts"
 
 export interface Question {
   readonly client: string

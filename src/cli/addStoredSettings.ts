@@ -3,9 +3,9 @@
 // broker that can be repaired.
 import { Console, Effect } from "effect"
 import { usableOnDisk } from "../app/settings/storedOnDisk.ts"
-import { insteadOfLatest } from "../app/settings/usableSettings.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import { errorLine } from "../config/stored/withStored.ts"
+import { insteadOfLatest } from "../manage/config/stored/usableSettings.ts"
 
 const warn = (line: string) => Console.error(`warning: ${line}`)
 

@@ -1,13 +1,13 @@
 // `emqttd check`: checks the settings and the files that they name, without starting anything.
 // It prints the same messages as a start of the broker with these settings.
 import { Console, Effect } from "effect"
-import { clusterFileErrors } from "../app/cluster/readClusterFiles.ts"
 import { loadKeysFile } from "../app/http/loadKeysFile.ts"
-import { accessErrors, certificateErrors, fileWarnings, messageRuleErrors } from "../app/settings/fileErrors.ts"
 import { spaceWarnings } from "../app/store/spaceWarnings.ts"
+import { clusterFileErrors } from "../cluster/readClusterFiles.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
-import { ExitCode, exitWith } from "./Exit.ts"
+import { accessErrors, certificateErrors, fileWarnings, messageRuleErrors } from "../manage/config/stored/fileErrors.ts"
+import { ExitCode, exitWith } from "../terminal/Exit.ts"
 
 /**
  * Checks the files of rules, authentication, certificates, API keys, cluster, message rules and bridges. Errors of the

@@ -9,8 +9,8 @@ import { createDataFolder } from "../platform/dataFiles.ts"
 import { type DirectoryConcern, directoryConcern, directoryInfo } from "../platform/directoryOwner.ts"
 import { keepPrivate } from "../platform/windows/accessLists.ts"
 import { errorCode } from "../std/errors.ts"
-import { ExitCode, exitWith } from "./Exit.ts"
-import { fileErrorReason } from "./fileErrorReason.ts"
+import { ExitCode, exitWith } from "../terminal/Exit.ts"
+import { fileErrorReason } from "../terminal/fileErrorReason.ts"
 
 export class DataDirectoryUnusable extends Data.TaggedError("DataDirectoryUnusable")<{
   readonly directory: string

@@ -3,10 +3,10 @@
 // Invariant: an event takes one line, with its time, level, message and fields. Only a crash takes more lines, and only
 // in the text for terminals.
 import { Layer, Logger, LogLevel, References } from "effect"
-import { LogTail } from "../manage/support/LogTail.ts"
 import type { LogLevel as LevelSetting, LogSettings } from "../config/Settings.ts"
+import { LogTail } from "../manage/support/LogTail.ts"
+import { printNotice } from "../terminal/printNotice.ts"
 import { formatterOf, levels, recordOf } from "./logRecords.ts"
-import { printNotice } from "./printNotice.ts"
 
 /**
  * The lowest level that is logged. It is global, because a reload must also reach running fibers. Fibers keep the

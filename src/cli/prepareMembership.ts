@@ -1,10 +1,10 @@
 // Runs before a node starts: redeems its token, and gives the stores of its workers their names in the new cluster.
 import { Effect } from "effect"
+import { redeemToken } from "../app/cluster/invitations/redeemToken.ts"
+import { onDisk } from "../cluster/invitations/joining.ts"
 import { keepMembership, type KeptMembership } from "../config/KeptMembership.ts"
 import { type LoadedSettings, withMembership, withSources } from "../config/loadSettings.ts"
 import { hasToken } from "../config/nodeAddresses.ts"
-import { onDisk } from "../app/cluster/invitations/joining.ts"
-import { redeemToken } from "../app/cluster/invitations/redeemToken.ts"
 import { adminSocketPath, claimAdminSocket } from "../manage/server/socket.ts"
 import { fitStores } from "./workers/fitStoresToWorkers.ts"
 

@@ -6,8 +6,8 @@ import { rmSync } from "node:fs"
 import { keepMembership, membershipFile } from "../config/KeptMembership.ts"
 import { isJoining, type LoadedSettings, type SettingsInvalid } from "../config/loadSettings.ts"
 import { workerSettings } from "../config/workerSettings.ts"
+import { ExitCode, exitWith } from "../terminal/Exit.ts"
 import { claimDataDirectory } from "./dataDirectory.ts"
-import { ExitCode, exitWith } from "./Exit.ts"
 import { logLayer } from "./logLayer.ts"
 
 interface Command<R> {

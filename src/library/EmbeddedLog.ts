@@ -4,10 +4,10 @@
 // help.
 import { Layer, Logger, LogLevel, References } from "effect"
 import { formatterOf, levels, recordOf } from "../cli/logRecords.ts"
-import { printNotice } from "../cli/printNotice.ts"
 import type { LogLevel as LevelSetting } from "../config/Settings.ts"
 import { LogTail } from "../manage/support/LogTail.ts"
 import { fieldsText, type LogRecord } from "../metrics/logLines.ts"
+import { printNotice } from "../terminal/printNotice.ts"
 import { brokerError } from "./brokerError.ts"
 import type { Calls } from "./Calls.ts"
 import type { ReadOptions } from "./readOptions.ts"

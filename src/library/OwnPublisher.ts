@@ -2,8 +2,8 @@
 // Invariants: messages are published in the order of the calls. Each promise settles, at the latest when the broker has
 // closed.
 import type { Broker } from "../app/Broker.ts"
-import { isOutOfCluster, leavingReason } from "../app/cluster/ClusteredNode.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { isOutOfCluster, leavingReason } from "../manage/cluster/ClusteredNode.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"

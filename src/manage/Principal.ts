@@ -2,7 +2,7 @@
 // say who the principal is; the API checks its role before each endpoint.
 // Invariant: an endpoint that changes something is for administrators, unless the endpoint names other roles.
 import { Context, Schema } from "effect"
-import type { Subject } from "../access/rules/Rule.ts"
+import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 
 /** The roles of API keys. */
 export const roles = ["administrator", "viewer", "publisher"] as const
@@ -21,6 +21,14 @@ export interface Principal {
   readonly subject: Subject
   /** The mount point of the principal's topics. It is empty if there is none. */
   readonly mountpoint: string
+}
+
+/** The principal on the socket of `emqttd ctl`. Only root and the broker's user can open the socket. */
+export const ctlPrincipal: Principal = {
+  name: "ctl",
+  role: "administrator",
+  subject: { ...nobodyKnown("emqttd-ctl"), superuser: true },
+  mountpoint: ""
 }
 
 /** Responds to a request to the management API. The principal's credentials were checked before. */

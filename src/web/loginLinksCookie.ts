@@ -2,7 +2,7 @@
 // Invariant: a cookie alone changes nothing, because browsers add it to the requests of other pages too. A change needs
 // the Origin of the broker, and the token. Only the broker's own pages can read the token.
 import { createHmac } from "node:crypto"
-import { hashOf, type LoginLinks, sessionHours } from "./loginLinks.ts"
+import { hashOf, type LoginLinks, sessionHours } from "../access/keys/LoginLinks.ts"
 import { isOwnPage } from "./pageGuard.ts"
 import { errorResponse } from "./responses.ts"
 import type { SiteRequest } from "./SiteRequest.ts"

@@ -1,4 +1,6 @@
 import { assert, describe, it } from "@effect/vitest"
+import { defaultSettings } from "../../src/config/Settings.ts"
+import { memoryLimit } from "../../src/platform/memoryLimit.ts"
 import {
   memoryGuard,
   messageCollector,
@@ -6,9 +8,7 @@ import {
   ownMemory,
   queueMemory,
   retainWithin
-} from "../../src/app/memoryGuard.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
-import { memoryLimit } from "../../src/platform/memoryLimit.ts"
+} from "../../src/session/memoryGuard.ts"
 
 const withMark = (memoryHighWatermark: number) => ({
   ...defaultSettings,

@@ -2,10 +2,10 @@
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
 import { startNode } from "../../src/app/startNode.ts"
-import { chooseExitCode } from "../../src/cli/Exit.ts"
 import { start, type StartBroker } from "../../src/cli/start.ts"
 import { withoutSources } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
+import { chooseExitCode } from "../../src/terminal/Exit.ts"
 
 const { http, listeners, node } = defaultSettings
 const settings = {

@@ -3,10 +3,10 @@
 import * as NodeRuntime from "@effect/platform-node/NodeRuntime"
 import { Effect } from "effect"
 import { type RunningBroker, start, type StartBroker } from "../../src/cli/start.ts"
-import { withoutStored } from "../../src/app/settings/usableSettings.ts"
 import { withoutSources } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
-import { chooseExitCode } from "../../src/cli/Exit.ts"
+import { withoutStored } from "../../src/manage/config/stored/usableSettings.ts"
+import { chooseExitCode } from "../../src/terminal/Exit.ts"
 
 const [misbehaviour = "", dataDir = ""] = process.argv.slice(2)
 

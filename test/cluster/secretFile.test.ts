@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { readSecrets } from "../../src/app/cluster/readClusterFiles.ts"
+import { readSecrets } from "../../src/cluster/readClusterFiles.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 
 it.for(["utf8", "utf16le"])("a secret in %s with a byte-order mark is the same secret", (encoding, context) => {

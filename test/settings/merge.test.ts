@@ -1,12 +1,12 @@
 // The merge of stored settings after a split, with nodes that exchange their records by hand.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem, Result } from "effect"
-import { nodeErrors } from "../../src/app/settings/nodeErrors.ts"
-import { Revisions } from "../../src/app/settings/Revisions.ts"
-import { mergeValidator } from "../../src/app/settings/usableSettings.ts"
 import { loadSettings } from "../../src/config/loadSettings.ts"
 import { changeValues } from "../../src/config/stored/changeValues.ts"
 import { changedKeys, revisionAfter, revisionOf, type StoredValues } from "../../src/config/stored/Revision.ts"
+import { nodeErrors } from "../../src/manage/config/stored/nodeErrors.ts"
+import { Revisions } from "../../src/manage/config/stored/Revisions.ts"
+import { mergeValidator } from "../../src/manage/config/stored/usableSettings.ts"
 import { isReleaseCheck } from "../support/releaseCheck.ts"
 
 const base = Effect.runSync(Effect.provide(

@@ -1,7 +1,6 @@
 // Stored values beneath the other sources, the order of revisions, and the protection against a lock-out.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, FileSystem, Result } from "effect"
-import { mostRevisions, Revisions } from "../../src/app/settings/Revisions.ts"
 import { loadSettings } from "../../src/config/loadSettings.ts"
 import { defaultWebSocketListener } from "../../src/config/Settings.ts"
 import { changeValues } from "../../src/config/stored/changeValues.ts"
@@ -10,6 +9,7 @@ import { withStored } from "../../src/config/stored/withStored.ts"
 import { describeSettings } from "../../src/manage/config/describeSettings.ts"
 import { exportToml } from "../../src/manage/config/exportToml.ts"
 import { lockOutErrors } from "../../src/manage/config/lockOut.ts"
+import { mostRevisions, Revisions } from "../../src/manage/config/stored/Revisions.ts"
 
 const baseOf = (toml: string) =>
   Effect.runSync(Effect.provide(

@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { hashSecret } from "../../src/access/keys/ApiKey.ts"
-import { LoginLinks } from "../../src/web/loginLinks.ts"
+import { LoginLinks } from "../../src/access/keys/LoginLinks.ts"
 import { type HttpBroker, httpPort, startHttpBroker } from "../http/httpBroker.ts"
 import { adminCall } from "../support/adminCall.ts"
 

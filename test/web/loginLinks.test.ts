@@ -1,7 +1,7 @@
 // One-time links: a link logs one browser in, and the login counts only for pages of the broker.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { type IncomingHttpHeaders, request } from "node:http"
-import { LoginLinks } from "../../src/web/loginLinks.ts"
+import { LoginLinks } from "../../src/access/keys/LoginLinks.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"

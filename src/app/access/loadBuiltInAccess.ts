@@ -12,27 +12,12 @@ import { Scram, scramKind } from "../../access/scram/Scram.ts"
 import { userKind, userOf } from "../../access/users/User.ts"
 import { UserDatabase } from "../../access/users/UserDatabase.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
-import type { Settings } from "../../config/Settings.ts"
+import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
-import { loader, recordState, type StoredState } from "../../store/StoredState.ts"
+import { loader, recordState } from "../../store/StoredState.ts"
 import { Uploads } from "../../access/uploads/Uploads.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
-
-export interface BuiltInAccess {
-  readonly users: UserDatabase
-  readonly scram: Scram
-  readonly rules: RuleDatabase
-  /** The keys for the HTTP API. */
-  readonly keys: ApiKeys
-  /** The certificates and keys that stored settings name. */
-  readonly uploads: Uploads
-  readonly state: StoredState
-  /** Returns the settings in force. */
-  readonly settings: () => Settings
-  /** Called at each reload. It is also called at the start, once all parts that listen for changes exist. */
-  readonly change: (settings: Settings) => void
-}
 
 export const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   { log, settings }: Foundation,

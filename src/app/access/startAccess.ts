@@ -5,13 +5,15 @@ import type { AuthenticationInvalid } from "../../access/authentication/makeAuth
 import { Bans } from "../../access/bans/Bans.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
+import { makeRulesReader, type ReadRules } from "../../access/rules/makeRulesReader.ts"
+import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { lockReason } from "../../store/Losses.ts"
 import type { StoredState } from "../../store/StoredState.ts"
 import type { Foundation } from "../makeFoundation.ts"
+import { ProgramParts } from "../ProgramParts.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import { type BuiltInAccess, loadBuiltInAccess } from "./loadBuiltInAccess.ts"
-import { makeRulesReader, type ReadRules } from "./makeRulesReader.ts"
+import { loadBuiltInAccess } from "./loadBuiltInAccess.ts"
 import { type ReloadableAuthentication, startAuthentication } from "./startAuthentication.ts"
 
 export interface AccessRules {
@@ -30,7 +32,7 @@ export interface AccessControl {
 export const readAccessRules = Effect.fn("readAccessRules")(function* (
   { clock: { now }, counters, log, settings }: Foundation
 ): Effect.fn.Return<AccessRules, RulesInvalid, Scope.Scope> {
-  const read = yield* makeRulesReader({ log, counters, now })
+  const read = yield* makeRulesReader({ log, counters, now }, (yield* ProgramParts).accessRules)
   return { read, inForce: { authorization: yield* read(settings) } }
 })
 

@@ -3,9 +3,9 @@
 import { Effect } from "effect"
 import type { Placement } from "../../bridge/Placement.ts"
 import { bridgeClientId, mostBridgeConnections } from "../../config/bridgeNames.ts"
+import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { until } from "../../otp/until.ts"
 import type { Sessions } from "../../session/Sessions.ts"
-import type { PreparedNode } from "./ClusteredNode.ts"
 
 type BridgingNode = Pick<PreparedNode, "bridges" | "cluster" | "membership">
 

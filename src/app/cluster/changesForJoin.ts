@@ -14,11 +14,11 @@ import { timestampOf } from "../../cluster/replicas/Timestamps.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { noRevision, recordOf, revisionAfter, revisionKind, withLineage } from "../../config/stored/Revision.ts"
 import { isCaName } from "../../listener/certificates/issueCertificate.ts"
+import { readLatestRevision } from "../../manage/config/stored/Revisions.ts"
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Changes, type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
 import { provenanceKind } from "../../store/workers/storedMember.ts"
-import { readLatestRevision } from "../settings/Revisions.ts"
 
 const mergedByKey = [userKind, keyKind, scramKind, uploadKind, banRecords]
 export const archivedKinds = [...mergedByKey, ruleKind, revisionKind, bridgeRecords, recordTimeKind, provenanceKind]

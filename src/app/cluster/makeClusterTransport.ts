@@ -1,31 +1,20 @@
 // Makes the transport of the links between nodes: plain TCP, or TLS with limits for handshakes.
 import { Effect } from "effect"
 import { Socket } from "node:net"
+import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { mostHandshakes, tooManyHandshakes } from "../../cluster/links/Links.ts"
 import { PendingHandshakes } from "../../cluster/links/PendingHandshakes.ts"
 import { RepeatedLines } from "../../cluster/links/RepeatedLines.ts"
+import { readTls } from "../../cluster/readClusterFiles.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
-import { expiriesOf, type Expiry } from "../../listener/expiring.ts"
+import { expiriesOf } from "../../listener/expiring.ts"
+import type { ClusterTransport } from "../../manage/cluster/ClusteredNode.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { networkKey } from "../../platform/addresses.ts"
 import type { ClientTls } from "../../platform/connect.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
-import type { Tcp } from "../../platform/Tcp.ts"
 import { makeTls } from "../../platform/Tls.ts"
-import { ClusterFailed } from "./ClusterFailed.ts"
-import { readTls } from "./readClusterFiles.ts"
-
-export interface ClusterTransport {
-  /** Accepts the connections of other nodes. */
-  readonly tcp: Tcp
-  /** The certificates with which this node connects to other nodes. Undefined means no TLS. */
-  readonly tls: ClientTls | undefined
-  /** Changes the certificates for incoming connections from then on. If it fails, the former certificates stay. */
-  readonly exchange: (tls: ClientTls) => Effect.Effect<void, ClusterFailed>
-  /** When the certificate of this node expires. */
-  readonly expiries: () => ReadonlyArray<Expiry>
-}
 
 export const makeClusterTransport = Effect.fnUntraced(function* (
   settings: ClusterSettings,

@@ -1,10 +1,10 @@
 // Lets a member stop. It waits for a moment, so that sessions can follow clients that connect to other nodes. Then it
 // tells its peers which sessions stay.
 import { Effect } from "effect"
+import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { untilNone } from "../../otp/until.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { handOverBridges } from "./bridgesOfCluster.ts"
-import type { RestoredNode } from "./ClusteredNode.ts"
 
 /** A node that stops waits this long until its peers have the list of its sessions. */
 const noticeMillis = 2_000

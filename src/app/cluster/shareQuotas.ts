@@ -5,10 +5,10 @@ import { lookUp, sessionLookup } from "../../cluster/sessions/sessionLookup.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Owner } from "../../ledger/Owner.ts"
+import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { readJson } from "../../platform/json/readJson.ts"
 import type { Found, OwnPart } from "../../session/OpenRequest.ts"
 import type { Core } from "../startCore.ts"
-import type { PreparedNode } from "./ClusteredNode.ts"
 
 const lookupMillis = 2_000
 

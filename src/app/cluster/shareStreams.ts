@@ -5,11 +5,11 @@ import { LogCatalog } from "../../cluster/streams/LogCatalog.ts"
 import { LogHandOver } from "../../cluster/streams/LogHandOver.ts"
 import { StreamRequests } from "../../cluster/streams/StreamRequests.ts"
 import { isOnNetwork } from "../../config/workerSettings.ts"
+import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
 import { holderKind } from "../../stream/log/records.ts"
 import type { LogSource } from "../../stream/reading/LogSource.ts"
-import type { PreparedNode } from "./ClusteredNode.ts"
 
 /**
  * After its start, a node waits this long for its links before it counts a member as absent. So a restart of all nodes

@@ -15,14 +15,14 @@ import { connectionRecordKind } from "../../cluster/sessions/reconcile/Connectio
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { revisionKind } from "../../config/stored/Revision.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
+import type { Revisions } from "../../manage/config/stored/Revisions.ts"
+import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import { bridgeRecords, type BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
 import { dedupKind, StoredWindows } from "../../session/move/DedupWindow.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
-import type { BuiltInAccess } from "../access/loadBuiltInAccess.ts"
-import type { Revisions } from "../settings/Revisions.ts"
-import type { PreparedNode, RestoredNode } from "./ClusteredNode.ts"
 
 const digestMillis = 10_000
 

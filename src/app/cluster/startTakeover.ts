@@ -10,10 +10,10 @@ import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.t
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"
 import { slowdownOf } from "../../config/crowding.ts"
+import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { HeldLease } from "../../store/shared/HeldLease.ts"
 import { type OwnerTable, Stage } from "../../store/shared/OwnerTable.ts"
 import type { Core } from "../startCore.ts"
-import type { PreparedNode } from "./ClusteredNode.ts"
 import { shareQuotas } from "./shareQuotas.ts"
 
 /** Called once the store has been read. */

@@ -7,25 +7,13 @@ import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { givesWay, httpDefaults } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
-import type { Expiry } from "../../listener/expiring.ts"
 import type { ListenerFailed } from "../../listener/transport.ts"
+import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import { type HealthChecks, healthResponse } from "../../web/health.ts"
 import { errorResponse } from "../../web/responses.ts"
 import { statusResponse } from "../../web/status.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { type HttpSite, type OpenHttpListener, openHttpListener, rulesOf } from "./openHttpListener.ts"
-
-/** An open listener of the API. */
-export interface HttpAddress {
-  /** The table of its settings, such as "http" or "http_listeners.public". */
-  readonly setting: string
-  readonly isEncrypted: boolean
-  readonly address: string
-  readonly port: number
-  /** The prefix of all paths. It may be empty. */
-  readonly path: string
-  readonly expiries: () => ReadonlyArray<Expiry>
-}
 
 /** The interval between two checks of the certificate files, in ms. */
 const watchMillis = 5_000

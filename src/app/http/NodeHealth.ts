@@ -3,10 +3,10 @@
 // nodes out of service.
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
+import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { renewMillis } from "../../store/shared/LeaseWatch.ts"
 import type { HealthCheck, HealthChecks } from "../../web/health.ts"
-import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { DurableStore } from "../store/openStore.ts"
 
 const phases = {

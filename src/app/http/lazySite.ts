@@ -1,13 +1,13 @@
 // The site behind the HTTP listeners. Its code is loaded at the first request, so a broker without requests spends no
 // memory on it.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpHandler } from "../../http/HttpServer.ts"
 import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { KnownPrincipals } from "../../web/KnownPrincipals.ts"
-import type { LoginLinks } from "../../web/loginLinks.ts"
 import { LoginTokens } from "../../web/LoginTokens.ts"
 import type { HttpSite } from "./openHttpListener.ts"
 

@@ -3,13 +3,13 @@
 // Invariant: a node whose store has never caught up waits without a time-out. Any other waits only for its linked peers.
 import { Effect } from "effect"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
+import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
+import type { NodeSettings } from "../../manage/config/stored/NodeSettings.ts"
+import type { SettingsPeers } from "../../manage/config/stored/SettingsPeers.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { until } from "../../otp/until.ts"
 import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
-import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import type { NodeSettings } from "./NodeSettings.ts"
-import type { SettingsPeers } from "./SettingsPeers.ts"
 
 /** A store has one record of this kind once it has caught up. */
 const caughtUpKind = "cluster_caught_up"

@@ -5,15 +5,21 @@ import { uploadKind } from "../../config/guard/filesFolder.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { noRevision, type Revision, revisionKind, revisionOf } from "../../config/stored/Revision.ts"
 import { storedSettingsMode } from "../../config/stored/withStored.ts"
+import { hasHadStored, readApplied } from "../../manage/config/stored/appliedFile.ts"
+import type { OpenPorts } from "../../manage/config/stored/nodeErrors.ts"
+import { Revisions } from "../../manage/config/stored/Revisions.ts"
+import {
+  type Check,
+  mergeValidator,
+  type UsableSettings,
+  usableSettings,
+  withoutStored
+} from "../../manage/config/stored/usableSettings.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { loader, recordState, type StoredState } from "../../store/StoredState.ts"
 import type { HttpListeners } from "../http/HttpListeners.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import { hasHadStored, readApplied } from "./appliedFile.ts"
-import type { OpenPorts } from "./nodeErrors.ts"
-import { Revisions } from "./Revisions.ts"
-import { type Check, mergeValidator, type UsableSettings, usableSettings, withoutStored } from "./usableSettings.ts"
 
 export interface StoredAtStart {
   readonly revisions: Revisions
@@ -42,7 +48,10 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
   }
   const open = { mqtt: [], http: http?.addresses.map(({ port }) => port) ?? [] }
   const check = (ports?: OpenPorts): Check => (next) =>
-    Effect.flatMap(Effect.promise(() => import("./nodeErrors.ts")), ({ nodeErrors }) => nodeErrors(next, ports))
+    Effect.flatMap(
+      Effect.promise(() => import("../../manage/config/stored/nodeErrors.ts")),
+      ({ nodeErrors }) => nodeErrors(next, ports)
+    )
   // The node may have stopped between the arrival of a revision and its merge. NodeSettings.ts stores the merge.
   const latest = (yield* revisions.merged(mergeValidator(base, check()))).at(-1) ?? revisions.latest
   const applied = revisions.get((yield* readApplied(settings.node.dataDir)) ?? "")

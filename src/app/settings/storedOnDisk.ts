@@ -9,13 +9,13 @@ import { type Change, changeValues } from "../../config/stored/changeValues.ts"
 import { noRevision, recordOf, revisionAfter, revisionKind } from "../../config/stored/Revision.ts"
 import { errorLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
+import { readApplied, writeApplied } from "../../manage/config/stored/appliedFile.ts"
+import { readLatestRevision } from "../../manage/config/stored/Revisions.ts"
+import { type UsableSettings, usableSettings } from "../../manage/config/stored/usableSettings.ts"
 import { errorCode } from "../../std/errors.ts"
 import { type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
 import { memberStore } from "../../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
-import { readApplied, writeApplied } from "./appliedFile.ts"
-import { readLatestRevision } from "./Revisions.ts"
-import { type UsableSettings, usableSettings } from "./usableSettings.ts"
 
 /**
  * Reads the latest revision from the store of the node, or of its first worker. The node may be running. A database is
@@ -52,7 +52,7 @@ export const usableOnDisk = (base: LoadedSettings): Effect.Effect<UsableSettings
     (latest) =>
       usableSettings(base, [latest], (next) =>
         Effect.flatMap(
-          Effect.promise(() => import("./nodeErrors.ts")),
+          Effect.promise(() => import("../../manage/config/stored/nodeErrors.ts")),
           ({ nodeErrors }) => nodeErrors(next)
         ))
   )

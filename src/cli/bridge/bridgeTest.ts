@@ -13,8 +13,8 @@ import type { BridgeSettings, Settings } from "../../config/Settings.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import { nearest } from "../../config/suggest.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import { plain } from "../ctl/render.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { plain } from "../../terminal/render.ts"
 
 export interface BridgeTest {
   readonly name: string

@@ -3,8 +3,8 @@
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import type { ExitWith } from "../Exit.ts"
-import { switchFlag, textFlag } from "../flags.ts"
+import type { ExitWith } from "../../terminal/Exit.ts"
+import { switchFlag, textFlag } from "../../terminal/flags.ts"
 
 export const bridgeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
   const test = Command.make("test", {

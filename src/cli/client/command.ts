@@ -1,7 +1,7 @@
 // Lists `emqttd pub`, `sub` and `bench` in the help and the completions of emqttd. main.ts runs them.
 import { Console, Effect, Option } from "effect"
 import { Command, Completions, GlobalFlag } from "effect/cli"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { clientCompletions } from "./clientHelp.ts"
 import { type ClientCommandName, clientCommands, isClientCommand } from "./options.ts"
 

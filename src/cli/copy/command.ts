@@ -3,8 +3,8 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import type { ExitWith } from "../Exit.ts"
-import { requiredFlag, switchFlag, textFlag } from "../flags.ts"
+import type { ExitWith } from "../../terminal/Exit.ts"
+import { requiredFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 
 /** `settings` identify the node that gets the messages. */
 export const copyCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {

@@ -1,14 +1,14 @@
 // `emqttd copy retained`: copies the retained messages of another broker to this node.
 // Invariant: without --replace, this node keeps the retained messages that it already has, because they are newer.
 import { Console, Effect } from "effect"
+import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
 import { decodePem, decodeText } from "../../config/decodeText.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { hostPort } from "../../platform/Tcp.ts"
-import { plain } from "../ctl/render.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
-import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { plain } from "../../terminal/render.ts"
 import { findRetained, withOwnQoS } from "./collectRetained.ts"
 import { connected, ownListener, runningNode, stoppedNode, talking } from "./CopyTarget.ts"
 

@@ -12,6 +12,7 @@ import { certificatesCommand } from "../../manage/certificates/ctl.ts"
 import { clientsCommand } from "../../manage/clients/ctl.ts"
 import { clusterCommand } from "../../manage/cluster/ctl.ts"
 import { configCommand } from "../../manage/config/ctl.ts"
+import { Target } from "../../manage/ctl/subcommand.ts"
 import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
 import { delayedCommand } from "../../manage/delayed/ctl.ts"
 import { eventsCommand } from "../../manage/events/ctl.ts"
@@ -33,9 +34,8 @@ import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/su
 import { topicsCommand } from "../../manage/topics/ctl.ts"
 import { traceCommand } from "../../manage/trace/ctl.ts"
 import { usersCommand } from "../../manage/users/ctl.ts"
-import { type ExitWith, JsonErrors } from "../Exit.ts"
-import { switchFlag, textFlag } from "../flags.ts"
-import { Target } from "./subcommand.ts"
+import { type ExitWith, JsonErrors } from "../../terminal/Exit.ts"
+import { switchFlag, textFlag } from "../../terminal/flags.ts"
 
 /** The help lists them in this order. */
 const subcommands = [
@@ -105,7 +105,7 @@ export const ctlCommand = <R>(
   const findNode = Effect.fnUntraced(function* (flags: Effect.Success<typeof base>) {
     const { socket, url } = flags
     if (url !== undefined || (socket === undefined && remoteEnvironment().url !== undefined && !(yield* namesNode))) {
-      const { remoteNode } = yield* Effect.promise(() => import("./remoteNode.ts"))
+      const { remoteNode } = yield* Effect.promise(() => import("../../manage/ctl/remoteNode.ts"))
       return yield* remoteNode(flags)
     }
     if (socket !== undefined) return [socket] as const
@@ -117,7 +117,7 @@ export const ctlCommand = <R>(
   const target = Effect.fnUntraced(function* (flags: Effect.Success<typeof base>) {
     const client = Effect.gen(function* () {
       const node = yield* findNode(flags)
-      const { NodeClient } = yield* Effect.promise(() => import("./NodeClient.ts"))
+      const { NodeClient } = yield* Effect.promise(() => import("../../manage/ctl/NodeClient.ts"))
       return new NodeClient(node)
     })
     return { client: yield* Effect.cached(Effect.provideContext(client, yield* Effect.context<R>())) }

@@ -18,7 +18,7 @@ import { mostWorkers, workerDirectory, workersFile } from "../../config/workerSe
 import { adminSocketPath } from "../../manage/server/socket.ts"
 import { readDataFile } from "../../platform/dataFiles.ts"
 import { hasPrivateSockets } from "../../platform/unixSocket.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 
 const needed: ReadonlyArray<Path> = [["node", "data_dir"], ["admin", "socket"]]
 

@@ -2,7 +2,7 @@
 // command runs.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { textFlag } from "../flags.ts"
+import { textFlag } from "../../terminal/flags.ts"
 
 export const importCommand = Command.make("import", {
   file: Argument.String("file").pipe(

@@ -2,11 +2,11 @@
 import { Effect, Result } from "effect"
 import { userError } from "../../access/users/makeUser.ts"
 import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
-import { askLine, hasPerson } from "../askLine.ts"
-import { plain } from "../ctl/render.ts"
-import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
-import { askPassword } from "../passwd/askPassword.ts"
-import { printNotice } from "../printNotice.ts"
+import { askLine, hasPerson } from "../../terminal/askLine.ts"
+import { askPassword } from "../../terminal/askPassword.ts"
+import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
+import { printNotice } from "../../terminal/printNotice.ts"
+import { plain } from "../../terminal/render.ts"
 
 export interface InitFlags {
   readonly user: string | undefined

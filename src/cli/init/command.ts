@@ -3,8 +3,8 @@
 // cannot be written, 78 if the settings have errors.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { type ExitWith, failIfInterrupted } from "../Exit.ts"
-import { switchFlag, textFlag } from "../flags.ts"
+import { type ExitWith, failIfInterrupted } from "../../terminal/Exit.ts"
+import { switchFlag, textFlag } from "../../terminal/flags.ts"
 import type { SharedFlags } from "./prepareSettingsFile.ts"
 
 export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>

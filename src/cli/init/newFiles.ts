@@ -7,8 +7,8 @@ import type { Upload } from "../../access/uploads/Upload.ts"
 import { filesFolder } from "../../config/guard/filesFolder.ts"
 import { createDataFile, createDataFolder } from "../../platform/dataFiles.ts"
 import { errorCode } from "../../std/errors.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
-import { fileErrorReason } from "../fileErrorReason.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 
 /** `write` returns false if it has left an existing file alone. */
 const create = (file: string, write: () => boolean) =>

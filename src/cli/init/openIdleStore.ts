@@ -14,9 +14,9 @@ import { probeSocket } from "../../platform/unixSocket.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
 import { keepsNothing } from "../../store/workers/workerStores.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { printNotice } from "../../terminal/printNotice.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
-import { printNotice } from "../printNotice.ts"
 
 const refuse = (reason: string) =>
   exitWith(ExitCode.Refused, [

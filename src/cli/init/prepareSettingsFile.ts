@@ -11,7 +11,7 @@ import { type Assignment, assignmentSource, mergeTrees, valueAt } from "../../co
 import { sectionOf, settingAt } from "../../config/stored/keys.ts"
 import { writtenValue } from "../../config/stored/shownValues.ts"
 import { isFileOnly } from "../../config/table.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { createFile } from "./newFiles.ts"
 
 /** The flags that all commands have. */

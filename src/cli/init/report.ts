@@ -1,7 +1,7 @@
 // Writes the text with which `emqttd init` ends: what it has made, who gets in, and what is left to do. Pure.
 import * as path from "node:path"
 import type { Settings } from "../../config/Settings.ts"
-import { aligned, plain, timeText } from "../ctl/render.ts"
+import { aligned, plain, timeText } from "../../terminal/render.ts"
 
 export interface Outcome {
   readonly file: string

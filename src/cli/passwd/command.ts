@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { algorithms } from "../../access/authentication/passwords/PasswordHash.ts"
-import { optionalArgument, switchFlag } from "../flags.ts"
+import { optionalArgument, switchFlag } from "../../terminal/flags.ts"
 
 export const passwdCommand = Command.make("passwd", {
   remove: switchFlag("delete", "Delete the user from the file").pipe(Flag.withAlias("D")),

@@ -11,8 +11,8 @@ import {
 } from "../../access/authentication/passwords/PasswordHash.ts"
 import { hasArgon2id, hashPassword } from "../../access/authentication/passwords/verifyPassword.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
-import { askPassword } from "./askPassword.ts"
+import { askPassword } from "../../terminal/askPassword.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { replaceFile } from "./replaceFile.ts"
 
 export interface PasswdAsked {

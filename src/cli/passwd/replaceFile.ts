@@ -5,7 +5,7 @@ import { Data, Effect } from "effect"
 import { type FileHandle, open, realpath, rename, rm, stat } from "node:fs/promises"
 import { dirname } from "node:path"
 import { errorCode } from "../../std/errors.ts"
-import { fileErrorReason } from "../fileErrorReason.ts"
+import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 
 export class FileNotReplaced extends Data.TaggedError("FileNotReplaced")<{ readonly message: string }> {}
 

@@ -5,8 +5,8 @@
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import type { ExitWith } from "../Exit.ts"
-import { qosFlag, requiredFlag, switchFlag, textFlag } from "../flags.ts"
+import type { ExitWith } from "../../terminal/Exit.ts"
+import { qosFlag, requiredFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 
 /** `settings` have the time limit and the values for the plugin. */
 export const pluginCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {

@@ -3,10 +3,10 @@
 import { Console, Effect } from "effect"
 import { mkdir, writeFile } from "node:fs/promises"
 import { join } from "node:path"
-import { isPluginName } from "../../plugin/pluginFiles.ts"
-import { fileErrorReason } from "../fileErrorReason.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
 import { pluginTypes } from "../../../packaging/generated/pluginTypes.ts"
+import { isPluginName } from "../../plugin/pluginFiles.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 
 const typesFile = "emqttd-plugin.d.ts"
 

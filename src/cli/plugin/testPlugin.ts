@@ -7,7 +7,7 @@ import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { matches, validateTopicName } from "../../mqtt/Topic.ts"
 import { type Deed, type MessageInput, type Outcome, startOf } from "../../plugin/calls.ts"
 import { ThreadHost } from "../../plugin/ThreadHost.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 
 export interface PluginTest {
   readonly file: string

@@ -1,7 +1,7 @@
 // Defines the command `emqttd rule` with its help. ruleTest.ts does the work and is loaded only when the command runs.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { textFlag } from "../flags.ts"
+import { textFlag } from "../../terminal/flags.ts"
 
 const test = Command.make("test", {
   topic: textFlag("topic", "TOPIC", "The topic of the message. Default: one that the rule matches"),

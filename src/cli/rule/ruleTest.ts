@@ -12,7 +12,7 @@ import { bridgeOf } from "../../messageRules/topicSources.ts"
 import { tryRule } from "../../messageRules/tryRule.ts"
 import { matches } from "../../mqtt/Topic.ts"
 import { atOnce } from "../../otp/inSlices.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 
 export interface RuleTest {
   /** The message rule, or `@` and the path of a file. */

@@ -5,8 +5,8 @@
 import { Effect, Option } from "effect"
 import { Argument, Command } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import type { ExitWith } from "../Exit.ts"
-import { switchFlag } from "../flags.ts"
+import type { ExitWith } from "../../terminal/Exit.ts"
+import { switchFlag } from "../../terminal/flags.ts"
 
 const file = (name: string, description: string) => Argument.String(name).pipe(Argument.withDescription(description))
 

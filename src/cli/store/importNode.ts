@@ -12,7 +12,7 @@ import { enterOwners } from "../../store/transfer/enterOwners.ts"
 import { importStores, requireEmpty } from "../../store/transfer/importStores.ts"
 import { memberStore } from "../../store/workers/WorkerStore.ts"
 import { openReader } from "../../store/workers/workerStores.ts"
-import { fileErrorReason } from "../fileErrorReason.ts"
+import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 
 export const importNode = Effect.fnUntraced(function* (settings: Settings, texts: Iterable<string>, log: LogSink) {
   const opened: Array<{ readonly engine: Engine; readonly name: string }> = []

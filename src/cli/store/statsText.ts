@@ -1,6 +1,6 @@
 // Prints the figures of `emqttd store stats`: the totals of a node, and with workers also the figures of each store.
 import type { StoreStats } from "../../store/Engine.ts"
-import { aligned } from "../ctl/render.ts"
+import { aligned } from "../../terminal/render.ts"
 
 interface Figures {
   readonly counts: StoreStats

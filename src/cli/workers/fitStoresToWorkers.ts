@@ -10,7 +10,7 @@ import { isOnNetwork, nameAsWorker, nodeOfWorker } from "../../config/workerSett
 import { readStoredMember } from "../../store/workers/storedMember.ts"
 import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, mayHaveData, openReader } from "../../store/workers/workerStores.ts"
-import { ExitCode, exitWith } from "../Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 
 /** Returns the workers that have data afterwards. */
 export const fitStores = Effect.fnUntraced(

@@ -1,12 +1,12 @@
 // `emqttd ctl acl`: the access rules in the node's store, and the files with access rules.
 import { Effect, Predicate, Record } from "effect"
 import { Argument, Command } from "effect/cli"
-import { hasPerson } from "../../cli/askLine.ts"
-import { aligned, plain } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
+import { hasPerson } from "../../terminal/askLine.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
+import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 import type { KeptRule } from "./api.ts"
 
 type Json = KeptRule["rule"][string]

@@ -2,12 +2,12 @@
 // Invariant: settings change only after a "yes" in a terminal, or with a flag that says so.
 import { Console, Effect, Option } from "effect"
 import { Command } from "effect/cli"
-import { askLine, hasPerson } from "../../cli/askLine.ts"
-import { plain } from "../../cli/ctl/render.ts"
-import { ask, print, printsJson } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { switchFlag } from "../../cli/flags.ts"
-import { printNotice } from "../../cli/printNotice.ts"
+import { askLine, hasPerson } from "../../terminal/askLine.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { switchFlag } from "../../terminal/flags.ts"
+import { printNotice } from "../../terminal/printNotice.ts"
+import { plain } from "../../terminal/render.ts"
+import { ask, print, printsJson } from "../ctl/subcommand.ts"
 import type { Activation, Subject } from "./api.ts"
 
 const words = {

@@ -1,15 +1,15 @@
-// `emqttd ctl cluster backup`. cli/store/fetchBackup.ts does the work, and is loaded only when the subcommand runs.
+// `emqttd ctl cluster backup`. manage/ctl/fetchBackup.ts does the work, and is loaded only when the subcommand runs.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned, plain } from "../../cli/ctl/render.ts"
-import { print } from "../../cli/ctl/subcommand.ts"
-import { namedArgument } from "../../cli/flags.ts"
+import { namedArgument } from "../../terminal/flags.ts"
+import { aligned, plain } from "../../terminal/render.ts"
+import { print } from "../ctl/subcommand.ts"
 
 export const backupCommand = Command.make("backup", {
   directory: namedArgument("directory", "The directory to create on this machine. It must not exist yet.")
 }, ({ directory }) =>
   Effect.gen(function* () {
-    const { fetchBackup } = yield* Effect.promise(() => import("../../cli/store/fetchBackup.ts"))
+    const { fetchBackup } = yield* Effect.promise(() => import("../ctl/fetchBackup.ts"))
     yield* print({ nodes: yield* fetchBackup(directory) }, ({ nodes }) =>
       aligned([
         ["NODE", "WORKERS", "SIZE", "FILE"],

@@ -1,9 +1,9 @@
 // `emqttd ctl bans`.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { plain } from "../../cli/ctl/render.ts"
-import { ask, print, printPage } from "../../cli/ctl/subcommand.ts"
-import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../cli/flags.ts"
+import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../terminal/flags.ts"
+import { plain } from "../../terminal/render.ts"
+import { ask, print, printPage } from "../ctl/subcommand.ts"
 import type { Ban } from "./api.ts"
 
 /** The command line has shorter words for the kinds of bans than the API. */

@@ -2,11 +2,11 @@
 // but a node and a topic.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, type ExitWith, exitWith } from "../../cli/Exit.ts"
-import { namedArgument, optionalArgument } from "../../cli/flags.ts"
 import { addressOfNode, madeBridgeName } from "../../config/madeBridges.ts"
+import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
+import { namedArgument, optionalArgument } from "../../terminal/flags.ts"
+import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
+import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 import type { BridgeConnection, BridgesList, ListedBridge, NewBridge } from "./api.ts"
 
 const stateText = ({ reason, retry_at, state }: BridgeConnection): string => {

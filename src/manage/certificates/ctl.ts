@@ -1,9 +1,9 @@
 // `emqttd ctl certificates`: certificates for TLS listeners from the broker's own CA.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
-import { timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { timeText } from "../../terminal/render.ts"
+import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 import type { CertificateMade } from "./api.ts"
 
 const madeLines = ({ certificate, expires_at, hosts, key }: CertificateMade): ReadonlyArray<string> => [

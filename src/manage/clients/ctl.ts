@@ -1,10 +1,10 @@
 // `emqttd ctl clients`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, print, printPage } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/flags.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../terminal/flags.ts"
+import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
+import { ask, print, printPage } from "../ctl/subcommand.ts"
 import { askEvents, eventLines } from "../events/ctl.ts"
 import type { ClientDetails } from "./api.ts"
 

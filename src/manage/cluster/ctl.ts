@@ -1,13 +1,13 @@
 // `emqttd ctl cluster`. Each worker of a node is a member of its own.
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
-import type { ApiCall } from "../../cli/ctl/NodeClient.ts"
-import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { namedArgument, switchFlag } from "../../cli/flags.ts"
 import { membersCalled } from "../../config/workerSettings.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { namedArgument, switchFlag } from "../../terminal/flags.ts"
+import { aligned, plain, timeText } from "../../terminal/render.ts"
 import { backupCommand } from "../backups/ctl.ts"
+import type { ApiCall } from "../ctl/NodeClient.ts"
+import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 import { inviteCommand } from "./ctlInvite.ts"
 

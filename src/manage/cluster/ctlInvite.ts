@@ -1,10 +1,10 @@
 // `emqttd ctl cluster invite`. The line for the new machine goes to standard output, and all other text to stderr.
 import { Console, Effect, Schema } from "effect"
 import { Command } from "effect/cli"
-import { nodeClient, print, printsJson } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { readLifetime, switchFlag, textFlag } from "../../cli/flags.ts"
 import { formatDuration } from "../../config/Quantity.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { readLifetime, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { nodeClient, print, printsJson } from "../ctl/subcommand.ts"
 import type { InviteRequest } from "./inviteMessages.ts"
 
 const pollMillis = 100

@@ -2,8 +2,6 @@
 // Invariant: a change runs in the turn of the cluster's actor.
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { Effect, Fiber } from "effect"
-import { type ClusteredNode, describeHeld, type HeldState } from "../../app/cluster/ClusteredNode.ts"
-import { localRecords } from "../../app/cluster/handOver/localRecords.ts"
 import { keyOf } from "../../cluster/links/Dialer.ts"
 import type { Links } from "../../cluster/links/Links.ts"
 import type { Member } from "../../cluster/membership/MemberTable.ts"
@@ -20,7 +18,9 @@ import { Author } from "../Principal.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ClusterApi, ClusterMember, ClusterStatus } from "./api.ts"
+import { type ClusteredNode, describeHeld, type HeldState } from "./ClusteredNode.ts"
 import { inClusterTurn, longestMillis, patienceMillis } from "./inClusterTurn.ts"
+import { localRecords } from "./localRecords.ts"
 import { keptMessages, removeMember, removeMembers } from "./removeMembers.ts"
 
 export const handlers: Handlers<typeof ClusterApi> = (node) => {

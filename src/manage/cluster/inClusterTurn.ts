@@ -1,7 +1,7 @@
 // Lets the handlers of this folder change the cluster, and says how long they wait for it.
 import { Effect } from "effect"
-import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import { Refused } from "../errors.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
 
 /** The pause between two looks at a change that takes time. */
 export const patienceMillis = 50

@@ -2,17 +2,16 @@
 // Invariant: the node checks all that it can before the restart. After a refusal it serves as before.
 import { Effect, Schema } from "effect"
 import { isIPv6 } from "node:net"
-import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
-import { Invitations, mostOpenInvitations } from "../../app/cluster/invitations/Invitations.ts"
+import { Invitations, mostOpenInvitations } from "../../cluster/invitations/Invitations.ts"
 import {
   beginMembership,
   newMembership,
   nodeSettingsOf,
   onDisk,
   tryClusterPorts
-} from "../../app/cluster/invitations/joining.ts"
-import { readClusterFiles } from "../../app/cluster/readClusterFiles.ts"
+} from "../../cluster/invitations/joining.ts"
 import { newToken } from "../../cluster/links/invitation.ts"
+import { readClusterFiles } from "../../cluster/readClusterFiles.ts"
 import { withMembership } from "../../config/loadSettings.ts"
 import {
   clusterListensOn,
@@ -28,6 +27,7 @@ import { otherWorkers, workersError } from "../../config/workerSettings.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import { Refused } from "../errors.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
 import { InviteRequest, type InviteResponse } from "./inviteMessages.ts"
 
 const longestMillis = 7 * 24 * 3_600_000

@@ -2,7 +2,6 @@
 // make them deliver these messages. Invariant: with `deliver`, nothing is removed before every living member has done so.
 import { Effect, Schema } from "effect"
 import { Buffer } from "node:buffer"
-import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import { membersCalled } from "../../config/workerSettings.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { type StateKind, stateKinds } from "../../store/StoredState.ts"
@@ -11,6 +10,7 @@ import { Refused } from "../errors.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
 import { ClusterStatus, KeptMessages, type MembersRemoved, type Removal } from "./api.ts"
+import type { ClusteredNode } from "./ClusteredNode.ts"
 import { inClusterTurn, longestMillis, patienceMillis } from "./inClusterTurn.ts"
 
 interface Keeper extends KeptMessages {

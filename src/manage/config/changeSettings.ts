@@ -2,18 +2,17 @@
 // Invariant: a refused change leaves the store and all nodes as they were. A revision is stored only after this node has
 // applied it, and the response comes when it is on disk.
 import { Clock, Effect } from "effect"
-import { fileWarnings } from "../../app/settings/fileErrors.ts"
 import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
 import { differenceOf } from "../../config/stored/shownValues.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { CurrentPrincipal } from "../Principal.ts"
-import { ctlPrincipal } from "../server/ctlPrincipal.ts"
+import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { awaitDisk, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
 import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
 import { lockOutErrors } from "./lockOut.ts"
+import { fileWarnings } from "./stored/fileErrors.ts"
 import { unknownKeys } from "./unknownKeys.ts"
 
 /** A change that names no revision waits for changes that run at the same time, and begins again. */

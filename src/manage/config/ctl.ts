@@ -1,11 +1,11 @@
 // `emqttd ctl config`.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../cli/flags.ts"
-import { askPassword } from "../../cli/passwd/askPassword.ts"
+import { askPassword } from "../../terminal/askPassword.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { plain, timeText } from "../../terminal/render.ts"
+import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
 import type { Config, ConfigChange, ConfigChanged, Difference, NodeOutcome, RevisionEntry } from "./api.ts"
 
 const valueText = (value: unknown): string => plain(JSON.stringify(value))

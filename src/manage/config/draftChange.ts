@@ -1,7 +1,6 @@
 // Works out the settings that a change would give, and refuses the change if they are wrong or forbidden. It stores and
 // applies nothing. A change begins with this, and so does the test of a draft.
 import { Effect } from "effect"
-import { usableSettings } from "../../app/settings/usableSettings.ts"
 import { changeErrors } from "../../config/guard/changeErrors.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { type Change, type ChangedValues, changeValues } from "../../config/stored/changeValues.ts"
@@ -13,6 +12,7 @@ import { Invalid, type KeyError, Refused } from "../errors.ts"
 import type { CurrentPrincipal } from "../Principal.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { limitGuesses } from "./limitGuesses.ts"
+import { usableSettings } from "./stored/usableSettings.ts"
 
 export interface Draft extends ChangedValues {
   /** The revision that the change begins with. */

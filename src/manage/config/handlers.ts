@@ -1,7 +1,6 @@
 // Shows and changes the stored settings.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { mostRevisions } from "../../app/settings/Revisions.ts"
 import { listSettings } from "../../config/listSettings.ts"
 import { differenceOf, shownValue } from "../../config/stored/shownValues.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
@@ -13,6 +12,7 @@ import { changeSettings, revisionNamed } from "./changeSettings.ts"
 import { describeSettings } from "./describeSettings.ts"
 import { readOnlyBecause } from "./draftChange.ts"
 import { exportToml } from "./exportToml.ts"
+import { mostRevisions } from "./stored/Revisions.ts"
 
 export const handlers: Handlers<typeof ConfigApi> = (node) => {
   const { nodeSettings } = node

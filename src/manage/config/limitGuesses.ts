@@ -6,8 +6,7 @@ import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
 import type { ChangedValues } from "../../config/stored/changeValues.ts"
 import { hasHiddenPart, shownValue } from "../../config/stored/shownValues.ts"
 import { Refused } from "../errors.ts"
-import { CurrentPrincipal } from "../Principal.ts"
-import { ctlPrincipal } from "../server/ctlPrincipal.ts"
+import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 
 /** Different values for one key. The dashboard sends a dry run at each pause in typing. */

@@ -1,7 +1,7 @@
 // Finds what needs a look in the stored settings of this node. overview/findConcerns.ts lists it.
-import { insteadOfLatest } from "../../app/settings/usableSettings.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { insteadOfLatest } from "./stored/usableSettings.ts"
 import { unknownKeys } from "./unknownKeys.ts"
 
 interface SettingsConcern {

@@ -1,8 +1,8 @@
 // `emqttd ctl dashboard`. It prints only the link on stdout, so that another program can open it.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { ask, nodeClient, print, printsJson } from "../../cli/ctl/subcommand.ts"
-import { printNotice } from "../../cli/printNotice.ts"
+import { printNotice } from "../../terminal/printNotice.ts"
+import { ask, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
 
 export const dashboardCommand = Command.make("dashboard", {}, () =>
   Effect.gen(function* () {

@@ -1,9 +1,9 @@
 // Makes a one-time link to the HTTP listener that a browser on this machine can reach. The broker also prints one
 // at its start, without loading the API.
 import { Effect } from "effect"
-import { localUrl } from "../../app/http/localUrl.ts"
-import { linkMinutes } from "../../web/loginLinks.ts"
+import { linkMinutes } from "../../access/keys/LoginLinks.ts"
 import { Refused } from "../errors.ts"
+import { localUrl } from "../server/localUrl.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { LoginLink } from "./api.ts"
 

@@ -1,10 +1,10 @@
 // `emqttd ctl delayed`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print, printPage } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { listFlags, namedArgument, optionalArgument, sortFlag, textFlag } from "../../cli/flags.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { listFlags, namedArgument, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
+import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
+import { ask, askAndPrint, print, printPage } from "../ctl/subcommand.ts"
 import { payloadLines } from "../retained/ctl.ts"
 import type { ShownDelayed } from "./api.ts"
 

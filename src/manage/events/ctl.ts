@@ -1,10 +1,10 @@
 // `emqttd ctl events`: what happened to a client or an address. `emqttd ctl clients show` prints events too.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { plain } from "../../cli/ctl/render.ts"
-import { nodeClient, print, printsJson } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { namedArgument, switchFlag } from "../../cli/flags.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { namedArgument, switchFlag } from "../../terminal/flags.ts"
+import { plain } from "../../terminal/render.ts"
+import { nodeClient, print, printsJson } from "../ctl/subcommand.ts"
 import type { ClientEvent } from "./api.ts"
 
 const timeOf = (millis: number): string => new Date(millis).toISOString().replace("T", " ").replace("Z", "")

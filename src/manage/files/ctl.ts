@@ -3,11 +3,11 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { readFile } from "node:fs/promises"
 import { basename } from "node:path"
-import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { fileErrorReason } from "../../cli/fileErrorReason.ts"
-import { namedArgument } from "../../cli/flags.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { namedArgument } from "../../terminal/flags.ts"
+import { aligned, plain, timeText } from "../../terminal/render.ts"
+import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The name of the upload, as the list shows it")
 

@@ -2,10 +2,10 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
-import { plain } from "../../cli/ctl/render.ts"
-import { ask, nodeClient, print, printPage } from "../../cli/ctl/subcommand.ts"
-import { listFlags, namedArgument, readLifetime, textFlag } from "../../cli/flags.ts"
 import { isDotName } from "../../platform/isDotName.ts"
+import { listFlags, namedArgument, readLifetime, textFlag } from "../../terminal/flags.ts"
+import { plain } from "../../terminal/render.ts"
+import { ask, nodeClient, print, printPage } from "../ctl/subcommand.ts"
 import type { ListedKey } from "./api.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name")

@@ -1,10 +1,10 @@
 // `emqttd ctl listeners`. `emqttd ctl status` prints the listeners too.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
-import { namedArgument } from "../../cli/flags.ts"
 import { hostPort } from "../../platform/hostPort.ts"
+import { namedArgument } from "../../terminal/flags.ts"
+import { aligned } from "../../terminal/render.ts"
+import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 import type { ListenerStatus } from "./api.ts"
 
 const name = namedArgument("name", "The listener's name, as in [listeners.<name>]")

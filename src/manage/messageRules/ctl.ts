@@ -1,10 +1,10 @@
 // `emqttd ctl message-rules`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print, printsJson } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { namedArgument } from "../../cli/flags.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { namedArgument } from "../../terminal/flags.ts"
+import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
+import { ask, askAndPrint, print, printsJson } from "../ctl/subcommand.ts"
 import type { DeadLetterList, ListedMessageRule, MessageRulesList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the rule, as in [message_rules.<name>]")

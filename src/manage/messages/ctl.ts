@@ -2,8 +2,8 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { Buffer } from "node:buffer"
-import { nodeClient, print } from "../../cli/ctl/subcommand.ts"
-import { namedArgument, optionalArgument, switchFlag } from "../../cli/flags.ts"
+import { namedArgument, optionalArgument, switchFlag } from "../../terminal/flags.ts"
+import { nodeClient, print } from "../ctl/subcommand.ts"
 import { Refused } from "../errors.ts"
 
 const standardInput = Effect.promise(async () => Buffer.concat(await Array.fromAsync<Uint8Array>(process.stdin)))

@@ -2,7 +2,6 @@
 // that reads the packets of clients, so the same checks and limits hold.
 // Invariant: a principal waits only for its own messages: a slow access rule holds up one request.
 import type { Permissions } from "../../access/rules/Permissions.ts"
-import { isOutOfCluster, leavingReason } from "../../app/cluster/ClusteredNode.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf } from "../../connection/ConnectionServices.ts"
@@ -21,6 +20,7 @@ import { type Acknowledgement, publishAcknowledged } from "../../publish/publish
 import { PublishQueue } from "../../publish/PublishQueue.ts"
 import { renamedMessage } from "../../publish/renamedMessage.ts"
 import { AckMode } from "../../publish/Source.ts"
+import { isOutOfCluster, leavingReason } from "../cluster/ClusteredNode.ts"
 import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { PrincipalPermissions } from "./PrincipalPermissions.ts"

@@ -2,7 +2,6 @@
 // Invariant: the cost does not depend on the number of clients, because every value is a number that some part keeps.
 import { Effect } from "effect"
 import packageJson from "../../../package.json" with { type: "json" }
-import { ownMemory } from "../../app/memoryGuard.ts"
 import type { TableExpiry } from "../../listener/expiring.ts"
 import { nodeLimits } from "../../listener/Overload.ts"
 import { counterFamilies, timeFamilies } from "../../metrics/counterFamilies.ts"
@@ -10,6 +9,7 @@ import { type Family, gauge, type Labels } from "../../metrics/Family.ts"
 import { openFileCount } from "../../platform/openFileCount.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { runtimeName } from "../../platform/runtimeName.ts"
+import { ownMemory } from "../../session/memoryGuard.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ProcessMetrics } from "./api.ts"
 

@@ -1,11 +1,11 @@
 // `emqttd ctl status`, `tree`, `counters` and `reload`. The first two also show each worker of the node.
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
-import type { MissingWorker } from "../../cli/ctl/askWorkers.ts"
-import { aligned, bytesText, plain, spanText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { numberFlag, switchFlag } from "../../cli/flags.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { numberFlag, switchFlag } from "../../terminal/flags.ts"
+import { aligned, bytesText, plain, spanText } from "../../terminal/render.ts"
+import type { MissingWorker } from "../ctl/askWorkers.ts"
+import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
 import { listenerLines } from "../listeners/ctl.ts"
 import type { Counts, ReloadPreviews, Status, TreePart } from "./api.ts"
 

@@ -1,7 +1,7 @@
 // `emqttd ctl load` and `attention`. They print what the first page of the dashboard shows.
 import { Command } from "effect/cli"
-import { aligned, plain } from "../../cli/ctl/render.ts"
-import { askAndPrint } from "../../cli/ctl/subcommand.ts"
+import { aligned, plain } from "../../terminal/render.ts"
+import { askAndPrint } from "../ctl/subcommand.ts"
 import type { Attention, CurrentLoad } from "./api.ts"
 
 const loadLines = (load: CurrentLoad): ReadonlyArray<string> =>

@@ -1,9 +1,9 @@
 // `emqttd ctl owners`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned, bytesText, plain } from "../../cli/ctl/render.ts"
-import { ask, print } from "../../cli/ctl/subcommand.ts"
-import { numberFlag, optionalArgument, sortFlag } from "../../cli/flags.ts"
+import { numberFlag, optionalArgument, sortFlag } from "../../terminal/flags.ts"
+import { aligned, bytesText, plain } from "../../terminal/render.ts"
+import { ask, print } from "../ctl/subcommand.ts"
 import { defaultLimit, withinLimit } from "../pages.ts"
 import { amountNames } from "./amounts.ts"
 import type { Owners } from "./api.ts"

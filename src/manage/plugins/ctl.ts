@@ -1,9 +1,9 @@
 // `emqttd ctl plugins`. The lines are those of the original emqttd, followed by the reason if a plugin does not run.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { plain } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
-import { namedArgument } from "../../cli/flags.ts"
+import { namedArgument } from "../../terminal/flags.ts"
+import { plain } from "../../terminal/render.ts"
+import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 import type { ListedPlugin, PluginsList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the plugin: its file in plugins.directory without the ending")

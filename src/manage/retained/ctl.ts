@@ -1,10 +1,10 @@
 // `emqttd ctl retained`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print, printPage } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../cli/flags.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
+import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
+import { ask, askAndPrint, print, printPage } from "../ctl/subcommand.ts"
 import type { RetainedMessage } from "./api.ts"
 import type { ShownPayload } from "./shownPayload.ts"
 

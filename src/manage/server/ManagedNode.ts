@@ -2,30 +2,51 @@
 // stands here because the broker starts the management API, so the handlers cannot import the broker.
 // Invariant: a request that only reads takes plain values and never waits for an actor. A change is a message.
 import type { Effect } from "effect"
+import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
-import type { BuiltInAccess } from "../../app/access/loadBuiltInAccess.ts"
-import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
-import type { Extensions } from "../../app/extensions.ts"
-import type { HttpAddress } from "../../app/http/HttpListeners.ts"
-import type { CatchUp } from "../../app/settings/CatchUp.ts"
-import type { NodeSettings } from "../../app/settings/NodeSettings.ts"
-import type { SettingsPeers } from "../../app/settings/SettingsPeers.ts"
+import type { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
+import type { Scram } from "../../access/scram/Scram.ts"
+import type { Uploads } from "../../access/uploads/Uploads.ts"
+import type { UserDatabase } from "../../access/users/UserDatabase.ts"
+import type { Bridges } from "../../bridge/Bridges.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import type { LazyExtension } from "../../extension/Extension.ts"
 import type { TableExpiry } from "../../listener/expiring.ts"
 import type { Listeners } from "../../listener/Listeners.ts"
 import type { Overload } from "../../listener/Overload.ts"
+import type { MessageRules } from "../../messageRules/MessageRules.ts"
 import type { TreeNode } from "../../otp/ChildSpec.ts"
 import { inSlices, type Work } from "../../otp/inSlices.ts"
+import type { Plugins } from "../../plugin/Plugins.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Engine } from "../../store/Engine.ts"
 import type { Losses } from "../../store/Losses.ts"
-import type { NodeState } from "../../store/StoredState.ts"
-import type { LoginLinks } from "../../web/loginLinks.ts"
+import type { NodeState, StoredState } from "../../store/StoredState.ts"
+import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import type { NodeSettings } from "../config/stored/NodeSettings.ts"
+import type { SettingsPeers } from "../config/stored/SettingsPeers.ts"
 import type { Refused } from "../errors.ts"
 import type { Reloaded } from "../node/api.ts"
 import type { PrincipalRole } from "../Principal.ts"
 import type { HostProgram } from "./HostProgram.ts"
+import type { HttpAddress } from "./localUrl.ts"
+
+export interface BuiltInAccess {
+  readonly users: UserDatabase
+  readonly scram: Scram
+  readonly rules: RuleDatabase
+  /** The keys for the HTTP API. */
+  readonly keys: ApiKeys
+  /** The certificates and keys that stored settings name. */
+  readonly uploads: Uploads
+  readonly state: StoredState
+  /** Returns the settings in force. */
+  readonly settings: () => Settings
+  /** Called at each reload. It is also called at the start, once all parts that listen for changes exist. */
+  readonly change: (settings: Settings) => void
+}
 
 export interface ManagedNode {
   readonly services: ConnectionServices
@@ -33,10 +54,10 @@ export interface ManagedNode {
   readonly listeners: Listeners
   readonly overload: Overload
   readonly builtIn: BuiltInAccess
-  readonly extensions: Extensions["all"]
-  readonly bridges: Extensions["bridges"]
-  readonly messageRules: Extensions["messageRules"]
-  readonly plugins: Extensions["plugins"]
+  readonly extensions: ReadonlyArray<LazyExtension>
+  readonly bridges: LazyExtension<Bridges>
+  readonly messageRules: LazyExtension<MessageRules>
+  readonly plugins: LazyExtension<Plugins>
   /** Undefined if the node is in no cluster. */
   readonly clusteredNode: ClusteredNode | undefined
   /** Undefined if nothing survives a restart. */
@@ -52,7 +73,8 @@ export interface ManagedNode {
   /** The stored settings, and the same on the other nodes. */
   readonly nodeSettings: NodeSettings
   readonly settingsPeers: SettingsPeers
-  readonly catchUp: CatchUp
+  /** `closedBecause` is set while the node waits for the replicated records of its peers. */
+  readonly catchUp: { readonly closedBecause: string | undefined }
   readonly httpAddresses: ReadonlyArray<HttpAddress>
   /** The expiry of the certificates and revocation lists of the HTTP listeners. */
   readonly httpExpiries: ReadonlyArray<TableExpiry>

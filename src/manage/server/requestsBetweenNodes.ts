@@ -2,13 +2,13 @@
 // requests over HTTP.
 // Invariant: a response to another node concerns this node alone, so requests cannot loop.
 import { nobodyKnown } from "../../access/rules/Rule.ts"
-import type { ClusteredNode } from "../../app/cluster/ClusteredNode.ts"
 import { type ApiRequests, mostForPeer, mostResponseBytes } from "../../cluster/requests/ApiRequests.ts"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
 import { admitsWithin } from "../../http/principalLimits.ts"
 import { Tally } from "../../ledger/Tally.ts"
+import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import { type ApiHandler, type Principal, roles } from "../Principal.ts"
 import type { OtherNodes } from "./OtherNodes.ts"
 import { isEventStream, SentStreams, withStream } from "./streamsBetweenNodes.ts"

@@ -1,6 +1,6 @@
 // Decides if this node may change the records that all nodes share, such as stored settings, users and access rules.
 import { Effect } from "effect"
-import { isInMinority } from "../../app/cluster/ClusteredNode.ts"
+import { isInMinority } from "../cluster/ClusteredNode.ts"
 import { Refused } from "../errors.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 

@@ -1,10 +1,10 @@
 // `emqttd ctl sessions`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, print, printPage } from "../../cli/ctl/subcommand.ts"
-import { choiceFlag, listFlags, sortFlag } from "../../cli/flags.ts"
+import { choiceFlag, listFlags, sortFlag } from "../../terminal/flags.ts"
+import { plain, timeText } from "../../terminal/render.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
+import { ask, print, printPage } from "../ctl/subcommand.ts"
 
 const list = Command.make("list", {
   ...listFlags,

@@ -1,8 +1,8 @@
 // `emqttd ctl store`.
 import { Command } from "effect/cli"
-import { aligned, bytesText, plain, timeText } from "../../cli/ctl/render.ts"
-import { askAndPrint } from "../../cli/ctl/subcommand.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
+import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
+import { askAndPrint } from "../ctl/subcommand.ts"
 import type { StoreStatus } from "./api.ts"
 
 const lossLines = ({ losses, losses_total }: StoreStatus): ReadonlyArray<string> => [

@@ -2,13 +2,13 @@
 // Invariant: a response that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
 import { Console, Effect, Stream } from "effect"
 import { Command } from "effect/cli"
-import { aligned, bytesText, plain, spanText, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith, failIfInterrupted } from "../../cli/Exit.ts"
-import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } from "../../cli/flags.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
 import { lossText } from "../../stream/reading/lossText.ts"
+import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
+import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } from "../../terminal/flags.ts"
+import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
 import type { Missing } from "../combining.ts"
+import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the stream")

@@ -1,10 +1,10 @@
 // `emqttd ctl subscriptions`.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import { plain } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, print, printPage } from "../../cli/ctl/subcommand.ts"
-import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../cli/flags.ts"
+import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../terminal/flags.ts"
+import { plain } from "../../terminal/render.ts"
 import { clientId } from "../clients/ctl.ts"
+import { ask, askAndPrint, print, printPage } from "../ctl/subcommand.ts"
 
 const list = Command.make("list", {
   ...listFlags,

@@ -2,12 +2,12 @@
 import { Console, Effect, Option } from "effect"
 import { Argument, Command } from "effect/cli"
 import { writeFile } from "node:fs/promises"
-import { aligned, plain, timeText } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { fileErrorReason } from "../../cli/fileErrorReason.ts"
-import { switchFlag } from "../../cli/flags.ts"
 import { logLevels } from "../../config/Settings.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { switchFlag } from "../../terminal/flags.ts"
+import { aligned, plain, timeText } from "../../terminal/render.ts"
+import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
 import type { ListedSetting, LogLines } from "./api.ts"
 
 const logLines = ({ lines }: LogLines): ReadonlyArray<string> =>

@@ -1,8 +1,8 @@
 // `emqttd ctl topics tree`.
 import { Command } from "effect/cli"
-import { aligned, plain } from "../../cli/ctl/render.ts"
-import { askAndPrint } from "../../cli/ctl/subcommand.ts"
-import { optionalArgument, textFlag } from "../../cli/flags.ts"
+import { optionalArgument, textFlag } from "../../terminal/flags.ts"
+import { aligned, plain } from "../../terminal/render.ts"
+import { askAndPrint } from "../ctl/subcommand.ts"
 import type { Branches } from "./api.ts"
 
 const branchLines = ({ branches, total }: Branches): ReadonlyArray<string> =>

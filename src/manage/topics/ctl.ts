@@ -1,9 +1,9 @@
 // `emqttd ctl topics`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { plain } from "../../cli/ctl/render.ts"
-import { ask, nodeClient, printPage } from "../../cli/ctl/subcommand.ts"
-import { listFlags, namedArgument } from "../../cli/flags.ts"
+import { listFlags, namedArgument } from "../../terminal/flags.ts"
+import { plain } from "../../terminal/render.ts"
+import { ask, nodeClient, printPage } from "../ctl/subcommand.ts"
 import { withinLimit, writeCursor } from "../pages.ts"
 import { topicTreeCommand } from "../topicTree/ctl.ts"
 import type { ListedTopic, TopicsQuery } from "./api.ts"

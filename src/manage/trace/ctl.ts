@@ -2,12 +2,12 @@
 // Invariant: text from clients cannot control the terminal.
 import { Console, Effect, Stream } from "effect"
 import { Command, Flag } from "effect/cli"
-import { plain } from "../../cli/ctl/render.ts"
-import { ask, printsJson } from "../../cli/ctl/subcommand.ts"
-import { namedArgument, numberFlag } from "../../cli/flags.ts"
+import { namedArgument, numberFlag } from "../../terminal/flags.ts"
+import { plain } from "../../terminal/render.ts"
 import { payloadForms } from "../../trace/PayloadForm.ts"
 import type { TraceSubject } from "../../trace/TraceFilter.ts"
 import type { TraceLine } from "../../trace/TraceQueue.ts"
+import { ask, printsJson } from "../ctl/subcommand.ts"
 
 const arrows = { received: "->", sent: "<-", event: "  ", trace: "  " } as const
 

@@ -2,13 +2,13 @@
 // Invariant: a password is never printed.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { aligned, plain } from "../../cli/ctl/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../../cli/ctl/subcommand.ts"
-import { ExitCode, exitWith } from "../../cli/Exit.ts"
-import { namedArgument, numberFlag, switchFlag, textFlag } from "../../cli/flags.ts"
-import { askPassword } from "../../cli/passwd/askPassword.ts"
 import { isDotName } from "../../platform/isDotName.ts"
+import { askPassword } from "../../terminal/askPassword.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { namedArgument, numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
+import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
 import type { UsersPage } from "./api.ts"
 
 const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")

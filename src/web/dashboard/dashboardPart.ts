@@ -1,6 +1,7 @@
 // Responds to the paths of the dashboard: the page, its files, its login, its event stream and its test client. All
 // data comes from the management API.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeStatus } from "../../manage/node/handlers.ts"
 import {
@@ -13,7 +14,6 @@ import {
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import type { LoginLinks } from "../loginLinks.ts"
 import { errorResponse } from "../responses.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { fileResponse } from "./fileResponses.ts"

@@ -1,11 +1,11 @@
 // Logs browsers in and out. A login needs a one-time link or an API key.
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Principal, PrincipalRole } from "../../manage/Principal.ts"
 import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { html, htmlPage } from "../htmlPage.ts"
-import type { LoginLinks } from "../loginLinks.ts"
 import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"

@@ -54,7 +54,7 @@ const replacements: Record<string, (source: string) => string> = {
   "cluster/links/localSecret.ts": (source) =>
     `${source.replace("export const localSecretIn =", "const realSecretIn =")}
     export const localSecretIn = async () => ({ file: "", text: "" })`,
-  "app/settings/appliedFile.ts": (source) =>
+  "manage/config/stored/appliedFile.ts": (source) =>
     `import { simulated } from ${JSON.stringify(import.meta.path)}; ${
       source.replace(/^import .*(dataFiles.ts|node:fs)"$/gm, "")
     }

@@ -48,7 +48,11 @@ export const sabotages: Record<string, Sabotage> = {
     replacement: ""
   },
   // After a split, the settings of one side replace those of the other.
-  "no-merge": { file: "src/app/settings/Revisions.ts", text: "get unmerged()", replacement: "unmerged = []; unused()" },
+  "no-merge": {
+    file: "src/manage/config/stored/Revisions.ts",
+    text: "get unmerged()",
+    replacement: "unmerged = []; unused()"
+  },
 
   // The others need MODE=database. A node takes a row although a later claim has followed.
   "any-token": {

@@ -3,13 +3,13 @@
 // Invariant: gossip only proposes an adoption, because in a split each side counts the other as dead. Only a lost lease
 // permits it.
 import { Effect } from "effect"
+import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { until } from "../../../otp/until.ts"
 import type { HeldLease } from "../../../store/shared/HeldLease.ts"
 import { openMemberStore } from "../../../store/shared/openMemberStore.ts"
 import type { MemberRow } from "../../../store/shared/SharedDatabase.ts"
 import type { Broker } from "../../Broker.ts"
-import type { ClusteredNode } from "../ClusteredNode.ts"
 import type { DeadStores } from "./adoptMembers.ts"
 import { type AdoptedStore, checkMillis } from "./runRecoveryBroker.ts"
 

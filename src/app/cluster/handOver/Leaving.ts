@@ -3,13 +3,18 @@
 import { Effect, Record } from "effect"
 import type { Settings } from "../../../config/Settings.ts"
 import type { Listeners } from "../../../listener/Listeners.ts"
+import {
+  type HeldState,
+  type LeaveOptions,
+  leavingReason,
+  type RestoredNode
+} from "../../../manage/cluster/ClusteredNode.ts"
 import type { MessageRules } from "../../../messageRules/MessageRules.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { until } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../store/commitLastBatches.ts"
-import { type HeldState, type LeaveOptions, leavingReason, type RestoredNode } from "../ClusteredNode.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const mostRounds = 10

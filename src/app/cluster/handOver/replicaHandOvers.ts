@@ -6,11 +6,11 @@ import type { Replica } from "../../../cluster/replicas/Replica.ts"
 import { bucketCount, type Timestamp } from "../../../cluster/replicas/Timestamps.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import { revisionKind } from "../../../config/stored/Revision.ts"
+import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { untilNone } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { awaitBatch } from "../../../store/awaitBatch.ts"
 import type { HandOver } from "../../../store/StoredState.ts"
-import type { RestoredNode } from "../ClusteredNode.ts"
 import type { StartedBroker } from "./Leaving.ts"
 
 type AnyReplica = Pick<Replica<unknown>, "requestTimestamps" | "timestampListeners" | "timestamps">

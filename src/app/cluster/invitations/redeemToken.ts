@@ -4,9 +4,21 @@ import { Effect, Result, Schema } from "effect"
 import { randomUUID } from "node:crypto"
 import { existsSync } from "node:fs"
 import type { Socket } from "node:net"
+import { ClusterFailed } from "../../../cluster/ClusterFailed.ts"
+import {
+  beginMembership,
+  JoinRequest,
+  JoinResponse,
+  newInvitationHint,
+  newMembership,
+  nodeSettingsOf,
+  onDisk,
+  tryClusterPorts
+} from "../../../cluster/invitations/joining.ts"
 import { FrameCutter, FrameTooLong } from "../../../cluster/links/FrameCutter.ts"
 import { idOfKey, keyOfToken, presentToken } from "../../../cluster/links/invitation.ts"
 import { longestRecord, type Writer } from "../../../cluster/links/Seal.ts"
+import { readTls, readToken } from "../../../cluster/readClusterFiles.ts"
 import {
   type KeptMembership,
   membershipFile,
@@ -21,19 +33,7 @@ import { readDataFile } from "../../../platform/dataFiles.ts"
 import { DialRefused } from "../../../platform/limitedTo.ts"
 import { hostPort } from "../../../platform/Tcp.ts"
 import { errorMessage } from "../../../std/errors.ts"
-import { ClusterFailed } from "../ClusterFailed.ts"
-import { readTls, readToken } from "../readClusterFiles.ts"
 import { standingOnDisk } from "../readOwnData.ts"
-import {
-  beginMembership,
-  JoinRequest,
-  JoinResponse,
-  newInvitationHint,
-  newMembership,
-  nodeSettingsOf,
-  onDisk,
-  tryClusterPorts
-} from "./joining.ts"
 
 const refused = (message: string) => new ClusterFailed({ message, exitCode: 78 })
 const unavailable = (message: string) => new ClusterFailed({ message, exitCode: 69 })

@@ -1,18 +1,18 @@
 // The side of a running member: it gives the secret to nodes that have a token, and keeps its peers on disk. With
 // workers, the first one does this.
 import { Effect, Equal, Schema } from "effect"
+import { Invitations } from "../../../cluster/invitations/Invitations.ts"
+import { JoinRequest, JoinResponse, newInvitationHint } from "../../../cluster/invitations/joining.ts"
 import { acceptToken } from "../../../cluster/links/invitation.ts"
 import { RepeatedLines } from "../../../cluster/links/RepeatedLines.ts"
 import { keepMembership, type KeptMembership, type KeptPeer } from "../../../config/KeptMembership.ts"
 import { reachableAddresses } from "../../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../../config/sections/cluster.ts"
 import { nodeOfWorker, otherWorkers } from "../../../config/workerSettings.ts"
+import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { hostPort } from "../../../platform/Tcp.ts"
 import { errorMessage } from "../../../std/errors.ts"
 import type { Broker } from "../../Broker.ts"
-import type { ClusteredNode } from "../ClusteredNode.ts"
-import { Invitations } from "./Invitations.ts"
-import { JoinRequest, JoinResponse, newInvitationHint } from "./joining.ts"
 
 /** One peer that responds is enough for a start. */
 const mostPeers = 64

@@ -3,8 +3,7 @@
 // The nodes start with tiny queues, and the first change raises the limit. So a part that keeps its first limit loses messages.
 import { Effect, Result } from "effect"
 import { changeSettings } from "../../../../src/manage/config/changeSettings.ts"
-import { CurrentPrincipal } from "../../../../src/manage/Principal.ts"
-import { ctlPrincipal } from "../../../../src/manage/server/ctlPrincipal.ts"
+import { ctlPrincipal, CurrentPrincipal } from "../../../../src/manage/Principal.ts"
 import type { Finding } from "../check.ts"
 import type { Machine } from "../Machine.ts"
 import type { Run } from "../Run.ts"

@@ -1,14 +1,14 @@
 // Says which data of this node other settings would delete, and how much. It reads only figures that are in memory.
 import { Equal } from "effect"
-import { bridgeZone } from "../../config/bridgeNames.ts"
-import { ruleZone } from "../../config/ruleNames.ts"
-import type { Settings } from "../../config/Settings.ts"
-import { zonedSettings } from "../../config/zonedSettings.ts"
-import { queuedBytesOf } from "../../consumer/WaitingMessages.ts"
-import type { Work } from "../../otp/inSlices.ts"
-import { bytesText } from "../../std/text.ts"
-import { keptAt } from "../../stream/log/StreamLog.ts"
-import { queueMemory } from "../memoryGuard.ts"
+import { bridgeZone } from "../../../config/bridgeNames.ts"
+import { ruleZone } from "../../../config/ruleNames.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import { zonedSettings } from "../../../config/zonedSettings.ts"
+import { queuedBytesOf } from "../../../consumer/WaitingMessages.ts"
+import type { Work } from "../../../otp/inSlices.ts"
+import { queueMemory } from "../../../session/memoryGuard.ts"
+import { bytesText } from "../../../std/text.ts"
+import { keptAt } from "../../../stream/log/StreamLog.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 
 interface Amount {

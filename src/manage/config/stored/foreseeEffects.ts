@@ -1,14 +1,14 @@
 // Says what other settings would do to this node, as in "closes listener ws, disconnects 12 clients". A dry run
 // responds with this, and so does a change. It changes nothing.
 import { Effect, Equal, Record } from "effect"
-import { changedForRestart } from "../../config/changedSettings.ts"
-import { httpTable } from "../../config/httpListeners.ts"
-import { type ListenerSettings, sections, type Settings } from "../../config/Settings.ts"
-import { valueAt } from "../../config/SettingsSource.ts"
-import { isLive, type Named, type Section } from "../../config/table.ts"
-import { hostPort } from "../../platform/hostPort.ts"
-import type { Foreseen } from "../../manage/node/api.ts"
-import { inSlices } from "../../otp/inSlices.ts"
+import { changedForRestart } from "../../../config/changedSettings.ts"
+import { httpTable } from "../../../config/httpListeners.ts"
+import { type ListenerSettings, sections, type Settings } from "../../../config/Settings.ts"
+import { valueAt } from "../../../config/SettingsSource.ts"
+import { isLive, type Named, type Section } from "../../../config/table.ts"
+import { inSlices } from "../../../otp/inSlices.ts"
+import { hostPort } from "../../../platform/hostPort.ts"
+import type { Foreseen } from "../../node/api.ts"
 import { counted, foreseeLosses } from "./foreseeLosses.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 

@@ -3,16 +3,16 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Clock, Effect } from "effect"
 import { existsSync } from "node:fs"
-import { checkAuthenticators } from "../../access/authentication/makeAuthenticators.ts"
-import { checkBridges } from "../../bridge/checkBridges.ts"
-import { databaseFiles } from "../../config/database/databasesIn.ts"
-import type { KeyError } from "../../config/guard/tablesOf.ts"
-import { asMqttListener, enabledHttpListeners } from "../../config/httpListeners.ts"
-import type { ListenerSettings, Settings } from "../../config/Settings.ts"
-import { readCertificates } from "../../listener/certificateFiles.ts"
-import { expiring } from "../../listener/expiring.ts"
-import { tlsContexts } from "../../platform/TlsContext.ts"
-import { makeRulesReaderWith } from "../access/makeRulesReader.ts"
+import { checkAuthenticators } from "../../../access/authentication/makeAuthenticators.ts"
+import { makeRulesReaderWith } from "../../../access/rules/makeRulesReader.ts"
+import { checkBridges } from "../../../bridge/checkBridges.ts"
+import { databaseFiles } from "../../../config/database/databasesIn.ts"
+import type { KeyError } from "../../../config/guard/tablesOf.ts"
+import { asMqttListener, enabledHttpListeners } from "../../../config/httpListeners.ts"
+import type { ListenerSettings, Settings } from "../../../config/Settings.ts"
+import { readCertificates } from "../../../listener/certificateFiles.ts"
+import { expiring } from "../../../listener/expiring.ts"
+import { tlsContexts } from "../../../platform/TlsContext.ts"
 
 /** `onWarning` gets the warnings about access rules. */
 export const accessErrors = Effect.fnUntraced(
@@ -59,7 +59,7 @@ export const certificateErrors = (settings: Settings): Effect.Effect<ReadonlyArr
   )
 
 /** Their code is loaded only if the settings have a message rule. */
-const ruleChecks = Effect.promise(() => import("../../messageRules/checkRules.ts"))
+const ruleChecks = Effect.promise(() => import("../../../messageRules/checkRules.ts"))
 
 /** Each line begins with the key of its setting. */
 export const messageRuleErrors = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>

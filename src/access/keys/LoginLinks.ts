@@ -3,8 +3,8 @@
 // only hashes of them. A restart ends them all.
 import { Buffer } from "node:buffer"
 import { createHash, randomBytes } from "node:crypto"
-import type { ApiKey } from "../access/keys/ApiKey.ts"
-import type { ApiKeys } from "../access/keys/ApiKeys.ts"
+import type { ApiKey } from "./ApiKey.ts"
+import type { ApiKeys } from "./ApiKeys.ts"
 
 /** A short time is enough, because people open a link at once. */
 export const linkMinutes = 10

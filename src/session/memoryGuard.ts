@@ -3,9 +3,9 @@
 import type { Settings } from "../config/Settings.ts"
 import { collectAll, collectGarbage } from "../platform/collectGarbage.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
-import type { Collector } from "../session/outgoing/QueuedMemory.ts"
 import type { RetainLimits } from "../retain/Retainer.ts"
-import type { NodeLimits } from "../session/SessionTallies.ts"
+import type { Collector } from "./outgoing/QueuedMemory.ts"
+import type { NodeLimits } from "./SessionTallies.ts"
 
 /** Reading the resident size costs a system call, and reading the limit several files. */
 const readEveryMillis = 1_000

@@ -2,14 +2,14 @@
 // secret in the data directory. If one named file has an error, a reload takes none of them.
 import { Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
-import { decodePem, decodeText } from "../../config/decodeText.ts"
-import { hasSecret } from "../../config/nodeAddresses.ts"
-import { isClustered } from "../../config/sections/cluster.ts"
-import type { ClusterSettings } from "../../config/Settings.ts"
-import type { ClientTls } from "../../platform/connect.ts"
-import { mostSecrets } from "../../cluster/links/handshake.ts"
+import { decodePem, decodeText } from "../config/decodeText.ts"
+import { hasSecret } from "../config/nodeAddresses.ts"
+import { isClustered } from "../config/sections/cluster.ts"
+import type { ClusterSettings } from "../config/Settings.ts"
+import type { ClientTls } from "../platform/connect.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
-import { type LocalSecret, localSecretIn } from "../../cluster/links/localSecret.ts"
+import { mostSecrets } from "./links/handshake.ts"
+import { type LocalSecret, localSecretIn } from "./links/localSecret.ts"
 
 export const ownSecret = (dataDir: string): Effect.Effect<LocalSecret, ClusterFailed> =>
   Effect.tryPromise({

@@ -3,11 +3,11 @@
 // Invariant: every start of the program loads the subcommands. So they import only types from api.ts, and get the HTTP
 // client through this file when they run.
 import { Console, Context, Effect } from "effect"
-import { type ExitWith, JsonErrors } from "../Exit.ts"
+import { type ExitWith, JsonErrors } from "../../terminal/Exit.ts"
+import { aligned, plain } from "../../terminal/render.ts"
 import type { ApiCall, NodeClient } from "./NodeClient.ts"
-import { aligned, plain } from "./render.ts"
 
-/** Finds the node that the flags of `emqttd ctl` name. command.ts provides it. */
+/** Finds the node that the flags of `emqttd ctl` name. cli/ctl/command.ts provides it. */
 export class Target extends Context.Service<Target, {
   readonly client: Effect.Effect<NodeClient, ExitWith>
 }>()("emqttd/ctl/Target") {}

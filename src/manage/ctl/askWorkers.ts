@@ -4,9 +4,11 @@
 // Invariant: each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
 import { Data, Effect } from "effect"
 import { requestHttpSocket } from "../../http/requestHttpSocket.ts"
-import { combiningAt } from "../../manage/Api.ts"
-import { type Combining, everyone } from "../../manage/combining.ts"
-import { linesType } from "../../manage/pages.ts"
+import { atOnce } from "../../otp/inSlices.ts"
+import { invariant } from "../../std/invariant.ts"
+import { combiningAt } from "../Api.ts"
+import { type Combining, everyone } from "../combining.ts"
+import { linesType } from "../pages.ts"
 import {
   jointResponse,
   leftOutHeader,
@@ -14,11 +16,9 @@ import {
   readResponse,
   responseOf,
   workersHeader
-} from "../../manage/server/jointResponse.ts"
-import type { JointNodeResponse } from "../../manage/server/OtherNodes.ts"
-import { jsonOfBody } from "../../manage/server/readJsonBody.ts"
-import { atOnce } from "../../otp/inSlices.ts"
-import { invariant } from "../../std/invariant.ts"
+} from "../server/jointResponse.ts"
+import type { JointNodeResponse } from "../server/OtherNodes.ts"
+import { jsonOfBody } from "../server/readJsonBody.ts"
 
 export interface Worker {
   /** The first worker has the number 1. */

@@ -1,9 +1,9 @@
 // Counts the records that no hand-over moves, so that a leave or an adoption can name them. They do not prevent it.
 import { Effect } from "effect"
-import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
-import { deadLetterKind } from "../../../messageRules/DeadLetters.ts"
-import { stateKind } from "../../../plugin/PluginStates.ts"
-import { eachRecord } from "../../../store/eachRecord.ts"
+import { deadLetterKind } from "../../messageRules/DeadLetters.ts"
+import { stateKind } from "../../plugin/PluginStates.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
 
 export const localRecords = Effect.fnUntraced(function* ({ engine, messageRules }: ManagedNode) {
   if (engine === undefined) return []

@@ -1,7 +1,7 @@
 // Formats values and tables as text, for the subcommands of `emqttd ctl` and other commands. Plain functions.
 // Invariant: text from clients, such as a client id, cannot control the terminal.
 
-export { bytesText } from "../../std/text.ts"
+export { bytesText } from "../std/text.ts"
 
 /** Escapes control characters. */
 export const plain = (text: string): string =>

@@ -2,9 +2,9 @@
 // cannot be read or written.
 // Invariant: a token is marked as used on disk before the secret is sent.
 import { Option, Schema } from "effect"
-import { keyOfToken, newToken } from "../../../cluster/links/invitation.ts"
-import { membershipFile, writeMembershipFile } from "../../../config/KeptMembership.ts"
-import { readDataFile } from "../../../platform/dataFiles.ts"
+import { membershipFile, writeMembershipFile } from "../../config/KeptMembership.ts"
+import { readDataFile } from "../../platform/dataFiles.ts"
+import { keyOfToken, newToken } from "../links/invitation.ts"
 
 export const mostOpenInvitations = 32
 /** Used and expired invitations stay, so that a refusal can name the reason. */

@@ -1,8 +1,9 @@
-// The interfaces through which the broker and its administrator use the cluster. prepareNode.ts returns the first one,
-// before the core exists. makeClusteredNode.ts returns the second one, after the recovery.
+// The interfaces through which the broker and its administrator use the cluster. app/cluster/prepareNode.ts returns the
+// first one, before the core exists. app/cluster/makeClusteredNode.ts returns the second one, after the recovery.
 import { Context, type Effect, type Scope } from "effect"
 import type { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
+import type { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"
 import type { Introductions, NodeDetails } from "../../cluster/Introductions.ts"
 import type { Target } from "../../cluster/links/Dialer.ts"
@@ -20,11 +21,12 @@ import type { ClusterReconciler } from "../../cluster/sessions/reconcile/Cluster
 import type { Takeover } from "../../cluster/sessions/Takeover.ts"
 import type { ClusterSettings, NodeAddress } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
-import type { ApiHandler } from "../../manage/Principal.ts"
-import type { OtherNodes } from "../../manage/server/OtherNodes.ts"
+import type { Expiry } from "../../listener/expiring.ts"
+import type { ClientTls } from "../../platform/connect.ts"
+import type { Tcp } from "../../platform/Tcp.ts"
 import type { StateKind, StoredState } from "../../store/StoredState.ts"
-import type { ClusterFailed } from "./ClusterFailed.ts"
-import type { ClusterTransport } from "./makeClusterTransport.ts"
+import type { ApiHandler } from "../Principal.ts"
+import type { OtherNodes } from "../server/OtherNodes.ts"
 
 /** Set for a recovery broker. It introduces itself with these details from its first link on. */
 export const RecoveryDetails = Context.Reference<Partial<NodeDetails> | undefined>("emqttd/RecoveryDetails", {
@@ -61,6 +63,17 @@ export interface HeldState {
 
 export const describeHeld = (held: ReadonlyArray<HeldState>): string =>
   held.map(({ count, kind, reason }) => `${kind}: ${count} (${reason})`).join(", ")
+
+export interface ClusterTransport {
+  /** Accepts the connections of other nodes. */
+  readonly tcp: Tcp
+  /** The certificates with which this node connects to other nodes. Undefined means no TLS. */
+  readonly tls: ClientTls | undefined
+  /** Changes the certificates for incoming connections from then on. If it fails, the former certificates stay. */
+  readonly exchange: (tls: ClientTls) => Effect.Effect<void, ClusterFailed>
+  /** When the certificate of this node expires. */
+  readonly expiries: () => ReadonlyArray<Expiry>
+}
 
 export interface Lifecycle {
   /** A node that has left takes no part until `join`. */
@@ -118,7 +131,7 @@ export interface ClusteredNode extends RestoredNode {
   readonly outboxes: StoredState
   /** Listens for other nodes and connects to them, until the scope ends. */
   readonly connect: Effect.Effect<void, ClusterFailed, Scope.Scope>
-  /** handOver/Leaving.ts describes these. */
+  /** app/cluster/handOver/Leaving.ts describes these. */
   readonly leaving: {
     readonly leftovers: ReadonlyArray<HeldState>
     plan(options: LeaveOptions): ReadonlyArray<HeldState>

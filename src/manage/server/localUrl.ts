@@ -1,7 +1,19 @@
 // Returns the URL at which browsers and programs on this machine reach the HTTP API, without a slash at its end.
 import type { Settings } from "../../config/Settings.ts"
+import type { Expiry } from "../../listener/expiring.ts"
 import { hostPort } from "../../platform/Tcp.ts"
-import type { HttpAddress } from "./HttpListeners.ts"
+
+/** An open listener of the API. */
+export interface HttpAddress {
+  /** The table of its settings, such as "http" or "http_listeners.public". */
+  readonly setting: string
+  readonly isEncrypted: boolean
+  readonly address: string
+  readonly port: number
+  /** The prefix of all paths. It may be empty. */
+  readonly path: string
+  readonly expiries: () => ReadonlyArray<Expiry>
+}
 
 /** Undefined if HTTP listens nowhere, or only on socket files. */
 export const localUrl = (

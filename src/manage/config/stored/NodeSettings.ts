@@ -3,15 +3,20 @@
 // Invariant: a revision is in force completely or not at all. It is checked before any part gets it, and if a part
 // refuses it nevertheless, all parts get the former settings back.
 import { Cause, Effect, Queue, Result, type Scope, Semaphore } from "effect"
-import { changedForRestart } from "../../config/changedSettings.ts"
-import type { KeyError } from "../../config/guard/tablesOf.ts"
-import { type LoadedSettings, SettingsInvalid } from "../../config/loadSettings.ts"
-import { noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
-import { errorLine, fixedAt, storedSettingsMode, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
-import type { NodeOutcome, NodeRevision } from "../../manage/config/api.ts"
-import type { Foreseen, Reloaded, ReloadPreview } from "../../manage/node/api.ts"
+import { changedForRestart } from "../../../config/changedSettings.ts"
+import type { KeyError } from "../../../config/guard/tablesOf.ts"
+import { type LoadedSettings, SettingsInvalid } from "../../../config/loadSettings.ts"
+import { noRevision, type Revision, type StoredValues } from "../../../config/stored/Revision.ts"
+import {
+  errorLine,
+  fixedAt,
+  storedSettingsMode,
+  valuesInEffect,
+  withStored
+} from "../../../config/stored/withStored.ts"
+import type { Foreseen, Reloaded, ReloadPreview } from "../../node/api.ts"
+import type { NodeOutcome, NodeRevision } from "../api.ts"
 import { writeApplied } from "./appliedFile.ts"
-import type { StoredAtStart } from "./loadStoredSettings.ts"
 import type { Revisions } from "./Revisions.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 import {
@@ -20,6 +25,7 @@ import {
   insteadOfLatest,
   mergeValidator,
   type SettingsInForce,
+  type UsableSettings,
   usableSettings
 } from "./usableSettings.ts"
 
@@ -61,7 +67,10 @@ export class NodeSettings {
   private readonly wakeUps = Effect.runSync(Queue.sliding<void>(1))
   private attempt: Attempt
 
-  constructor(host: SettingsHost, { revisions, usable }: StoredAtStart) {
+  constructor(
+    host: SettingsHost,
+    { revisions, usable }: { readonly revisions: Revisions; readonly usable: UsableSettings }
+  ) {
     this.host = host
     this.revisions = revisions
     this.inForce = usable

@@ -4,13 +4,13 @@
 import { Array, Console, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import type { BackupStore } from "../../manage/backups/api.ts"
 import { syncFolder } from "../../platform/dataFiles.ts"
 import { beginBundle } from "../../store/backup/backupFile.ts"
-import { plain } from "../ctl/render.ts"
-import { ask } from "../ctl/subcommand.ts"
-import { ExitCode, exitWith, failIfInterrupted } from "../Exit.ts"
-import { fileErrorReason } from "../fileErrorReason.ts"
+import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
+import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { plain } from "../../terminal/render.ts"
+import type { BackupStore } from "../backups/api.ts"
+import { ask } from "./subcommand.ts"
 
 export const fetchBackup = Effect.fnUntraced(
   function* (given: string) {

@@ -4,7 +4,7 @@
 // is not deleted before it is merged.
 import { Effect } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import { isMerge, type IsValid, mergeRevisions } from "../../config/stored/mergeRevisions.ts"
+import { isMerge, type IsValid, mergeRevisions } from "../../../config/stored/mergeRevisions.ts"
 import {
   changedKeys,
   lineageOf,
@@ -15,11 +15,11 @@ import {
   revisionOf,
   winnerFirst,
   withLineage
-} from "../../config/stored/Revision.ts"
-import { eachRecord } from "../../store/eachRecord.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
-import type { Journal } from "../../store/Journal.ts"
-import { loader } from "../../store/StoredState.ts"
+} from "../../../config/stored/Revision.ts"
+import { eachRecord } from "../../../store/eachRecord.ts"
+import type { Engine, StoreFailure } from "../../../store/Engine.ts"
+import type { Journal } from "../../../store/Journal.ts"
+import { loader } from "../../../store/StoredState.ts"
 
 /** The length of the history. The store has one more revision, from which the oldest difference starts. */
 export const mostRevisions = 100

@@ -3,15 +3,15 @@
 // Invariants: stored settings never keep a node from starting. If a table that limits access is left out, the listeners
 // that it guards stay closed.
 import { Effect, Result } from "effect"
-import { changeErrors } from "../../config/guard/changeErrors.ts"
-import type { KeyError } from "../../config/guard/tablesOf.ts"
-import { httpTable } from "../../config/httpListeners.ts"
-import type { LoadedSettings } from "../../config/loadSettings.ts"
-import type { Settings } from "../../config/Settings.ts"
-import { isTooLarge } from "../../config/stored/changeValues.ts"
-import { tableOf } from "../../config/stored/keys.ts"
-import { changedKeys, noRevision, type Revision, type StoredValues } from "../../config/stored/Revision.ts"
-import { errorLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+import { changeErrors } from "../../../config/guard/changeErrors.ts"
+import type { KeyError } from "../../../config/guard/tablesOf.ts"
+import { httpTable } from "../../../config/httpListeners.ts"
+import type { LoadedSettings } from "../../../config/loadSettings.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import { isTooLarge } from "../../../config/stored/changeValues.ts"
+import { tableOf } from "../../../config/stored/keys.ts"
+import { changedKeys, noRevision, type Revision, type StoredValues } from "../../../config/stored/Revision.ts"
+import { errorLine, valuesInEffect, withStored } from "../../../config/stored/withStored.ts"
 
 export type Check = (settings: Settings) => Effect.Effect<ReadonlyArray<KeyError>>
 

@@ -3,14 +3,14 @@
 // Invariant: of the nodes that reach each other, only one at a time may make the next revision. The member with the first
 // name among them decides which one.
 import { Effect, Schema } from "effect"
-import { type Revision, type StoredValues, ValuePairs } from "../../config/stored/Revision.ts"
-import type { Config, NodeOutcome, NodeRevision } from "../../manage/config/api.ts"
-import type { ApiHandler } from "../../manage/Principal.ts"
-import { jsonOf, whyRefused } from "../../manage/server/OtherNodes.ts"
-import { readJsonBody } from "../../manage/server/readJsonBody.ts"
-import { monotonicMillis } from "../../otp/monotonicMillis.ts"
-import { until } from "../../otp/until.ts"
-import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
+import { type Revision, type StoredValues, ValuePairs } from "../../../config/stored/Revision.ts"
+import { monotonicMillis } from "../../../otp/monotonicMillis.ts"
+import { until } from "../../../otp/until.ts"
+import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
+import type { ApiHandler } from "../../Principal.ts"
+import { jsonOf, whyRefused } from "../../server/OtherNodes.ts"
+import { readJsonBody } from "../../server/readJsonBody.ts"
+import type { Config, NodeOutcome, NodeRevision } from "../api.ts"
 import { type NodeSettings, nothingForeseen } from "./NodeSettings.ts"
 
 const path = "/between-nodes/settings"

@@ -2,23 +2,23 @@
 import { Effect, Result, Schema } from "effect"
 import { rmSync } from "node:fs"
 import { isIPv6 } from "node:net"
-import { Standing } from "../../../cluster/membership/Provenance.ts"
-import { decodeSettings } from "../../../config/decodeSettings.ts"
+import { decodeSettings } from "../../config/decodeSettings.ts"
 import {
   keepMembership,
   type KeptMembership,
   KeptPeer,
   membershipFile,
   writeMembershipFile
-} from "../../../config/KeptMembership.ts"
-import { clusterListensOn, isEverywhere, nodeNameOf } from "../../../config/nodeAddresses.ts"
-import { clusterPort } from "../../../config/sections/cluster.ts"
-import type { Settings } from "../../../config/Settings.ts"
-import type { SettingsSource } from "../../../config/SettingsSource.ts"
-import { tcp } from "../../../platform/runtimeTcp.ts"
-import { hostPort, type TcpHandlers } from "../../../platform/Tcp.ts"
-import { errorMessage } from "../../../std/errors.ts"
+} from "../../config/KeptMembership.ts"
+import { clusterListensOn, isEverywhere, nodeNameOf } from "../../config/nodeAddresses.ts"
+import { clusterPort } from "../../config/sections/cluster.ts"
+import type { Settings } from "../../config/Settings.ts"
+import type { SettingsSource } from "../../config/SettingsSource.ts"
+import { tcp } from "../../platform/runtimeTcp.ts"
+import { hostPort, type TcpHandlers } from "../../platform/Tcp.ts"
+import { errorMessage } from "../../std/errors.ts"
 import { ClusterFailed } from "../ClusterFailed.ts"
+import { Standing } from "../membership/Provenance.ts"
 
 export const JoinRequest = Schema.fromJsonString(Schema.Struct({
   node: Schema.String,

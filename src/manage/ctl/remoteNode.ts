@@ -6,11 +6,11 @@ import { Console, Data, Effect, Predicate } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, HttpClientRequest, type HttpClientResponse } from "effect/http"
 import { remoteEnvironment } from "../../config/environment.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
-import type { Missing } from "../../manage/combining.ts"
-import { leftOutHeader, missingHeader } from "../../manage/server/jointResponse.ts"
 import { fetchTrusting } from "../../platform/fetchTrusting.ts"
-import { ExitCode, type ExitWith, exitWith } from "../Exit.ts"
-import { plain } from "./render.ts"
+import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
+import { plain } from "../../terminal/render.ts"
+import type { Missing } from "../combining.ts"
+import { leftOutHeader, missingHeader } from "../server/jointResponse.ts"
 
 export interface RemoteFlags {
   readonly url: string | undefined

@@ -2,18 +2,22 @@
 // an error are never in force. When new ones come into force, the connections of the former sources are closed.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Clock, Effect, Exit, Scope } from "effect"
-import type { Authorization } from "../../access/rules/Authorization.ts"
-import type { SourceParts } from "../../access/rules/HttpRules.ts"
-import { loadRules, type RulesInvalid } from "../../access/rules/loadRules.ts"
 import { forEachDatabase } from "../../config/sections/databases.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { Counters } from "../../metrics/Counters.ts"
 import { EventLog, type LogSink } from "../../metrics/EventLog.ts"
-import { ProgramParts } from "../ProgramParts.ts"
+import type { AskedSource } from "./AskedRules.ts"
+import type { Authorization } from "./Authorization.ts"
+import type { SourceParts } from "./HttpRules.ts"
+import { loadRules, type RulesInvalid } from "./loadRules.ts"
 
 export type ReadRules = (settings: Settings) => Effect.Effect<Authorization, RulesInvalid>
 
-export const makeRulesReader = (parts: Omit<SourceParts, "fork">): Effect.Effect<ReadRules, never, Scope.Scope> =>
+/** `accessRules` are those of a host program. They come before all sources. */
+export const makeRulesReader = (
+  parts: Omit<SourceParts, "fork">,
+  accessRules?: AskedSource
+): Effect.Effect<ReadRules, never, Scope.Scope> =>
   Effect.gen(function* () {
     const run = Effect.runForkWith(yield* Effect.context<never>())
     const fork = (effect: Effect.Effect<void>) => {
@@ -21,7 +25,6 @@ export const makeRulesReader = (parts: Omit<SourceParts, "fork">): Effect.Effect
       return () => fiber.interruptUnsafe()
     }
     const known = forEachDatabase(() => new WeakMap())
-    const { accessRules } = yield* ProgramParts
     let inForce = Scope.makeUnsafe()
     yield* Effect.addFinalizer((exit) => Scope.close(inForce, exit))
     return (settings) =>

@@ -1,18 +1,19 @@
 // The parts of the broker that the files of this folder use. app/Broker.ts has these fields.
 import type { Effect } from "effect"
-import type { Uploads } from "../../access/uploads/Uploads.ts"
-import type { Settings } from "../../config/Settings.ts"
-import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
-import type { Listeners } from "../../listener/Listeners.ts"
-import type { Reloaded } from "../../manage/node/api.ts"
-import type { Sessions } from "../../session/Sessions.ts"
-import type { Engine } from "../../store/Engine.ts"
-import type { Extensions } from "../extensions.ts"
+import type { Uploads } from "../../../access/uploads/Uploads.ts"
+import type { Settings } from "../../../config/Settings.ts"
+import type { ConnectionServices } from "../../../connection/ConnectionServices.ts"
+import type { LazyExtension } from "../../../extension/Extension.ts"
+import type { Listeners } from "../../../listener/Listeners.ts"
+import type { MessageRules } from "../../../messageRules/MessageRules.ts"
+import type { Sessions } from "../../../session/Sessions.ts"
+import type { Engine } from "../../../store/Engine.ts"
+import type { Reloaded } from "../../node/api.ts"
 
 export interface SettingsHost {
   readonly services: ConnectionServices
   readonly sessions: Sessions
-  readonly messageRules: Extensions["messageRules"]
+  readonly messageRules: LazyExtension<MessageRules>
   readonly listeners: Listeners
   readonly builtIn: { readonly uploads: Uploads }
   readonly engine: Engine | undefined
