@@ -1,6 +1,13 @@
 // Shows users, access rules and their test, bans, and API keys.
+import { useState } from "preact/hooks"
+import type { AccessResult } from "../../manage/accessRules/api.ts"
+import { ask, withQuery } from "../state/api.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { Field, type Fields, Form } from "../widgets/Form.tsx"
+import { Badge } from "../widgets/notices.tsx"
+import { Text } from "../widgets/Text.tsx"
 import { AccessRules } from "./AccessRules.tsx"
-import { AccessTest } from "./AccessTest.tsx"
 import { Bans } from "./Bans.tsx"
 import { Keys } from "./Keys.tsx"
 import { Users } from "./Users.tsx"
@@ -18,3 +25,39 @@ export const Access = () => (
     </div>
   </div>
 )
+
+const t = texts.accessTest
+const c = texts.columns
+const names = ["user_name", "action", "topic", "client_id", "address", "listener"]
+
+/** Asks the broker whether a client may publish or subscribe, and shows the access rule that decides. */
+const AccessTest = () => {
+  const [response, setResponse] = useState<AccessResult>()
+  const run = async (field: Fields) => {
+    setResponse(undefined)
+    const query = Object.fromEntries(names.map((name) => [name, field(name) || undefined]))
+    setResponse(await ask<AccessResult>(withQuery("rules/test", query)))
+  }
+  return (
+    <Card title={t.title}>
+      <div onInput={() => setResponse(undefined)}>
+        <Form verb={t.check} run={run}>
+          <Field label={c.user} name="user_name" placeholder={texts.testClient.anonymous} />
+          <Field label={c.action} name="action" options={["publish", "subscribe"]} />
+          <Field label={c.topic} name="topic" required />
+          <Field label={c.client} name="client_id" placeholder="client" />
+          <Field label={c.address} name="address" placeholder="127.0.0.1" />
+          <Field label={c.listener} name="listener" placeholder="tcp" />
+          <p class="hint" role="status">
+            {response && (
+              <>
+                <Badge tone={response.allowed ? "good" : "bad"}>{response.allowed ? t.allowed : t.denied}</Badge>{" "}
+                <Text of={t.by(response.by)} />
+              </>
+            )}
+          </p>
+        </Form>
+      </div>
+    </Card>
+  )
+}

@@ -2,10 +2,11 @@
 import { useState } from "preact/hooks"
 import type { ClientDetails as Details } from "../../manage/clients/api.ts"
 import type { ClientEvent, Events } from "../../manage/events/api.ts"
+import type { TraceLine } from "../../trace/TraceQueue.ts"
 import { addBan, BanFields } from "../access/Bans.tsx"
 import { bytesText, numberText, protocolText, spanText } from "../format/numbers.ts"
-import { inPath } from "../state/api.ts"
-import { change, useLive } from "../state/live.ts"
+import { inPath, login, withQuery } from "../state/api.ts"
+import { change, useLive, useResponses } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { TopicLink } from "../topics/TopicLink.tsx"
 import { Properties } from "../widgets/Card.tsx"
@@ -14,7 +15,6 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Alert, Badge, type Tone } from "../widgets/notices.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
-import { Trace } from "./Trace.tsx"
 
 const t = texts.client
 const c = texts.columns
@@ -162,6 +162,35 @@ const Session = (
           </div>
         </>
       )}
+    </>
+  )
+}
+
+const keptPackets = 100
+
+/** The packets that a client sends and gets at this moment, the latest first. */
+const Trace = ({ of }: { readonly of: { readonly client: string } | { readonly address: string } }) => {
+  const [lines, setLines] = useState<ReadonlyArray<TraceLine>>([])
+  const [error, setError] = useState<string>()
+  const path = withQuery("trace", { ...of, payload: login.value?.payloads ? "text" : "size" })
+  useResponses<ReadonlyArray<TraceLine>>(path, ({ error, value = [] }) => {
+    setError(error)
+    setLines((before) => [...[...value].reverse(), ...before].slice(0, keptPackets))
+  })
+  return (
+    <>
+      <h3>{t.packets}</h3>
+      <Alert of={error} />
+      <ol class="events scroll" tabIndex={0}>
+        {lines.map(({ at, kind, name, text }, index) => (
+          <li key={index} class="idle">
+            <Time at={at} />
+            <p>
+              {(kind === "received" || kind === "sent") && <b>{t[kind](name)}</b>} <Text of={text} />
+            </p>
+          </li>
+        ))}
+      </ol>
     </>
   )
 }

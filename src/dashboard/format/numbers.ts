@@ -7,6 +7,13 @@ const calendar = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeS
 
 export const numberText = (value: number): string => (Math.abs(value) < 10 ? fine : whole).format(value)
 
+/** More digits would show the errors of binary fractions, as in 0.30000000000000004. */
+const digits = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 15 })
+
+/** For the numbers of a chart. */
+export const valueText = (value: number): string =>
+  value === 0 || (Math.abs(value) >= 1e-6 && Math.abs(value) < 1e15) ? digits.format(value) : value.toExponential()
+
 export const counted = (count: number, thing: string): string =>
   `${numberText(count)} ${thing}${count === 1 ? "" : "s"}`
 

@@ -1,14 +1,21 @@
-// The addresses on which clients connect, and the certificates for them.
+// The addresses on which clients connect, the certificates for them, and the form for a listener.
+import { useState } from "preact/hooks"
+import type { CertificateMade, Certificates } from "../../manage/certificates/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
-import { AddButton, FormLink, ListOrForm } from "../forms/ListOrForm.tsx"
-import { useLive } from "../state/live.ts"
+import { type OpenDraft, useBasis, useDraft } from "../forms/basis.tsx"
+import { Control, plainText } from "../forms/Control.tsx"
+import { type Basis, pathOf } from "../forms/draft.ts"
+import { Editor } from "../forms/Editor.tsx"
+import { FieldRow, Fields, MoreFields, NameField, SettingField } from "../forms/Fields.tsx"
+import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
+import { messageOf } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
 import { State } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Files } from "./Files.tsx"
-import { ListenerForm } from "./ListenerForm.tsx"
+import { CaButton, Files } from "./Files.tsx"
 
 const t = texts.listeners
 const c = texts.columns
@@ -44,5 +51,80 @@ const List = () => {
         ]}
       />
     </Card>
+  )
+}
+
+const usualPorts = new Map([["tcp", 1883], ["tls", 8883], ["ws", 8083], ["wss", 8084]])
+
+const freePort = ({ inForce }: Basis, type: string): number => {
+  let port = usualPorts.get(type) ?? 0
+  while (inForce.some(({ key, value }) => /^listeners\..*\.port$/.test(key) && value === port)) port++
+  return port
+}
+
+/** The form for a listener. For TLS it makes a certificate, or takes an uploaded one. */
+const ListenerForm = ({ name }: FormProps) => {
+  const basis = useBasis()
+  // Most new listeners are for TLS.
+  const listener = useDraft("listeners", name, (entered) => {
+    const type = String(entered["type"] || "tls")
+    return { name: type, entries: { type, port: String(freePort(basis, type)) } }
+  })
+  const type = listener.text("type")
+  const usual = [...type.startsWith("ws") ? ["path"] : [], ...listener.isNew ? [] : ["enabled"]]
+  const forTls = type === "tls" || type === "wss" ? ["certificate", "key"] : []
+  const isFixed = basis.config.fixed.some(({ key }) => forTls.some((one) => key === `${pathOf(listener)}.${one}`))
+  return (
+    <Editor title={name === undefined ? t.new : t.one(name)} drafts={[listener]} removal={t.remove}>
+      <Fields of={listener} names={["type"]} />
+      <NameField of={listener} />
+      <SettingField of={listener} name="address" />
+      <SettingField
+        of={listener}
+        name="port"
+        control={(props) => <Control {...props} fallback={usualPorts.get(type) ?? props.fallback} />}
+      />
+      <Fields of={listener} names={usual} />
+      {forTls.length > 0 && basis.isWritable && !isFixed && <NewCertificate of={listener} />}
+      <Fields of={listener} names={forTls} />
+      <MoreFields of={listener} besides={["type", "address", "port", ...usual, ...forTls]} />
+    </Editor>
+  )
+}
+
+const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
+  const proposed = useLive<Certificates>("certificates").value?.hosts ?? []
+  const [typed, setTyped] = useState<string>()
+  const [{ error, isBusy, made }, setState] = useState<{ made?: CertificateMade; error?: string; isBusy?: true }>({})
+  const hosts = typed ?? [...new Set([location.hostname.replace(/^\[|]$/g, ""), ...proposed])].join(", ")
+  const create = async () => {
+    setState({ isBusy: true })
+    try {
+      const response = await change("POST", "certificates", {
+        hosts: hosts.split(/[\s,]+/).filter((one) => one !== "")
+      })
+      const made: CertificateMade = await response.json()
+      of.enter({ certificate: made.certificate, key: made.key })
+      setState({ made })
+    } catch (thrown) {
+      setState({ error: messageOf(thrown) })
+    }
+  }
+  const help = made
+    ? (
+      <p class="note good row">
+        <span>{texts.files.trust}</span> <CaButton pem={made.authority} />
+      </p>
+    )
+    : <p>{texts.files.createHint}</p>
+  return (
+    <FieldRow label={texts.files.hosts} errors={error === undefined ? [] : [error]} help={help}>
+      {(ties) => (
+        <div class="with-button">
+          <input {...ties} {...plainText} value={hosts} onInput={(event) => setTyped(event.currentTarget.value)} />
+          <button type="button" aria-disabled={isBusy} onClick={() => isBusy || create()}>{texts.files.create}</button>
+        </div>
+      )}
+    </FieldRow>
   )
 }

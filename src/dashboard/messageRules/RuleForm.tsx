@@ -15,11 +15,11 @@ import { type DryRun, useDryRun } from "../forms/useDryRun.ts"
 import { inPath, mayChange, messageOf } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
+import { RuleState } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { Sql, SqlInput } from "../widgets/Sql.tsx"
 import { type Example, remarkText, Results, Warnings } from "./Results.tsx"
-import { RuleState } from "./RuleState.tsx"
 import { SinkFields, SinkTest, useSink } from "./SinkForm.tsx"
 
 const t = texts.messageRules

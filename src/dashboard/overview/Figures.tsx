@@ -6,7 +6,6 @@ import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { curl } from "../widgets/Copy.tsx"
-import { Curve } from "../widgets/Curve.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Time } from "../widgets/Text.tsx"
 
@@ -68,5 +67,40 @@ export const Figures = () => {
         </Card>
       )}
     </section>
+  )
+}
+
+interface CurveProps {
+  readonly values: ReadonlyArray<number>
+  /** The value at the bottom. By default it is a little below the lowest one. */
+  readonly floor?: number
+  /** The index of the value under the pointer. */
+  readonly pointed?: number | undefined
+  readonly onPoint?: (index: number | undefined) => void
+}
+
+/** A small curve without axes. A table with the same values is always near it, so screen readers skip the curve. */
+const Curve = ({ floor, onPoint, pointed, values }: CurveProps) => {
+  const [lowest, highest] = [Math.min(...values), Math.max(...values)]
+  const bottom = floor ?? lowest - ((highest - lowest) / 4 || 1)
+  const last = Math.max(1, values.length - 1)
+  const points = (values.length === 1 ? [...values, ...values] : values)
+    .map((value, at) => `${at},${(82 - 76 * ((value - bottom) / (highest - bottom) || 0)).toFixed(1)}`).join(" ")
+  return (
+    <svg
+      class="curve"
+      viewBox={`0 0 ${last} 100`}
+      preserveAspectRatio="none"
+      aria-hidden
+      onPointerMove={({ clientX, currentTarget }) => {
+        const { left, width } = currentTarget.getBoundingClientRect()
+        onPoint?.(Math.round((clientX - left) / width * (values.length - 1)))
+      }}
+      onPointerLeave={() => onPoint?.(undefined)}
+    >
+      <polygon points={`0,100 ${points} ${last},100`} />
+      <polyline points={points} />
+      {pointed !== undefined && <polyline points={`${pointed},0 ${pointed},100`} />}
+    </svg>
   )
 }

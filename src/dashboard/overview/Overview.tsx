@@ -1,8 +1,21 @@
 // The first page: the load, what needs attention, and what is set up.
+import type { ComponentChildren } from "preact"
+import type { BridgesList } from "../../manage/bridges/api.ts"
+import type { ListenerStatus } from "../../manage/listeners/api.ts"
+import type { MessageRulesList } from "../../manage/messageRules/api.ts"
+import type { StreamsList } from "../../manage/streams/api.ts"
+import type { UsersPage } from "../../manage/users/api.ts"
+import { AddUser } from "../access/Users.tsx"
+import { mayChange } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
+import { go, type PartName } from "../state/route.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { Icon } from "../widgets/Icon.tsx"
+import { Text } from "../widgets/Text.tsx"
 import { Attention } from "./Attention.tsx"
 import { Figures } from "./Figures.tsx"
 import { FirstStart } from "./FirstStart.tsx"
-import { SetUp } from "./SetUp.tsx"
 
 export const Overview = () => (
   <>
@@ -12,3 +25,62 @@ export const Overview = () => (
     <SetUp />
   </>
 )
+
+const t = texts.setUp
+
+const namesOr = (list: ReadonlyArray<{ readonly name: string }> | undefined, hint: string): string | undefined =>
+  list && (list.map(({ name }) => name).join(", ") || hint)
+
+/** Says in one line each what is set up, and leads to the form for more. */
+const SetUp = () => {
+  const listeners = useLive<ReadonlyArray<ListenerStatus>>("listeners").value?.filter(({ state }) =>
+    state === "running"
+  )
+  const users = useLive<UsersPage>("users?limit=1").value?.total
+  const bridges = useLive<BridgesList>("bridges").value?.bridges
+  const rules = useLive<MessageRulesList>("message-rules").value?.rules
+  const streams = useLive<StreamsList>("streams").value?.streams
+  const lacksTls = listeners?.every(({ type }) => type === "tcp" || type === "ws")
+  const ports = listeners?.map(({ address, port, type }) => `${type} ${port || address}`).join(", ")
+  return (
+    <Card title={t.title}>
+      <ul class="setup">
+        <Line part="access" text={users === undefined ? undefined : t.users(users)}>
+          <AddUser />
+        </Line>
+        <Line part="listeners" text={lacksTls ? `${ports}. ${t.noTls}` : ports}>
+          <Add part="listeners" verb={lacksTls ? t.addTls : texts.listeners.add} />
+        </Line>
+        <Line part="bridges" text={namesOr(bridges, t.bridges)}>
+          <Add part="bridges" verb={texts.bridges.add} />
+        </Line>
+        <Line part="rules" text={namesOr(rules, t.rules)}>
+          <Add part="rules" verb={texts.messageRules.add} />
+        </Line>
+        <Line part="streams" text={namesOr(streams, t.streams)}>
+          <Add part="streams" verb={texts.streams.add} />
+        </Line>
+      </ul>
+    </Card>
+  )
+}
+
+const Line = (
+  { children, part, text = "" }: {
+    readonly part: PartName
+    readonly text: string | undefined
+    readonly children: ComponentChildren
+  }
+) => (
+  <li>
+    <Icon of={part} />
+    <button class="link" onClick={() => go(part)}>{texts.parts[part]}</button>
+    <p class="quiet">
+      <Text of={text} most={160} />
+    </p>
+    {children}
+  </li>
+)
+
+const Add = ({ part, verb }: { readonly part: PartName; readonly verb: string }) =>
+  mayChange() ? <button onClick={() => go(part, undefined, { form: "new" })}>{verb}</button> : null

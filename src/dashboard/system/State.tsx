@@ -1,5 +1,6 @@
 // The state of a bridge, a message rule, a plugin or a member, with its reason and its start.
-import { numberText } from "../format/numbers.ts"
+import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
+import { numberText, spanText } from "../format/numbers.ts"
 import { texts } from "../texts.ts"
 import { Badge, type Tone } from "../widgets/notices.tsx"
 import { Text, Time } from "../widgets/Text.tsx"
@@ -24,6 +25,16 @@ export const State = (
         <Text of={reason} />
       </p>
     )}
+  </>
+)
+
+/** The state of a message rule, with the response of its sink and the time until the next attempt. */
+export const RuleState = (
+  { of: { reason, retry_seconds, sink_answer, state } }: { readonly of: ListedMessageRule }
+) => (
+  <>
+    <State state={state} reason={sink_answer ? `${reason}: ${sink_answer}` : reason} />
+    {retry_seconds !== undefined && <p class="quiet">{texts.messageRules.nextAttempt(spanText(retry_seconds))}</p>}
   </>
 )
 

@@ -1,16 +1,20 @@
 // The panel of the open topic: what one can do with it, and its values.
 import { useState } from "preact/hooks"
+import type { NewMessage, PublishedMessage } from "../../manage/messages/api.ts"
 import type { ListedStream } from "../../manage/streams/api.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { mayChange } from "../state/api.ts"
+import { change } from "../state/live.ts"
 import { goToNew } from "../state/route.ts"
 import { texts } from "../texts.ts"
+import { Check, Field, type Fields, Form } from "../widgets/Form.tsx"
+import { tell } from "../widgets/notices.tsx"
 import { KeepHistory, streamOf } from "./KeepHistory.tsx"
-import { PublishForm } from "./PublishForm.tsx"
-import { useValues } from "./useValues.ts"
+import { useValues, type Value } from "./useValues.ts"
 import { Values } from "./Values.tsx"
 
 const t = texts.values
+const c = texts.columns
 
 interface Props {
   readonly topic: string
@@ -37,5 +41,38 @@ export const TopicPanel = ({ streams, topic }: Props) => {
       <Values topic={topic} followed={followed} stream={stream?.name} />
       {isUnkept && <footer>{t.noStream} {mayChange() ? t.addsStream : t.othersAddStream}</footer>}
     </>
+  )
+}
+
+const publish = async (field: Fields): Promise<void> => {
+  const message: NewMessage = {
+    topic: field("topic"),
+    payload: field("payload"),
+    payload_encoding: field("encoding") === "base64" ? "base64" : "text",
+    qos: field("qos") === "2" ? 2 : field("qos") === "1" ? 1 : 0,
+    retain: field("retain") !== ""
+  }
+  const { receivers }: PublishedMessage = await (await change("POST", "publish", message)).json()
+  tell(receivers === 0 ? t.publish.unheard : t.publish.done)
+}
+
+/** A text field would change a carriage return, and a cut payload is not the same message. */
+const editableText = (value: Value | undefined): string => {
+  if (value === undefined || value.start.length < value.payload_bytes) return ""
+  const { kind, text } = value.content
+  return (kind === "text" || kind === "number" || kind === "json") && !text.includes("\r") ? text : ""
+}
+
+/** Publishes a message from the panel of a topic. The form begins with this topic and its latest text. */
+const PublishForm = ({ latest, topic }: { readonly topic: string; readonly latest: Value | undefined }) => {
+  const [payload] = useState(editableText(latest))
+  return (
+    <Form verb={t.publish.verb} run={publish}>
+      <Field label={c.topic} name="topic" defaultValue={topic} required wide />
+      <Field label={t.publish.payload} name="payload" type="lines" defaultValue={payload} wide />
+      <Field label={t.publish.encoding} name="encoding" options={t.publish.encodings} />
+      <Field label={c.qos} name="qos" options={["0", "1", "2"]} />
+      <Check label={t.publish.retain} name="retain" />
+    </Form>
   )
 }

@@ -13,8 +13,7 @@ import { Table } from "../widgets/Table.tsx"
 import { Name, Text, Time } from "../widgets/Text.tsx"
 import { chart, type ChartedField, chartedFields, isCharted, mostFields, removeFromChart } from "./address.ts"
 import { fieldAt } from "./fields.ts"
-import { unpack } from "./sparkplugContent.ts"
-import { type FollowedValues, loadPayload, type Value } from "./useValues.ts"
+import { type FollowedValues, loadPayload, unpack, type Value } from "./useValues.ts"
 
 const t = texts.values
 const c = texts.columns

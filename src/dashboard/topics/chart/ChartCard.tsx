@@ -1,19 +1,19 @@
 // The chart of the fields that the address names, with its ranges and its legend.
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks"
 import type { ListedStream } from "../../../manage/streams/api.ts"
+import { valueText } from "../../format/numbers.ts"
 import { texts } from "../../texts.ts"
 import { Card } from "../../widgets/Card.tsx"
 import { Alert } from "../../widgets/notices.tsx"
 import { MissingNodes } from "../../widgets/Table.tsx"
-import { Text } from "../../widgets/Text.tsx"
-import { chart, type ChartedField, chooseRange, chosenRange, keyOf } from "../address.ts"
+import { Name, Text, Time } from "../../widgets/Text.tsx"
+import { chart, type ChartedField, chooseRange, chosenRange, keyOf, openTopic, removeFromChart } from "../address.ts"
+import { nameOf } from "../fields.ts"
 import { KeepHistory, streamOf } from "../KeepHistory.tsx"
-import { axesOf, type Curve } from "./Curve.ts"
+import { axesOf, type Axis, type Curve, nearestPoint, type Point } from "./Curve.ts"
 import { LiveCurve, StreamCurve } from "./CurveSource.tsx"
-import { Legend } from "./Legend.tsx"
-import { Plot } from "./Plot.tsx"
+import { Plot, useUPlot } from "./Plot.tsx"
 import { defaultRange, isRange, offeredRanges, rangeOfSpan, type Span, spanOf } from "./ranges.ts"
-import { useUPlot } from "./useUPlot.ts"
 
 const t = texts.chart
 
@@ -95,3 +95,56 @@ const Tools = ({ offered, range }: { readonly offered: ReadonlyArray<string>; re
     <button class="plain" onClick={() => chart([])}>{t.close}</button>
   </>
 )
+
+/** A mean is rounded to about a tenth of the distance from minimum to maximum. */
+const meanText = ({ max, mean, min }: Point): string => {
+  if (min === max) return valueText(min)
+  const step = 10 ** (Math.floor(Math.log10(max - min)) - 1)
+  return valueText(Math.round(mean / step) * step)
+}
+
+interface LegendEntry {
+  readonly field: ChartedField
+  /** Undefined until the broker has responded. */
+  readonly curve: Curve | undefined
+  readonly axis: Axis | undefined
+}
+
+/**
+ * Names the curves of the chart, and shows the value of each under the pointer. Without a pointer it shows the last
+ * one.
+ */
+const Legend = (
+  { of, pointed }: { readonly of: ReadonlyArray<LegendEntry>; readonly pointed: number | undefined }
+) => (
+  <ul class="legend">
+    {of.map(({ axis, curve, field }) => (
+      <li key={keyOf(field)}>
+        <div>
+          <b>
+            <Name of={nameOf(field) || texts.columns.value} />
+          </b>{" "}
+          {axis === "right" && <span class="count">{t.rightAxis}</span>}
+        </div>
+        <button class="plain" aria-label={t.remove} title={t.remove} onClick={() => removeFromChart(field)}>×</button>
+        <button class="link" onClick={() => openTopic(field.topic)}>
+          <Text of={field.topic} most={60} />
+        </button>
+        {curve === undefined
+          ? <p class="quiet" aria-busy>{texts.page.loading}</p>
+          : <Reading of={pointed === undefined ? curve.points.at(-1) : nearestPoint(curve, pointed)} />}
+      </li>
+    ))}
+  </ul>
+)
+
+const Reading = ({ of }: { readonly of: Point | undefined }) =>
+  of === undefined ? <p class="quiet">{t.noValues}</p> : (
+    <p>
+      <strong>{meanText(of)}</strong>{" "}
+      <span class="quiet">
+        {of.min < of.max && `${t.between(valueText(of.min), valueText(of.max))} · `}
+        <Time at={of.time} />
+      </span>
+    </p>
+  )

@@ -1,13 +1,28 @@
 // Draws curves with uPlot. The pointer and the arrow keys choose a time, and dragging chooses a range.
-import { useLayoutEffect, useRef } from "preact/hooks"
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks"
 import type uPlot from "uplot"
+import { valueText } from "../../format/numbers.ts"
+import { messageOf } from "../../state/api.ts"
+import type { Fetched } from "../../state/live.ts"
 import { useShared } from "../../state/Shared.ts"
 import { isDark } from "../../state/theme.ts"
 import { texts } from "../../texts.ts"
 import { type Axis, type Curve, isSwitch } from "./Curve.ts"
-import { plotData, plotOptions } from "./plotOptions.ts"
 import type { Span } from "./ranges.ts"
-import type { UPlot } from "./useUPlot.ts"
+
+type UPlot = typeof uPlot
+
+/** Loads uPlot when the first chart opens, so that the other views do without it. */
+export const useUPlot = (): Fetched<UPlot> => {
+  const [response, setResponse] = useState<Fetched<UPlot>>({})
+  useEffect(() => {
+    import(new URL("dashboard/uplot.js", location.href).href).then(
+      (module: { readonly default: UPlot }) => setResponse({ value: module.default }),
+      (error: unknown) => setResponse({ error: messageOf(error) })
+    )
+  }, [])
+  return response
+}
 
 interface Props {
   readonly library: UPlot
@@ -78,4 +93,129 @@ export const Plot = (props: Props) => {
       onBlur={() => plot.current?.setCursor({ left: -10, top: -10 })}
     />
   )
+}
+
+// --- the options of uPlot --------------------------------------------------------------------------------------------
+// A line for the mean, a band from minimum to maximum, and axes in the page's colours. uPlot gets no text of clients.
+// It draws only numbers and times, on a canvas.
+
+const dates = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat(undefined, options)
+const [seconds, minutes] = [dates({ timeStyle: "medium" }), dates({ timeStyle: "short" })]
+const days = dates({ month: "short", day: "numeric" })
+
+const timeLabel = (millis: number, step: number): string => {
+  const isMidnight = new Date(millis).setHours(0, 0, 0, 0) === millis
+  return (isMidnight ? days : step < 60_000 ? seconds : minutes).format(millis)
+}
+
+/** uPlot finds no labels for larger numbers. A curve that has them leaves the chart. */
+const largest = 1e30
+
+/** Switches beside other curves get this part of the height, at the bottom. */
+const switchShare = 0.16
+
+/** `free` is the part of the height that stays empty below the curves. */
+const withMargin = (free: number): uPlot.Range.Function => (_, lowest: number | null, highest: number | null) => {
+  if (lowest === null || highest === null) return [0, 1]
+  const [min = 0, max = 0] = [lowest, highest].map((value) => Math.max(-largest, Math.min(largest, value)))
+  const margin = Math.max((max - min) / 12, Math.abs(max) * (min === max ? 0.02 : 1e-9)) || 1
+  return [max + margin - (max - min + 2 * margin) / (1 - free), max + margin]
+}
+
+/** Each curve has three series: mean, maximum and minimum. The first list has the times. */
+const plotData = (library: UPlot, curves: ReadonlyArray<Curve>): uPlot.AlignedData =>
+  library.join(curves.map(({ points }) => [
+    points.map(({ time }) => time),
+    ...(["mean", "max", "min"] as const).map((name) => points.map((point) => point[name]))
+  ]))
+
+interface PlotSettings {
+  readonly library: UPlot
+  /** The colours and the font come from the style of this element. */
+  readonly element: HTMLElement
+  readonly curves: ReadonlyArray<Curve>
+  readonly axes: ReadonlyArray<Axis>
+  readonly span: () => Span
+}
+
+const plotOptions = ({ axes, curves, element, library, span }: PlotSettings): uPlot.Options => {
+  const style = getComputedStyle(element)
+  const colour = (name: string) => style.getPropertyValue(`--${name}`)
+  const grid = { stroke: colour("line"), width: 1 }
+  const labels = { stroke: colour("quiet"), font: `12px ${style.fontFamily}`, ticks: { show: false }, gap: 8 }
+  const onlySwitches = !axes.includes("switch") && curves.some(isSwitch)
+  const free = axes.includes("switch") ? switchShare : 0
+
+  const numberAxis = (scale: Axis): uPlot.Axis => {
+    const [only, ...others] = axes.flatMap((axis, at) => axis === scale ? [at] : [])
+    const hasOwnColour = axes.includes("right") && others.length === 0
+    return {
+      ...labels,
+      ...(hasOwnColour && { stroke: colour(`curve-${only}`) }),
+      ...(onlySwitches && { splits: [0, 1] }),
+      scale,
+      side: scale === "left" ? 3 : 1,
+      grid: { ...grid, show: scale === "left" },
+      space: 30,
+      filter: (plot, values) => {
+        const { max = 0, min = 0 } = plot.scales[scale] ?? {}
+        return values.map((value) => value < min + (max - min) * free ? null : value)
+      },
+      values: (_, values: ReadonlyArray<number | null>) =>
+        values.map((value) => value === null ? "" : valueText(value)),
+      size: (_, texts: ReadonlyArray<string> | null) =>
+        14 + 7 * Math.max(1, ...texts?.map(({ length }) => length) ?? [])
+    }
+  }
+
+  const seriesOf = (curve: Curve, at: number): Array<uPlot.Series> => {
+    const stroke = colour(`curve-${at}`)
+    const paths = isSwitch(curve) ? library.paths.stepped?.({ align: 1 }) : undefined
+    const shared = { scale: axes[at] ?? "left", ...(paths && { paths }) }
+    const edge = { ...shared, width: 0, points: { show: false } }
+    return [
+      {
+        ...shared,
+        ...(paths && { fill: `${stroke}30`, fillTo: 0 }),
+        stroke,
+        width: 1.75,
+        points: { size: 5, fill: stroke }
+      },
+      edge,
+      edge
+    ]
+  }
+
+  return {
+    width: element.clientWidth,
+    height: element.clientHeight,
+    ms: 1,
+    padding: [8, axes.includes("right") ? 0 : 20, 0, 0],
+    legend: { show: false },
+    cursor: {
+      y: false,
+      drag: { x: true, setScale: false, dist: 8 },
+      hover: { prox: () => null },
+      points: { size: (_, series) => series % 3 === 1 ? 8 : 0 }
+    },
+    scales: {
+      x: { range: () => [...span()] },
+      left: { range: withMargin(free) },
+      right: { range: withMargin(free) },
+      switch: { range: [-0.1, 1.3 / switchShare] }
+    },
+    axes: [
+      {
+        ...labels,
+        grid,
+        size: 30,
+        space: 88,
+        values: (_plot, times, _axis, _space, step) => times.map((time) => timeLabel(time, step))
+      },
+      numberAxis("left"),
+      ...axes.includes("right") ? [numberAxis("right")] : []
+    ],
+    series: [{}, ...curves.flatMap(seriesOf)],
+    bands: curves.map((_, at) => ({ series: [3 * at + 2, 3 * at + 3], fill: `${colour(`curve-${at}`)}30` }))
+  }
 }
