@@ -72,7 +72,7 @@ const readsOwnJson = [
   "store/Loss.ts",
   "store/postgres/MemberStores.ts",
   "store/postgres/cluster/PgOwnerTable.ts",
-  "messageRules/storedJson.ts",
+  "messageRules/Envelope.ts",
   "publish/storedSubject.ts",
   "store/records/ownerInRow.ts",
   "store/transfer/lines.ts",

@@ -4,9 +4,8 @@
 import { Buffer } from "node:buffer"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import type { Journal } from "../store/Journal.ts"
-import { type Envelope, envelopeOf, storedForm } from "./Envelope.ts"
+import { type Envelope, envelopeOf, storedForm, storedJson, storedRecord } from "./Envelope.ts"
 import { textOf } from "./sql/Value.ts"
-import { storedJson, storedRecord } from "./storedJson.ts"
 
 export const deadLetterKind = "set aside"
 

@@ -5,9 +5,10 @@ import { createHash } from "node:crypto"
 import type { WithPayload } from "../mqtt/hashPayload.ts"
 import { Message } from "../mqtt/Message.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
-import { hasBytes, withSequences } from "./bytesIn.ts"
-import { isList, isMap, textOf, type Value, type ValueMap } from "./sql/Value.ts"
-import { storedJson, storedRecord } from "./storedJson.ts"
+import { lazyOf } from "../platform/json/LazyJson.ts"
+import { JsonError, readJson, readLazily } from "../platform/json/readJson.ts"
+import { isOrdinary, writeJson } from "../platform/json/writeJson.ts"
+import { bytesOf, isList, isMap, newMap, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Envelope {
   /** Stays the same if the result is written again, so the target can remove duplicates. */
@@ -101,4 +102,63 @@ export const envelopeOf = (value: Value): Envelope | undefined => {
     fields: isEncoded ? decoded(fields, bytes) : fields,
     hasBytes: isEncoded
   }
+}
+
+// --- bytes within a result -------------------------------------------------------------------------------------------
+
+export const hasBytes = (value: Value | undefined): boolean => {
+  if (typeof value !== "object" || value === null || lazyOf(value) !== undefined) return false
+  if (isList(value)) return value.some(hasBytes)
+  if (!isMap(value)) return value instanceof Uint8Array
+  for (const name in value) if (hasBytes(value[name])) return true
+  return false
+}
+
+type Replace = (sequence: string | Uint8Array) => Value
+
+const replaced = (value: Value, replace: Replace): Value => {
+  if (typeof value === "string" || value instanceof Uint8Array) return replace(value)
+  if (isList(value)) return value.map((one) => replaced(one, replace))
+  return isMap(value) ? withSequences(value, replace) : value
+}
+
+/** Returns a copy in which each text and all bytes are replaced, in the order in which JSON writes them. */
+const withSequences = (fields: ValueMap, replace: Replace): ValueMap => {
+  const copy = newMap()
+  for (const [name, value] of Object.entries(fields)) copy[name] = replaced(value, replace)
+  return copy
+}
+
+/** Returns a copy in which bytes that are not UTF-8 are in base64. */
+export const withBase64 = (fields: ValueMap): ValueMap => withSequences(fields, textOf)
+
+// --- the stored JSON -------------------------------------------------------------------------------------------------
+// Most results have only values that the runtime's own JSON keeps, which is fastest. The others begin with a mark. A
+// broker that does not know the mark still reads them as JSON.
+
+const mark = `{"exact":true,`
+
+/** A rule can nest a payload more deeply than it came. */
+const deepest = 2_000
+/** A longer result may have thousands of parts that its sink only writes again. */
+const longestEager = 400
+
+export const storedJson = (record: ValueMap): string =>
+  isOrdinary(record) ? JSON.stringify(record) : writeJson({ exact: true, ...record })
+
+const parsed = (text: string): Value | JsonError => {
+  if (text.startsWith(mark)) return (text.length > longestEager ? readLazily : readJson)(text, deepest)
+  try {
+    return JSON.parse(text) as Value
+  } catch {
+    return null
+  }
+}
+
+/** Reads bytes[start..end). Returns undefined if they are damaged. */
+export const storedRecord = (bytes: Uint8Array, start = 0, end = bytes.length): ValueMap | undefined => {
+  const text = bytesOf(bytes).toString("utf8", start, end)
+  // A view of a small buffer is expensive, and bytes that are not UTF-8 always leave this character.
+  const value = !text.includes("\ufffd") || isUtf8(bytes.subarray(start, end)) ? parsed(text) : null
+  return !(value instanceof JsonError) && isMap(value) ? value : undefined
 }

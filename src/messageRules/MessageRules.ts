@@ -9,32 +9,30 @@ import { type ConnectionServices, zonedConnectionServices } from "../connection/
 import { openSession } from "../consumer/SessionOpener.ts"
 import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
+import { birthFiltersOf } from "../mqtt/sparkplug/sparkplugTopic.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
 import type { Sessions } from "../session/Sessions.ts"
-import { birthFilters } from "./birthFilters.ts"
 import { type MessageRuleInvalid, openWriter, readRule, readTemplates } from "./checkRules.ts"
 import { deadLetterKind, DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
-import { encodingBytes } from "./encodingBytes.ts"
-import { sealed } from "./Envelope.ts"
-import { type EventName, eventOf, isEventSource } from "./eventSources.ts"
+import { type Envelope, sealed, withBase64 } from "./Envelope.ts"
 import { republishing } from "./republish.ts"
 import { ResultWriter, type RunWrite } from "./ResultWriter.ts"
 import { RuleEvents } from "./RuleEvents.ts"
 import { RuleNotices } from "./RuleNotices.ts"
 import { retiredMillis, RuleReaders } from "./RuleReaders.ts"
 import { RuleRunner } from "./RuleRunner.ts"
-import type { RuleSession } from "./RuleSession.ts"
-import type { RuleSessions } from "./RuleSessions.ts"
-import type { RuleStatus } from "./RuleStatus.ts"
-import { type RuleHealth, RuleStatuses } from "./RuleStatuses.ts"
+import type { RuleSession, RuleSessions } from "./RuleSession.ts"
+import { type RuleHealth, type RuleStatus, RuleStatuses } from "./RuleStatus.ts"
 import { newMessageId, RunningRule } from "./RunningRule.ts"
 import type { Writer } from "./Sink.ts"
-import { JsonMemo } from "./sql/JsonMemo.ts"
-import { topicFiltersOf } from "./topicSources.ts"
+import { type EventName, eventOf, isEventSource, topicFiltersOf } from "./sources.ts"
+import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
+import type { ParsedRule } from "./sql/parseRule.ts"
+import { JsonMemo } from "./sql/Scope.ts"
 
 interface MessageRulesParts {
   readonly services: ConnectionServices
@@ -86,6 +84,26 @@ const isSame = (active: Active, one: MessageRuleSettings, sink: SinkSettings | u
 const reportDamaged = ({ log, zoneDrops }: ConnectionServices, rule: string, bytes: number): void => {
   countDrop(zoneDrops.of(ruleZone(rule)), "damaged")
   log.about(rule, "warning", "message rule: a stored result is damaged and is dropped", { rule, bytes })
+}
+
+/** Finds the births of Sparkplug B that a message rule needs. */
+const birthFilters = ({ calledFunctions, sources }: ParsedRule): ReadonlyArray<string> =>
+  calledFunctions.some((name) => Object.hasOwn(sparkplugFunctions, name))
+    ? topicFiltersOf(sources, []).flatMap(birthFiltersOf)
+    : []
+
+/**
+ * Applies the key `bytes` of a message rule to the results on their way to a sink. The stored results keep their bytes,
+ * so a changed key also applies to results that wait or were dead-lettered.
+ */
+const encodingBytes = (writer: Writer, { bytes, sink }: MessageRuleSettings, notices: RuleNotices): Writer => {
+  if (bytes === "raw" || (bytes === "auto" && sink === "")) return writer
+  const encoded = (result: Envelope): Envelope => {
+    if (result.hasBytes !== true) return result
+    if (bytes === "auto") notices.encoded(`Set bytes = "raw" to keep them, or bytes = "base64" to end this warning`)
+    return { ...result, fields: withBase64(result.fields), hasBytes: false }
+  }
+  return { ...writer, write: (results) => writer.write(results.map(encoded)) }
 }
 
 export class MessageRules implements Extension {

@@ -6,7 +6,7 @@
 import { Effect, type Fiber } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
 import { fnv1a } from "../std/hash.ts"
-import type { Taken } from "./ResultReader.ts"
+import type { Taken } from "./RuleReaders.ts"
 import { failureOfDefect, fullReason, type Refusal, SinkFailed, type Writer } from "./Sink.ts"
 
 export interface WriterOwner {

@@ -3,8 +3,8 @@
 import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.ts"
 import type { EventFollower, FollowedClientInfo } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"
-import type { EventName } from "./eventSources.ts"
 import { connectFields } from "./MessageColumns.ts"
+import type { EventName } from "./sources.ts"
 import { type Columns, columnsOf } from "./sql/Scope.ts"
 import { type Value, type ValueMap } from "./sql/Value.ts"
 

@@ -10,9 +10,8 @@ import type { MessagePreparer } from "../publish/MessageHooks.ts"
 import { MessageColumns } from "./MessageColumns.ts"
 import { RuleSession } from "./RuleSession.ts"
 import { newMessageId, type Outcome, type RunningRule } from "./RunningRule.ts"
-import { JsonMemo } from "./sql/JsonMemo.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
-import type { Columns } from "./sql/Scope.ts"
+import { type Columns, JsonMemo } from "./sql/Scope.ts"
 
 /** All rules share the fields of a message, and its parsed payload. */
 interface Reading {

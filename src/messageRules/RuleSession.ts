@@ -6,6 +6,7 @@ import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscriber.ts"
 import { ExchangeState, type InflightEntry } from "../session/outgoing/InflightWindow.ts"
 import { Session, type SessionRegistry } from "../session/Session.ts"
+import type { Sessions } from "../session/Sessions.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
 
 /** The results of a session's rule for one message. */
@@ -117,5 +118,38 @@ export class RuleSession extends Session {
   /** Without this, a session in memory would end when another reader takes it over. That reader sets its expiry again. */
   outliveReader(): void {
     this.expiryMillis = Math.max(1, this.expiryMillis)
+  }
+}
+
+/**
+ * Makes the sessions of message rules on this node, and keeps a list of them. Every node has this, even one without
+ * rules: its store or another node may bring such a session, and a reload may bring its rule later.
+ */
+export class RuleSessions {
+  /** The message rules set this when they are loaded. */
+  resultsOf: ResultsOf = () => []
+  private readonly sessions: Sessions
+  private readonly made = new Map<string, RuleSession>()
+
+  /** Call this before sessions are restored. */
+  constructor(sessions: Sessions) {
+    this.sessions = sessions
+    sessions.services.pendingEnds.rules = () => this.all().map((session) => (done) => session.awaitEvents(done))
+    sessions.makers.set("rule", (clientId, services, registry) => {
+      const session = new RuleSession(clientId, services, registry, (own, message) => this.resultsOf(own, message))
+      this.made.set(clientId, session)
+      return session
+    })
+  }
+
+  /** Also returns undefined while the session moves to another node. */
+  get(clientId: string): RuleSession | undefined {
+    const session = this.sessions.get(clientId)
+    return session instanceof RuleSession ? session : undefined
+  }
+
+  all(): ReadonlyArray<RuleSession> {
+    for (const [clientId, { isFinished }] of this.made) if (isFinished) this.made.delete(clientId)
+    return [...this.made.keys()].flatMap((clientId) => this.get(clientId) ?? [])
   }
 }

@@ -7,13 +7,12 @@ import { atOnce, type Work } from "../otp/inSlices.ts"
 import { labelOf, sealed } from "./Envelope.ts"
 import type { MessageLabel, RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
+import { sourceTest } from "./sources.ts"
 import { RuleLimit } from "./sql/Budget.ts"
-import type { JsonMemo } from "./sql/JsonMemo.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
-import { type Columns, messageSize, type Scope } from "./sql/Scope.ts"
+import { type Columns, type JsonMemo, messageSize, type Scope } from "./sql/Scope.ts"
 import { jsonOf, partOf, textOf, type ValueMap } from "./sql/Value.ts"
 import type { Template } from "./template.ts"
-import { sourceTest } from "./topicSources.ts"
 
 export interface RuleTally {
   /** The number of results. */

@@ -3,13 +3,12 @@
 // it starts a rule.
 import { Data, Effect } from "effect"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
-import { eventError } from "./eventSources.ts"
 import { openSink } from "./openSink.ts"
 import { ruleWarnings } from "./ruleWarnings.ts"
 import type { SinkHost } from "./Sink.ts"
+import { bridgeError, eventError } from "./sources.ts"
 import { parseRule } from "./sql/parseRule.ts"
 import { type Parsed, parseTemplate, type Template } from "./template.ts"
-import { bridgeError } from "./topicSources.ts"
 
 /** The rule cannot start. `message` begins with the key of the setting. */
 export class MessageRuleInvalid extends Data.TaggedError("MessageRuleInvalid")<{

@@ -1,6 +1,7 @@
 // Publishes the results of a message rule again, under another topic. Each message counts how many rules it has passed.
 // So rules that feed each other cannot loop for ever.
 import { Effect } from "effect"
+import type { MessageRuleSettings } from "../config/Settings.ts"
 import { originWithOwner } from "../ledger/messageOwner.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
@@ -8,13 +9,11 @@ import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import { excessOf, type MessageLimits } from "../publish/messageLimits.ts"
 import { type AcknowledgedParts, publishAcknowledged } from "../publish/publishAcknowledged.ts"
 import type { PublishQueue } from "../publish/PublishQueue.ts"
-import type { MessageRuleSettings } from "../config/Settings.ts"
-import { hasBytes } from "./bytesIn.ts"
 import type { RepublishTemplates } from "./checkRules.ts"
-import { type Envelope, templateFields } from "./Envelope.ts"
+import { type Envelope, hasBytes, templateFields } from "./Envelope.ts"
+import type { RuleNotices } from "./RuleNotices.ts"
 import { SinkFailed, type Writer } from "./Sink.ts"
 import { bytesOf, jsonOf, textOf, type Value, type ValueMap } from "./sql/Value.ts"
-import type { RuleNotices } from "./RuleNotices.ts"
 import { filled, filledBytes, isJsonTemplate, type Template, valueAt } from "./template.ts"
 
 /** Limit of rules that may publish a message one after the other. */

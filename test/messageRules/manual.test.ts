@@ -4,7 +4,7 @@ import { Result } from "effect"
 import { readFileSync } from "node:fs"
 import { decodeSettings } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
-import { eventNames } from "../../src/messageRules/eventSources.ts"
+import { eventNames } from "../../src/messageRules/sources.ts"
 import { parseRule } from "../../src/messageRules/sql/parseRule.ts"
 
 const manual = readFileSync("docs/rules.md", "utf8")

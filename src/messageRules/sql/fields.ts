@@ -1,6 +1,6 @@
 // The fields that each source after FROM has, and their types. The checks of message rules use this table, and a test
 // compares it with real messages and events. Pure.
-import { type EventName, eventNames, eventOf, isEventSource } from "../eventSources.ts"
+import { type EventName, eventNames, eventOf, isEventSource } from "../sources.ts"
 
 export type Kind = "number" | "text" | "boolean" | "list" | "map" | "any"
 

@@ -1,13 +1,21 @@
 // Writes a value as the parameter that a column of MySQL or MariaDB gives back unchanged, or throws Unfit. Even in
 // strict mode these servers round numbers and cut times without an error. Pure.
+import { exactNumber, safeDigits } from "../../../platform/json/Json.ts"
 import { bigintOf } from "../../sql/numbers.ts"
 import type { Value } from "../../sql/Value.ts"
-import { asDouble, asFloat, asNumber, withScale } from "../exactNumbers.ts"
+import {
+  asBytes,
+  asDouble,
+  asFloat,
+  asNumber,
+  asText,
+  asTime,
+  withBytes,
+  withCharacters,
+  withoutSpaceAtEnd,
+  withScale
+} from "../exactValues.ts"
 import { Unfit } from "../writeFitting.ts"
-import { asBytes, asText, withBytes, withCharacters, withoutSpaceAtEnd } from "./exactTexts.ts"
-import { asTime } from "./exactTimes.ts"
-import { asJson, type JsonParameter } from "./mysqlJson.ts"
-import { asClock, type Instant, inUtc, type LocalTime, withoutZone } from "./mysqlTimes.ts"
 
 export type Parameter = string | Buffer | Instant | LocalTime | JsonParameter
 
@@ -135,4 +143,83 @@ export const mysqlWriter = (type: string): Write => {
       return name.endsWith("text") ? (value) => withBytes(asText(value), most) : anyColumn
     }
   }
+}
+
+// --- times -----------------------------------------------------------------------------------------------------------
+// No column gets a text with a time zone. Both servers refuse "Z", MariaDB refuses an offset, and MySQL converts it to
+// the zone of the session, even for a DATETIME.
+
+/** A time with a zone, for a TIMESTAMP. Its text depends on the zone of the session. */
+interface Instant {
+  readonly kind: "instant"
+  /** In UTC, without the zone. */
+  readonly value: string
+}
+
+/** A time without a zone, for a TIMESTAMP. It counts in the zone of the server. */
+interface LocalTime {
+  readonly kind: "local"
+  readonly value: string
+}
+
+const withZone =
+  /^(\d{4})-?(\d\d)-?(\d\d)[T ](\d\d):?(\d\d)(?::?(\d\d)(?:[.,](\d+))?)? ?(?:z|utc|gmt|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?)$/i
+
+/** `time` is as "2025-03-01T08:00:00.123456". */
+export const addMinutes = (time: string, minutes: number): string =>
+  new Date(Date.parse(`${time.slice(0, 19)}Z`) + minutes * 60_000).toISOString().slice(0, -5) + time.slice(19)
+
+/** Converts a time of ISO 8601 with a zone. Returns undefined for any other text. */
+export const inUtc = (text: string): string | undefined => {
+  const [, year, month, day, hour, minute, second = "00", fraction = "0", sign, hours = 0, minutes = 0] =
+    withZone.exec(text) ?? []
+  if (year === undefined) return undefined
+  const time = `${year}-${month}-${day}T${hour}:${minute}:${second}`
+  // JavaScript reads 30 February as a day in March.
+  if (Number.isNaN(Date.parse(`${time}Z`)) || addMinutes(time, 0) !== time) throw new Unfit("the time does not exist")
+  const offset = (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes))
+  return addMinutes(`${time}.${fraction.slice(0, 9)}`, -offset)
+}
+
+/** For a text that has passed `asTime`, and that `inUtc` does not know. */
+const withoutZone = (text: string): string => {
+  if (/^\d{4}[\d/.T ,_-]*(?::[\d:.]+)?$/i.test(text)) return text
+  throw new Unfit("the time is not written like 2025-03-01 08:00:00 or 2025-03-01T08:00:00Z")
+}
+
+/** For a text that has passed `asTime`, so its zone can only be UTC. */
+const asClock = (text: string): string => {
+  const [, clock] = /^(-?\d[\d:.]+) ?(?:z|utc|gmt|[+-][0:]+)?$/i.exec(text) ?? []
+  if (clock === undefined) throw new Unfit("the time is not written like 08:00:00")
+  return clock
+}
+
+// --- JSON ------------------------------------------------------------------------------------------------------------
+// Checks a value for the type json of MySQL, which stores each number as an integer or a float of 64 bits, and rounds
+// without a warning. MariaDB stores JSON as a text.
+
+interface JsonParameter {
+  readonly kind: "json"
+  readonly value: string
+  /** A float holds these numbers, but MySQL 8 reads some of them with an error in the last digit. */
+  readonly longFloats: ReadonlyArray<string>
+}
+
+const token = /\\.|"|-?\d+(?:\.\d+)?(?:e[+-]?\d+)?/gi
+
+/** The server checks the syntax. */
+const asJson = (given: Value): JsonParameter => {
+  const value = asText(given)
+  // The server would ignore all that follows.
+  if (value.includes("\0")) throw new Unfit("the value is not JSON")
+  const longFloats: Array<string> = []
+  let isInText = false
+  for (const [found] of value.matchAll(token)) {
+    if (found === `"`) isInText = !isInText
+    if (isInText || found.startsWith("\\") || (found.length <= safeDigits && !/e/i.test(found))) continue
+    if (/^-?\d{1,20}$/.test(found) && BigInt(found) >= -(2n ** 63n) && BigInt(found) < 2n ** 64n) continue
+    asDouble(exactNumber(found))
+    longFloats.push(found)
+  }
+  return { kind: "json", value, longFloats }
 }

@@ -1,10 +1,21 @@
 // Writes a value as the text that a type of PostgreSQL reads back unchanged, or throws Unfit. Types that are not named
 // here either keep a value or refuse it themselves. Pure.
 import { isList, isMap, jsonOf, type Value } from "../../sql/Value.ts"
-import { asDouble, asFloat, asNumber, withScale } from "../exactNumbers.ts"
+import {
+  asBytes,
+  asDouble,
+  asFloat,
+  asNumber,
+  asText,
+  asTime,
+  charactersIn,
+  checkFraction,
+  withBytes,
+  withCharacters,
+  withoutSpaceAtEnd,
+  withScale
+} from "../exactValues.ts"
 import { Unfit } from "../writeFitting.ts"
-import { asBytes, asText, charactersIn, withBytes, withCharacters, withoutSpaceAtEnd } from "./exactTexts.ts"
-import { asTime, checkFraction } from "./exactTimes.ts"
 
 /** A domain counts as its base type. */
 export interface PostgresType {

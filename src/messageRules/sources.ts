@@ -1,10 +1,9 @@
-// The message sources that a message rule can name after FROM. A source is a topic filter, or "$bridges/mqtt:NAME" for
-// the incoming messages of a bridge. Pure.
+// The sources that a message rule can name after FROM: a topic filter, "$bridges/mqtt:NAME" for the incoming messages
+// of a bridge, or an event such as "$events/client_connected". Pure.
 import { isOfBridge } from "../config/bridgeNames.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { matches } from "../mqtt/Topic.ts"
-import { isEventSource } from "./eventSources.ts"
 
 /** The name of the bridge. Undefined: the source is a topic filter or an event. */
 export const bridgeOf = (source: string): string | undefined => /^\$bridges\/(?:mqtt:)?(.*)$/s.exec(source)?.[1]
@@ -41,4 +40,36 @@ export const sourceTest = (sources: ReadonlyArray<string>): (message: Message) =
   if (bridges.length === 0) return () => true
   return ({ publisher, topic }) =>
     bridges.some((bridge) => isOfBridge(publisher, bridge)) || filters.some((filter) => matches(filter, topic))
+}
+
+// --- events ----------------------------------------------------------------------------------------------------------
+// EMQX has two spellings for them.
+
+export const eventNames = [
+  "client_connected",
+  "client_disconnected",
+  "session_subscribed",
+  "session_unsubscribed",
+  "message_delivered",
+  "message_acked",
+  "message_dropped",
+  "delivery_dropped"
+] as const
+export type EventName = (typeof eventNames)[number]
+
+const prefix = "$events/"
+
+export const isEventSource = (source: string): boolean => source.startsWith(prefix)
+
+/** Returns an error message if one of the sources is an event that does not exist. */
+export const eventError = (sources: ReadonlyArray<string>): string | undefined => {
+  const unknown = sources.find((source) => isEventSource(source) && eventOf(source) === undefined)
+  if (unknown === undefined) return undefined
+  return `there is no event ${unknown}, only ${eventNames.map((name) => `${prefix}${name}`).join(", ")}`
+}
+
+/** Undefined: there is no such event. */
+export const eventOf = (source: string): EventName | undefined => {
+  const name = source.slice(prefix.length).replace("message/delivery", "delivery").replace("/", "_")
+  return eventNames.find((one) => one === name)
 }
