@@ -2,6 +2,7 @@
 // for the other engines.
 // Invariant: a message exists exactly as long as a delivery refers to it.
 import { Effect } from "effect"
+import { ascending, sumOf } from "../std/collections.ts"
 import { compareText } from "../std/SortedMap.ts"
 import {
   type Changes,
@@ -37,18 +38,18 @@ class MemoryEngine implements Engine {
 
   readSessions(after: number, limit: number) {
     return Effect.sync(() =>
-      ascending(this.sessions, after).slice(0, limit).map(([, held]) => ({
+      rowsAfter(this.sessions, after).slice(0, limit).map(([, held]) => ({
         row: held.row,
-        subscriptions: ascending(held.subscriptions, "").map(([, row]) => row),
-        awaitingPubrel: ascending(held.awaitingPubrel, 0).map(([packetIdentifier, since]) => ({
+        subscriptions: rowsAfter(held.subscriptions, "").map(([, row]) => row),
+        awaitingPubrel: rowsAfter(held.awaitingPubrel, 0).map(([packetIdentifier, since]) => ({
           packetIdentifier,
           since
         })),
         owed: held.deliveries.size,
-        owedBytes: [...held.deliveries.values()].reduce((sum, row) => {
+        owedBytes: sumOf(held.deliveries.values(), (row) => {
           const stored = this.messages.get(row.message)?.row
-          return stored === undefined ? sum : sum + deliveryBytes({ ...row, stored })
-        }, 0),
+          return stored === undefined ? 0 : deliveryBytes({ ...row, stored })
+        }),
         lastSequence: Math.max(0, ...held.deliveries.keys())
       }))
     )
@@ -56,7 +57,7 @@ class MemoryEngine implements Engine {
 
   readDeliveries(session: number, after: number, limit: number) {
     return Effect.sync(() =>
-      ascending(this.sessions.get(session)?.deliveries ?? new Map<number, DeliveryRow>(), after)
+      rowsAfter(this.sessions.get(session)?.deliveries ?? new Map<number, DeliveryRow>(), after)
         .slice(0, limit)
         .flatMap(([, row]) => {
           const stored = this.messages.get(row.message)?.row
@@ -74,7 +75,7 @@ class MemoryEngine implements Engine {
 
   readRetained(after: string, limit: number) {
     return Effect.sync(() =>
-      ascending(this.retained, after).slice(0, limit).map(([topic, message]) => ({ topic, message }))
+      rowsAfter(this.retained, after).slice(0, limit).map(([topic, message]) => ({ topic, message }))
     )
   }
 
@@ -91,26 +92,15 @@ class MemoryEngine implements Engine {
 
   readonly tidy = Effect.succeed(false)
 
-  readonly stats = Effect.sync(() => {
-    let subscriptions = 0
-    let deliveries = 0
-    for (const held of this.sessions.values()) {
-      subscriptions += held.subscriptions.size
-      deliveries += held.deliveries.size
-    }
-    let records = 0
-    for (const rows of this.records.values()) records += rows.size
-    const { messages, retained, sessions } = this
-    return {
-      sessions: sessions.size,
-      subscriptions,
-      messages: messages.size,
-      deliveries,
-      retained: retained.size,
-      records,
-      bytes: 0
-    }
-  })
+  readonly stats = Effect.sync(() => ({
+    sessions: this.sessions.size,
+    subscriptions: sumOf(this.sessions.values(), (held) => held.subscriptions.size),
+    messages: this.messages.size,
+    deliveries: sumOf(this.sessions.values(), (held) => held.deliveries.size),
+    retained: this.retained.size,
+    records: sumOf(this.records.values(), (rows) => rows.size),
+    bytes: 0
+  }))
 
   private apply(changes: Changes): void {
     for (const session of changes.sessionsEnded) {
@@ -187,7 +177,7 @@ class MemoryEngine implements Engine {
   }
 }
 
-const ascending = <Key extends number | string, Value>(rows: ReadonlyMap<Key, Value>, after: Key) =>
-  [...rows].filter(([key]) => key > after).sort(([a], [b]) => a < b ? -1 : 1)
+const rowsAfter = <Key extends number | string, Value>(rows: ReadonlyMap<Key, Value>, after: Key) =>
+  [...rows].filter(([key]) => key > after).sort(([a], [b]) => ascending(a, b))
 
 export const openMemory: OpenEngine = Effect.sync(() => new MemoryEngine())

@@ -3,6 +3,7 @@
 // Invariant: every request gets a response. A failed page is read again and does not block others. An unreadable
 // delivery is skipped and logged, so no session waits for ever.
 import { Effect } from "effect"
+import { backoffMillis } from "../std/backoff.ts"
 import { type DeliveryPage, type Engine, mayPass, type PageWanted, type StoreFailure, storeFailure } from "./Engine.ts"
 import { readAround } from "./readAround.ts"
 
@@ -73,7 +74,7 @@ export class StoreReads {
 }
 
 export interface ReadingOptions {
-  /** The first pause after a failure. Each further pause is twice as long, up to half a minute. */
+  /** The back-off after a first failure. It doubles with each further one, up to half a minute. */
   readonly retryMillis: number
   readonly onFailure: (failure: StoreFailure, wanted: DeliveriesWanted) => void
   /** Called when a delivery cannot be read. Its session continues without it. */
@@ -83,7 +84,7 @@ export interface ReadingOptions {
 const readsAtATime = 4
 /** If many sessions wait, one read serves up to this number of them. */
 const sessionsInARead = 128
-const longestPauseMillis = 30_000
+const maxBackoffMillis = 30_000
 /** After this number of lasting failures a page is read row by row. */
 const failuresOfARow = 3
 
@@ -99,8 +100,8 @@ export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptio
   const again = (asked: Asked, failure: StoreFailure) => {
     onFailure(failure, asked.wanted)
     asked.failures = mayPass(failure) ? Math.min(asked.failures + 1, failuresOfARow - 1) : asked.failures + 1
-    const pause = Math.min(retryMillis * 2 ** (asked.failures - 1), longestPauseMillis)
-    return Effect.forkChild(Effect.andThen(Effect.sleep(pause), Effect.sync(() => reads.offer(asked))))
+    const backoff = backoffMillis(retryMillis, maxBackoffMillis, asked.failures - 1)
+    return Effect.forkChild(Effect.andThen(Effect.sleep(backoff), Effect.sync(() => reads.offer(asked))))
   }
   const readAlone = (asked: Asked) =>
     Effect.matchEffect(page(asked), {

@@ -9,7 +9,7 @@ import { timed } from "../metrics/timed.ts"
 import type { Journal } from "./Journal.ts"
 
 export interface WritingOptions {
-  /** The pause between two attempts while the store counts as down. */
+  /** The back-off while the store counts as down. */
   readonly retryMillis: number
   /** Gets the time of each attempt. */
   readonly times?: Histogram
@@ -24,7 +24,7 @@ export interface WritingOptions {
  */
 const failuresOfAPart = 3
 
-/** The pause between two attempts while clients wait for the store. */
+/** The back-off while clients wait for the store. */
 const quickRetryMillis = 100
 
 /** Never ends. */

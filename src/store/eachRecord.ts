@@ -1,6 +1,7 @@
 // Reads all records of one kind, page by page, in the order of their keys.
 // Invariant: only an empty page is the end, because damaged rows are missing in a page.
 import { Effect } from "effect"
+import { sumOf } from "../std/collections.ts"
 import type { Engine, RecordRow, StoreFailure } from "./Engine.ts"
 
 const recordsPerPage = 1_000
@@ -17,7 +18,7 @@ export const eachRecordPage = Effect.fnUntraced(function* <E>(
     const last = page.at(-1)
     if (last === undefined) return
     after = last.key
-    const bytes = page.reduce((sum, { value }) => sum + value.length, 1)
+    const bytes = 1 + sumOf(page, ({ value }) => value.length)
     limit = Math.max(1, Math.min(recordsPerPage, limit * 4, Math.floor(limit * pageBytes / bytes)))
     yield* take(page)
   }

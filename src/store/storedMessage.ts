@@ -7,6 +7,7 @@ import { markApart } from "../mqtt/markApart.ts"
 import { Message } from "../mqtt/Message.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
+import { errorMessage } from "../std/errors.ts"
 import type { MessageRow } from "./Engine.ts"
 import { storedOrigin } from "./storedOrigin.ts"
 
@@ -60,7 +61,7 @@ export const readableMessage = (
   try {
     return messageOf(content, topics)
   } catch (error) {
-    unreadable(error instanceof Error ? error.message : String(error))
+    unreadable(errorMessage(error))
     return undefined
   }
 }

@@ -1,4 +1,5 @@
 // Prints the figures of `emqttd store stats`: the totals of a node, and with workers also the figures of each store.
+import { sumOf } from "../../std/collections.ts"
 import type { StoreStats } from "../../store/Engine.ts"
 import { aligned } from "../../terminal/render.ts"
 
@@ -16,8 +17,7 @@ interface WorkerFigures extends Figures {
 export const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 
 const totalOf = (stores: ReadonlyArray<Figures>): Figures => {
-  const all = (name: keyof StoreStats) => stores.map(({ counts }) => counts[name])
-  const sum = (name: keyof StoreStats) => all(name).reduce((total, count) => total + count, 0)
+  const sum = (name: keyof StoreStats) => sumOf(stores, ({ counts }) => counts[name])
   return {
     counts: {
       sessions: sum("sessions"),
@@ -25,7 +25,7 @@ const totalOf = (stores: ReadonlyArray<Figures>): Figures => {
       messages: sum("messages"),
       deliveries: sum("deliveries"),
       // Each worker has a copy of all retained messages.
-      retained: Math.max(...all("retained")),
+      retained: Math.max(...stores.map(({ counts }) => counts.retained)),
       records: sum("records"),
       bytes: sum("bytes")
     },

@@ -7,6 +7,7 @@ import type { DatabaseSync } from "node:sqlite"
 import { parentPort, workerData } from "node:worker_threads"
 import { createFreshDataFile } from "../../platform/dataFiles.ts"
 import { newDatabase, sqlite } from "../../platform/sqlite.ts"
+import { sumOf } from "../../std/collections.ts"
 import { StoreError, storeError } from "../sqlite/failures.ts"
 import { requireSoundStructure } from "../sqlite/integrity.ts"
 import { beginSnapshot, holdCommits } from "../sqlite/snapshots.ts"
@@ -31,7 +32,7 @@ const awaitOrder = async (order: keyof typeof orders): Promise<void> => {
 /** The copy must not fill the disk of the store. */
 const requireRoom = (): void => {
   const sizeOf = (name: string) => fs.statSync(name, { throwIfNoEntry: false })?.size ?? 0
-  const needed = 1.25 * files.reduce((sum, one) => sum + sizeOf(one) + sizeOf(`${one}-wal`), 0)
+  const needed = 1.25 * sumOf(files, (one) => sizeOf(one) + sizeOf(`${one}-wal`))
   const { bavail, bsize } = fs.statfsSync(path.dirname(to))
   if (bavail * bsize >= needed) return
   const megabytes = Math.ceil(needed / 1e6)

@@ -2,6 +2,7 @@
 // runs in steps between the commits. Each step is one transaction. Part of the LogStore.
 // Invariants: the tail forgets a change only after the tables have it. A step that is done twice changes nothing the
 // second time, because it counts the users of messages by what it really adds and removes.
+import { sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { seal } from "./checksums.ts"
@@ -206,11 +207,11 @@ export class Checkpoint<Wait> {
     for (const { from, heads, queue, session, to } of passes) {
       const stored = heads.flatMap((head) => this.queues.recordsOf(head, bodies.get(head) ?? new Uint8Array(0)))
       const deliveries = queue.pending.applyTo(stored, from, to)
-      const isSame = deliveries.length === heads.reduce((sum, head) => sum + head.deliveries, 0) &&
+      const isSame = deliveries.length === sumOf(heads, (head) => head.deliveries) &&
         deliveries.every(({ exchange, record }, index) => record === stored[index] && exchange < 0)
       if (isSame) continue
       removedChunks.push(...heads)
-      const shared = heads.reduce((sum, { deliveries, inline }) => sum + deliveries - inline, 0)
+      const shared = sumOf(heads, ({ deliveries, inline }) => deliveries - inline)
       if (shared > 0 && stored.filter(isShared).length < shared) this.recount ??= new Recount(this.tables, this.queues)
       for (const record of stored) countUser(users, record, -1)
       for (const { message, record } of deliveries) {
@@ -249,7 +250,7 @@ const isDroppedUnread = (pending: PendingQueue, { deliveries, first, inline, las
 
 const chunksOf = (session: number, deliveries: ReadonlyArray<Delivery>, chunkBytes: number): ReadonlyArray<Chunk> => {
   const chunks: Array<Chunk> = []
-  const to = new RecordWriter(deliveries.reduce((sum, { record }) => sum + record.size + 4, 0))
+  const to = new RecordWriter(sumOf(deliveries, ({ record }) => record.size + 4))
   let start = 0
   let head = { session, first: 0, last: -1, deliveries: 0, inline: 0, owedBytes: 0 }
   for (const [index, { exchange, record }] of deliveries.entries()) {

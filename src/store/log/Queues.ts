@@ -1,6 +1,7 @@
 // Reads the queues of sessions: the chunks of the tables with the changes of the tail. Part of the LogStore.
 // Invariant: a damaged delivery is never returned. It is reported once and counts as finished, so the next checkpoint
 // removes it.
+import { increment, sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import { deliveryPageBytes, type PageWanted } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
@@ -253,8 +254,8 @@ export class Queues<Wait> {
 
 const encodePages = (pages: ReadonlyArray<Page>): Uint8Array<ArrayBuffer> => {
   const sizeOf = ({ deliveries }: Page) =>
-    deliveries.reduce((sum, { message, record }) => sum + 3 + record.size + (message?.size ?? 0), 16)
-  const out = new RecordWriter(pages.reduce((sum, page) => sum + sizeOf(page), 0))
+    16 + sumOf(deliveries, ({ message, record }) => 3 + record.size + (message?.size ?? 0))
+  const out = new RecordWriter(sumOf(pages, sizeOf))
   for (const { deliveries, more } of pages) {
     out.uint8(more ? 1 : 0)
     out.uint32(deliveries.length)
@@ -276,7 +277,5 @@ export const addTo = (sums: { -readonly [Field in keyof QueueSums]: number }, re
 
 /** Counts a delivery as `by` users of its message, if that is shared. */
 export const countUser = (users: Map<number, number>, record: LogRecord, by: number): void => {
-  if (!isShared(record)) return
-  const message = messageNumberOf(record)
-  users.set(message, (users.get(message) ?? 0) + by)
+  if (isShared(record)) increment(users, messageNumberOf(record), by)
 }

@@ -1,5 +1,6 @@
 // Stores of the formats 1 and 2 have a row for each delivery and no log. Each engine shows such a row as a chunk with
 // one delivery. So the LogStore can read these stores, migrate them, and adopt them without changing their format.
+import { sumOf } from "../../std/collections.ts"
 import type { StoredHighest } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
@@ -93,7 +94,7 @@ export function* migrateQueues<Wait>({ from, onDamage, onProgress, to }: Migrati
   const highest: StoredHighest = yield* to.readHighest()
   const old = new Queues(from, new Tail(highest), onDamage)
   const sessions = yield* from.readSums(0, lastSequence)
-  const total = sessions.reduce((sum, { deliveries }) => sum + deliveries, 0)
+  const total = sumOf(sessions, ({ deliveries }) => deliveries)
   const tail = new Tail(highest)
   let [done, written, reportedAt] = [0, 0, performance.now()]
   onProgress({ done, total })

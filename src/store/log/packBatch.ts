@@ -1,5 +1,6 @@
 // Packs a batch of changes into the records of one row of the log, on the event loop.
 // Invariant: the records are in the order in which they must be applied. A message comes before its deliveries.
+import { increment } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Changes, MessageRow } from "../Engine.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
@@ -87,7 +88,7 @@ const areAllInline = ({ deliveries, messages }: Changes): boolean =>
 /** Returns for each delivery its own message, or the size of the shared one. */
 const packSharedMessages = ({ deliveries, messages }: Changes, to: RecordWriter) => {
   const receivers = new Map<number, number>()
-  for (const { message } of deliveries) receivers.set(message, (receivers.get(message) ?? 0) + 1)
+  for (const { message } of deliveries) increment(receivers, message)
   const packed = new Map<number, MessageRow | number>()
   for (const row of messages) {
     const count = receivers.get(row.message) ?? 0

@@ -1,6 +1,7 @@
 // Reads pages of sessions, retained messages and records: the rows of the tables with the changes of the tail. A page is
 // bytes, which PageReader.ts reads on the event loop. Part of the LogStore.
 // Invariant: a page is empty only at the end.
+import { ascending, sumOf } from "../../std/collections.ts"
 import { compareText, firstWhere, type SortedMap } from "../../std/SortedMap.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { type LogRecord, Operation } from "./LogRecord.ts"
@@ -18,8 +19,6 @@ const deletions: ReadonlySet<number> = new Set([
 /** The body that a change gives its row. Null if it deletes the row. */
 const bodyOf = (record: LogRecord | undefined): Uint8Array | null =>
   record === undefined || deletions.has(record.operation) ? null : record.body
-
-const compareNumbers = (one: number, other: number): number => one - other
 
 const changed = <Key>(
   stored: Iterable<KeyedRow<Key>>,
@@ -83,7 +82,7 @@ export const readNamedRows = <Wait>(
   )
 
 export const joinBodies = (rows: ReadonlyArray<KeyedRow<string>>): Uint8Array<ArrayBuffer> => {
-  const to = new RecordWriter(rows.reduce((sum, { body }) => sum + body.length, 0))
+  const to = new RecordWriter(sumOf(rows, ({ body }) => body.length))
   for (const { body } of rows) to.raw(body)
   return to.written()
 }
@@ -103,9 +102,9 @@ export function* readSessions<Wait>(
     {
       read: (last) => tables.readSessions(last, limit),
       changedKeys: () =>
-        [...tail.sessions].flatMap(([key, { end, row }]) => (row ?? end) === undefined ? [] : key).sort(compareNumbers),
+        [...tail.sessions].flatMap(([key, { end, row }]) => (row ?? end) === undefined ? [] : key).sort(ascending),
       bodyOf: (key) => bodyOf(tail.sessions.get(key)?.row),
-      compare: compareNumbers
+      compare: ascending
     },
     after,
     limit
@@ -133,7 +132,7 @@ export function* readSessions<Wait>(
       key,
       body,
       subscriptions: own(subscriptions.get(key), pending?.subscriptions, compareText),
-      awaitingPubrel: own(awaitingPubrel.get(key), pending?.awaitingPubrel, compareNumbers),
+      awaitingPubrel: own(awaitingPubrel.get(key), pending?.awaitingPubrel, ascending),
       sums: sums.get(key)
     }
   })

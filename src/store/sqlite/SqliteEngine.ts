@@ -7,6 +7,7 @@ import type { Worker } from "node:worker_threads"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { missingSqlite } from "../../platform/sqlite.ts"
 import { threads } from "../../platform/threads.ts"
+import { errorMessage } from "../../std/errors.ts"
 import { invariant } from "../../std/invariant.ts"
 import {
   type Changes,
@@ -102,7 +103,7 @@ class Writer {
   private start(): Worker {
     const thread = threads.start(import.meta.url, "./writer.ts")
     thread.on("message", (message: FromWriter) => this.hear(message))
-    thread.on("error", (error) => this.died(thread, error instanceof Error ? error.message : String(error)))
+    thread.on("error", (error) => this.died(thread, errorMessage(error)))
     thread.on("exit", (code) => this.died(thread, `exit code ${code}`))
     return thread
   }

@@ -1,6 +1,7 @@
 // Turns errors of SQLite into the broker's kinds of failure, by result codes and system error codes.
 import * as fs from "node:fs"
 import { checkDataFile, createDataFile, NotOwnFile } from "../../platform/dataFiles.ts"
+import { errorCode, errorMessage } from "../../std/errors.ts"
 import type { StoreFailureKind } from "../Engine.ts"
 
 /** A failure whose kind and text are final. */
@@ -70,9 +71,6 @@ const systemErrors: ReadonlyMap<string, Diagnosis> = new Map<string, Diagnosis>(
   ["EISDIR", ["failing", "it is a directory"]]
 ])
 
-const ofTheSystem = (error: unknown): Diagnosis | undefined =>
-  error instanceof Error && "code" in error ? systemErrors.get(String(error.code)) : undefined
-
 const cannotOpen = 14
 
 const codeOf = (error: Error): number | undefined => {
@@ -85,8 +83,8 @@ export const storeError = (name: string, error: unknown): StoreError => {
   if (error instanceof StoreError) return error
   if (error instanceof NotOwnFile) return new StoreError("failing", `store ${name}: ${error.message}`)
   const code = error instanceof Error ? codeOf(error) : undefined
-  const [kind, reason] = sqliteErrors.get(code ?? 0) ?? ofTheSystem(error) ??
-    ["other", error instanceof Error ? error.message : String(error)]
+  const [kind, reason] = sqliteErrors.get(code ?? 0) ?? systemErrors.get(errorCode(error)) ??
+    ["other", errorMessage(error)]
   return new StoreError(kind, `store ${name}: ${reason}`)
 }
 
@@ -99,8 +97,8 @@ export const openError = (name: string, file: string, error: unknown): StoreErro
     if (!createDataFile(file)) fs.closeSync(fs.openSync(file, "r+"))
     return failure
   } catch (reason) {
-    const code = reason instanceof Error && "code" in reason ? String(reason.code) : ""
-    const [kind, text] = ofTheSystem(reason) ?? ["failing", `it cannot be opened (${code})`]
+    const code = errorCode(reason)
+    const [kind, text] = systemErrors.get(code) ?? ["failing", `it cannot be opened (${code})`]
     return new StoreError(kind, `store ${name}: ${text}`)
   }
 }

@@ -49,7 +49,7 @@ export const keepWal = (file: string): void => {
     fs.linkSync(walOf(file), keptWalOf(file))
   } catch (error) {
     // FAT has no hard links.
-    if (!["EPERM", "ENOTSUP"].includes(errorCode(error) ?? "")) throw error
+    if (!["EPERM", "ENOTSUP"].includes(errorCode(error))) throw error
   }
 }
 

@@ -6,6 +6,7 @@ import { join } from "node:path"
 import { type DynamicSecurity, parseDynamicSecurity } from "../../../access/dynamicSecurity/parseDynamicSecurity.ts"
 import { readTextFile } from "../../../config/readTextFile.ts"
 import { atOnce } from "../../../otp/inSlices.ts"
+import { ascending } from "../../../std/collections.ts"
 import { fileErrorReason } from "../../../terminal/fileErrorReason.ts"
 import type { Conversion } from "../Conversion.ts"
 import { convertMosquitto } from "../convertMosquitto.ts"
@@ -27,13 +28,11 @@ export const readMosquitto = Effect.fnUntraced(function* (main: ReadonlyArray<Mo
   return convertMosquitto(lines, { hostName: hostname(), hasIpv6, dynamicSecurity }, to)
 })
 
-const compare = (a: string, b: string): number => Number(a > b) - Number(a < b)
-
 /** Mosquitto sorts the files by their letters, and puts a capital letter before the same small one. */
 const inOrder = (a: string, b: string): number => {
   const at = [...a].findIndex((letter, index) => letter !== b[index])
   const [left = "", right = ""] = at === -1 ? [a, b] : [a[at], b[at]]
-  return compare(left.toUpperCase(), right.toUpperCase()) || compare(left, right)
+  return ascending(left.toUpperCase(), right.toUpperCase()) || ascending(left, right)
 }
 
 const included = Effect.fnUntraced(function* (line: MosquittoLine, to: Conversion) {
