@@ -4,6 +4,7 @@
 import { eventOf, isEventSource } from "../../../messageRules/sources.ts"
 import { parseRule } from "../../../messageRules/sql/parseRule.ts"
 import { overlaps } from "../../../mqtt/topicRelations.ts"
+import { InputError } from "../../../std/InputError.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type Action, actionsOf, isEnabled, referenceOf } from "./Action.ts"
 import { convertSink } from "./convertSink.ts"
@@ -263,8 +264,8 @@ class Converter {
 
   #sink(action: Action): Output | undefined {
     const converted = convertSink(action)
-    if (typeof converted === "string") {
-      action.own.noteAll(this.#to, converted)
+    if (converted instanceof InputError) {
+      action.own.noteAll(this.#to, converted.reason)
       action.connector.skip()
       return undefined
     }

@@ -1,5 +1,6 @@
 // Converts an action of EMQX that writes to a web service or a database, with its connector, to a sink and a template.
 // Plain code without I/O.
+import { InputError } from "../../../std/InputError.ts"
 import { type Action, tlsFilesOf } from "./Action.ts"
 import type { Section } from "./Section.ts"
 import { payloadChange } from "./templates.ts"
@@ -12,8 +13,7 @@ export interface ConvertedSink {
   readonly changes: ReadonlyArray<string>
 }
 
-/** A text says why there is no such sink. */
-type Convert = (action: Action) => ConvertedSink | string
+type Convert = (action: Action) => ConvertedSink | InputError
 
 const tlsOf = (connector: Section, isSecure: boolean): Record<string, unknown> => {
   if (isSecure) return { tls_verify: connector.get("ssl.verify") === "verify_peer", ...tlsFilesOf(connector) }
@@ -28,7 +28,9 @@ const ofTransport = /^(?:connection|keep-alive|content-length|transfer-encoding)
 
 const http: Convert = ({ connector, parameters }) => {
   const method = parameters.get("method") ?? "post"
-  if (method !== "post" && method !== "put") return `a sink sends POST or PUT, not ${method.toUpperCase()}`
+  if (method !== "post" && method !== "put") {
+    return new InputError(`a sink sends POST or PUT, not ${method.toUpperCase()}`)
+  }
   const [base = "", path = ""] = [connector.get("url"), parameters.get("path")]
   const joined = path === "" || path.startsWith("?")
     ? base + path
@@ -76,7 +78,7 @@ const quotedPlaceholder = /(["'])(\$\{[^{}]*\})\1(?!\1)|'(?:[^']|'')*'|"(?:[^"]|
 
 const sql = (type: "postgres" | "mysql"): Convert => ({ connector, parameters }) => {
   const statement = parameters.get("sql")
-  if (statement === undefined) return "the action has no sql"
+  if (statement === undefined) return new InputError("the action has no sql")
   // A missing value is always NULL here.
   if (parameters.at("undefined_vars_as_null").value === "true") parameters.at("undefined_vars_as_null").skip()
   const template = statement.trim().replace(quotedPlaceholder, (whole, _, inner?: string) => inner ?? whole)
@@ -94,7 +96,9 @@ const quotedWord = (word: string): string =>
 const redis: Convert = ({ connector, parameters }) => {
   const details = detailsOf(connector)
   parameters.get("redis_type")
-  if ((details.get("redis_type") ?? "single") !== "single") return "a sink writes to a single server of Redis only"
+  if ((details.get("redis_type") ?? "single") !== "single") {
+    return new InputError("a sink writes to a single server of Redis only")
+  }
   const words = parameters.at("command_template").parts.map(({ value = "" }) => value)
   const template = words.map(quotedWord).join(" ")
   return { settings: databaseOf("redis", connector, details), template, changes: [] }
@@ -113,7 +117,9 @@ const influx: Convert = ({ connector, parameters }) => {
   const [bucket, org = "", db = "", user = "", password = ""] = ["bucket", "org", "database", "username", "password"]
     .map((key) => details.get(key))
   details.get("influxdb_type")
-  if (password.startsWith("file://")) return "its password is in a file, but the sink needs it within a header"
+  if (password.startsWith("file://")) {
+    return new InputError("its password is in a file, but the sink needs it within a header")
+  }
   const url = bucket === undefined
     ? `${origin}/write?${new URLSearchParams({ db, precision: precision === "us" ? "u" : precision })}`
     : `${origin}/api/v2/write?${new URLSearchParams({ org, bucket, precision })}`
@@ -139,6 +145,6 @@ const types: ReadonlyArray<readonly [name: RegExp, convert: Convert]> = [
   [/^influxdb(?:_api_v[12])?$/, influx]
 ]
 
-/** A text says why the action has no sink. */
-export const convertSink = (action: Action): ConvertedSink | string =>
-  types.find(([name]) => name.test(action.type))?.[1](action) ?? `emqttd has no sink of the type ${action.type}`
+export const convertSink = (action: Action): ConvertedSink | InputError =>
+  types.find(([name]) => name.test(action.type))?.[1](action) ??
+    new InputError(`emqttd has no sink of the type ${action.type}`)

@@ -1,6 +1,7 @@
 // Converts who may connect to each listener of Mosquitto, and which access rules apply. Plain code without I/O.
 // Invariant: no client gets a right that it did not have. A listener that would lose a protection is disabled.
 import type { DynamicSecurity } from "../../../access/dynamicSecurity/parseDynamicSecurity.ts"
+import { InputError } from "../../../std/InputError.ts"
 import type { Conversion } from "../Conversion.ts"
 import { isStorePlugin } from "./convertGeneral.ts"
 import type { ConvertedListener } from "./convertListeners.ts"
@@ -39,8 +40,8 @@ const convertPlugin = (to: Conversion, { line, options, path }: Plugin, machine:
   if (known === undefined) return unknown("emqttd cannot load plugins of Mosquitto. See authentication.links.")
   if (file === undefined) return unknown(`plugin_opt_${known.option} is missing`)
   if (known.kind === "dynamic_security") {
-    const security = machine.dynamicSecurity.get(file.value) ?? "the file was not read"
-    if (typeof security === "string") return unknown(security, file)
+    const security = machine.dynamicSecurity.get(file.value) ?? new InputError("the file was not read")
+    if (security instanceof InputError) return unknown(security.reason, file)
     if (security.errors.length > 0) return unknown(security.errors.slice(0, 10).join("; "), file)
     for (const change of changesOf(security)) to.note(file, change)
   }

@@ -7,6 +7,7 @@ import { type DynamicSecurity, parseDynamicSecurity } from "../../../access/dyna
 import { readTextFile } from "../../../config/readTextFile.ts"
 import { atOnce } from "../../../otp/inSlices.ts"
 import { ascending } from "../../../std/collections.ts"
+import { InputError } from "../../../std/InputError.ts"
 import { fileErrorReason } from "../../../terminal/fileErrorReason.ts"
 import type { Conversion } from "../Conversion.ts"
 import { convertMosquitto } from "../convertMosquitto.ts"
@@ -16,12 +17,12 @@ import { pluginOptionOf } from "./sectionsOf.ts"
 export const readMosquitto = Effect.fnUntraced(function* (main: ReadonlyArray<MosquittoLine>, to: Conversion) {
   const lines: Array<MosquittoLine> = []
   for (const line of main) lines.push(...(line.option === "include_dir" ? yield* included(line, to) : [line]))
-  const dynamicSecurity = new Map<string, DynamicSecurity | string>()
+  const dynamicSecurity = new Map<string, DynamicSecurity | InputError>()
   for (const { value: path } of lines.filter((line) => pluginOptionOf(line) === "config_file")) {
     const text = yield* Effect.result(readTextFile(path))
     dynamicSecurity.set(
       path,
-      Result.isSuccess(text) ? atOnce(parseDynamicSecurity(path, text.success)) : text.failure.message
+      Result.isSuccess(text) ? atOnce(parseDynamicSecurity(path, text.success)) : new InputError(text.failure.message)
     )
   }
   const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ family }) => family === "IPv6"))
