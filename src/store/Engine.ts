@@ -79,6 +79,13 @@ export interface MessageRow {
   readonly expiresAt: number
 }
 
+export type StoredContent = Omit<MessageRow, "message">
+
+export interface RetainedRow {
+  readonly topic: string
+  readonly message: StoredContent
+}
+
 /** The state of a delivery, as in `InflightWindow.ExchangeState`. Queued = no PUBLISH has been sent. */
 export const DeliveryState = { Queued: 0, AwaitingPuback: 1, AwaitingPubrec: 2, AwaitingPubcomp: 3 } as const
 export type DeliveryState = (typeof DeliveryState)[keyof typeof DeliveryState]
@@ -143,7 +150,7 @@ export interface Changes {
     readonly since: number
   }>
   /** By topic. Null deletes the retained message. */
-  readonly retained: ReadonlyArray<{ readonly topic: string; readonly message: Omit<MessageRow, "message"> | null }>
+  readonly retained: ReadonlyArray<{ readonly topic: string; readonly message: StoredContent | null }>
   /** A null value deletes the record. */
   readonly records: ReadonlyArray<Omit<RecordRow, "value"> & { readonly value: Uint8Array | null }>
 }
@@ -284,13 +291,7 @@ export interface Engine {
    */
   nextDelivery(session: number, after: number): Effect.Effect<number, StoreFailure>
   /** Retained messages with a topic above `after`, ascending. Start with "". */
-  readRetained(
-    after: string,
-    limit: number
-  ): Effect.Effect<
-    ReadonlyArray<{ readonly topic: string; readonly message: Omit<MessageRow, "message"> }>,
-    StoreFailure
-  >
+  readRetained(after: string, limit: number): Effect.Effect<ReadonlyArray<RetainedRow>, StoreFailure>
   /** Records of one kind with a key above `after`, ascending by UTF-8 bytes. Start with "", which is never a key. */
   readRecords(kind: string, after: string, limit: number): Effect.Effect<ReadonlyArray<RecordRow>, StoreFailure>
   /** The kinds that have records, ascending. */

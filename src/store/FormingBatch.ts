@@ -4,9 +4,9 @@
 import type { Message, Recorded } from "../mqtt/Message.ts"
 import { invariant } from "../std/invariant.ts"
 import type { DurableDelivery } from "./DurableDelivery.ts"
-import type { Changes, DeliveryRow, MessageRow, SessionRow, SubscriptionRow } from "./Engine.ts"
+import type { Changes, DeliveryRow, MessageRow, SessionRow, StoredContent, SubscriptionRow } from "./Engine.ts"
 import { recordedId, withId } from "./messageId.ts"
-import { contentOf, type StoredContent } from "./storedMessage.ts"
+import { contentOf } from "./storedMessage.ts"
 import { publisherWithOwner } from "./storedOrigin.ts"
 
 const noIdentifiers: ReadonlyArray<number> = []
@@ -17,6 +17,8 @@ const struckWorthClosing = 1_024
  * commit.
  */
 const rowBytes = 256
+
+type OnUnstorable = (topic: string, defect: unknown) => void
 
 interface SubscriptionChange {
   readonly session: number
@@ -136,8 +138,7 @@ export class FormingBatch {
    * Returns undefined if no change is left. `onUnstorable` is called for a message that cannot be turned into a row.
    * That message and its deliveries are skipped.
    */
-  take(onUnstorable: (topic: string, defect: unknown) => void): Changes | undefined {
-    const contents = new Contents(onUnstorable)
+  take(onUnstorable: OnUnstorable): Changes | undefined {
     if (this.ended.size > 0) this.dropDeliveriesOfEnded()
     const subscriptions = this.ofLiving([...this.subscriptions.values()])
     const changes: Changes = {
@@ -146,12 +147,12 @@ export class FormingBatch {
       unsubscriptions: subscriptions.flatMap(({ row, ...key }) => row === null ? key : []),
       subscriptions: subscriptions.flatMap(({ row }) => row ?? []),
       // This comes before the deliveries, which are skipped if their message is.
-      messages: this.messageRows(contents),
+      messages: this.messageRows(onUnstorable),
       deliveries: this.deliveryRows(),
       deliveryStates: this.stateRows(),
       deliveriesDone: this.ofLiving(this.done),
       awaitingPubrel: this.ofLiving([...this.pubrels.values()]),
-      retained: this.retainedRows(contents),
+      retained: this.retainedRows(onUnstorable),
       records: [...this.records.values()]
     }
     for (const rows of Object.values(changes)) if (rows.length > 0) return changes
@@ -171,11 +172,11 @@ export class FormingBatch {
     })
   }
 
-  private messageRows(contents: Contents): ReadonlyArray<MessageRow> {
+  private messageRows(onUnstorable: OnUnstorable): ReadonlyArray<MessageRow> {
     const rows: Array<MessageRow> = []
     for (const { message, recorded } of this.messages) {
       if (!isNeeded(recorded)) continue
-      const content = contents.of(message)
+      const content = storableContent(message, onUnstorable)
       if (content === undefined) recorded.users = 0
       else rows.push(messageRowOf(recorded, content))
     }
@@ -197,10 +198,10 @@ export class FormingBatch {
     return rows
   }
 
-  private retainedRows(contents: Contents): Changes["retained"] {
+  private retainedRows(onUnstorable: OnUnstorable): Changes["retained"] {
     const rows: Array<Changes["retained"][number]> = []
     this.retained.forEach((message, topic) => {
-      const content = message === null ? null : contents.of(message, publisherWithOwner(message))
+      const content = message === null ? null : storableContent(message, onUnstorable, publisherWithOwner(message))
       if (content !== undefined) rows.push({ topic, message: content })
     })
     return rows
@@ -215,20 +216,16 @@ export const retainedBytes = (topic: string, message: Message | null): number =>
   rowBytes + topic.length + (message === null ? 0 : sizeOf(message))
 
 /** A defect in one message must not prevent the other changes from being stored. */
-class Contents {
-  private readonly onUnstorable: (topic: string, defect: unknown) => void
-
-  constructor(onUnstorable: (topic: string, defect: unknown) => void) {
-    this.onUnstorable = onUnstorable
-  }
-
-  of(message: Message, publisher?: string): StoredContent | undefined {
-    try {
-      return contentOf(message, publisher)
-    } catch (defect) {
-      this.onUnstorable(message.topic, defect)
-      return undefined
-    }
+const storableContent = (
+  message: Message,
+  onUnstorable: OnUnstorable,
+  publisher?: string
+): StoredContent | undefined => {
+  try {
+    return contentOf(message, publisher)
+  } catch (defect) {
+    onUnstorable(message.topic, defect)
+    return undefined
   }
 }
 

@@ -4,15 +4,16 @@
 import { Effect } from "effect"
 import { ascending, sumOf } from "../std/collections.ts"
 import { compareText } from "../std/SortedMap.ts"
-import {
-  type Changes,
-  type DeliveryRow,
-  type Engine,
-  type MessageRow,
-  type OpenEngine,
-  type RecordRow,
-  type SessionRow,
-  type SubscriptionRow
+import type {
+  Changes,
+  DeliveryRow,
+  Engine,
+  MessageRow,
+  OpenEngine,
+  RecordRow,
+  SessionRow,
+  StoredContent,
+  SubscriptionRow
 } from "./Engine.ts"
 import { deliveryBytes } from "./records/rows.ts"
 
@@ -29,7 +30,7 @@ class MemoryEngine implements Engine {
   readonly highest = { session: 0, message: 0, committedAt: 0 }
   private readonly sessions = new Map<number, Held>()
   private readonly messages = new Map<number, { readonly row: MessageRow; users: number }>()
-  private readonly retained = new Map<string, Omit<MessageRow, "message">>()
+  private readonly retained = new Map<string, StoredContent>()
   private readonly records = new Map<string, Map<string, RecordRow>>()
 
   commit(changes: Changes) {

@@ -8,10 +8,8 @@ import { Message } from "../mqtt/Message.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import { errorMessage } from "../std/errors.ts"
-import type { MessageRow } from "./Engine.ts"
+import type { StoredContent } from "./Engine.ts"
 import { storedOrigin } from "./storedOrigin.ts"
-
-export type StoredContent = Omit<MessageRow, "message">
 
 /** `messageOf` copies packets up to this size in bytes, so these may be views of a whole page. */
 export const smallPacket = 1_000

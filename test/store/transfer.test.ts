@@ -76,7 +76,7 @@ it("an export counts what earlier releases cannot use", () => {
   const newer = new NewerContent()
   for (const zone of ["rule:$group", "", "bridge:cloud"]) {
     newer.count([sessionLine(session(1, { zone, clientId: "rule:$group 1 $share/g/jobs" }))])
-    newer.count([1, 2].map((n) => deliveryLine(delivery(1, n, n), message(n))))
+    newer.count([1, 2].map((n) => deliveryLine({ ...delivery(1, n, n), stored: message(n) })))
   }
   newer.count(["user", "delayed"].map((kind) => recordLine({ kind, key: "a", value: bytes("") })))
   assert.deepStrictEqual(newer.warnings, [

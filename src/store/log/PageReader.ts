@@ -5,14 +5,14 @@ import {
   type DeliveryPage,
   pageOf,
   type PageWanted,
-  type RecordRow,
+  type RetainedRow,
   type StoredDelivery,
   type StoredSession,
   type StoreFailure,
   type StoreStats
 } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
-import { readMessage, readRecord, readSession, readSubscription, type RetainedMessage } from "../records/rows.ts"
+import { readMessage, readRecord, readSession, readSubscription } from "../records/rows.ts"
 import { smallPacket } from "../storedMessage.ts"
 import { deliveryIn, messageIn } from "./deliveryRecords.ts"
 import { nextRecord, Operation } from "./LogRecord.ts"
@@ -26,7 +26,7 @@ export class PageReader {
   }
 
   readSessions(after: number, limit: number) {
-    return this.page({ _tag: "ReadSessions", after, limit }, decodeSessions)
+    return this.page({ _tag: "ReadSessions", after, limit }, decodeSession)
   }
 
   readDeliveries(session: number, after: number, limit: number) {
@@ -37,7 +37,7 @@ export class PageReader {
   }
 
   readPages(wanted: ReadonlyArray<PageWanted>) {
-    return this.page({ _tag: "ReadDeliveries", wanted }, decodePages)
+    return this.page({ _tag: "ReadDeliveries", wanted }, decodeDeliveries)
   }
 
   nextDelivery(session: number, after: number) {
@@ -49,7 +49,7 @@ export class PageReader {
   }
 
   readRecords(kind: string, after: string, limit: number) {
-    return this.page({ _tag: "ReadRecords", kind, after, limit }, decodeRecords)
+    return this.page({ _tag: "ReadRecords", kind, after, limit }, readRecord)
   }
 
   get recordKinds(): Effect.Effect<ReadonlyArray<string>, StoreFailure> {
@@ -63,10 +63,13 @@ export class PageReader {
     })
   }
 
-  private page<A>(request: Read, decode: (page: Uint8Array) => A): Effect.Effect<A, StoreFailure> {
+  private page<A>(request: Read, decode: (from: RecordReader) => A): Effect.Effect<ReadonlyArray<A>, StoreFailure> {
     return Effect.map(this.read(request), (result) => {
       invariant(result instanceof Uint8Array, "the store responds to this request with a page")
-      return decode(result)
+      const from = new RecordReader(result)
+      const items: Array<A> = []
+      while (!from.atEnd) items.push(decode(from))
+      return items
     })
   }
 }
@@ -74,37 +77,25 @@ export class PageReader {
 const isStats = (result: unknown): result is StoreStats =>
   typeof result === "object" && result !== null && "deliveries" in result
 
-const decodeSessions = (page: Uint8Array): ReadonlyArray<StoredSession> => {
-  const from = new RecordReader(page)
-  const sessions: Array<StoredSession> = []
-  while (!from.atEnd) {
-    const session = from.float64()
-    const row = readSession(from, session)
-    const subscriptions = repeat(from.uint32(), () => readSubscription(from, session))
-    const awaitingPubrel = repeat(from.uint32(), () => ({ packetIdentifier: from.uint32(), since: from.float64() }))
-    sessions.push({
-      row,
-      subscriptions,
-      awaitingPubrel,
-      owed: from.float64(),
-      lastSequence: from.float64(),
-      owedBytes: from.float64()
-    })
+const decodeSession = (from: RecordReader): StoredSession => {
+  const session = from.float64()
+  const row = readSession(from, session)
+  const subscriptions = repeat(from.uint32(), () => readSubscription(from, session))
+  const awaitingPubrel = repeat(from.uint32(), () => ({ packetIdentifier: from.uint32(), since: from.float64() }))
+  return {
+    row,
+    subscriptions,
+    awaitingPubrel,
+    owed: from.float64(),
+    lastSequence: from.float64(),
+    owedBytes: from.float64()
   }
-  return sessions
 }
 
 const repeat = <A>(count: number, read: () => A): ReadonlyArray<A> => {
   const all: Array<A> = []
   for (let index = 0; index < count; index++) all.push(read())
   return all
-}
-
-const decodePages = (bytes: Uint8Array): ReadonlyArray<DeliveryPage> => {
-  const from = new RecordReader(bytes)
-  const pages: Array<DeliveryPage> = []
-  while (!from.atEnd) pages.push(decodeDeliveries(from))
-  return pages
 }
 
 const decodeDeliveries = (from: RecordReader): DeliveryPage => {
@@ -124,18 +115,4 @@ const decodeDeliveries = (from: RecordReader): DeliveryPage => {
   return pageOf(deliveries, more)
 }
 
-const decodeRetained = (
-  page: Uint8Array
-): ReadonlyArray<{ readonly topic: string; readonly message: RetainedMessage }> => {
-  const from = new RecordReader(page)
-  const retained: Array<{ topic: string; message: RetainedMessage }> = []
-  while (!from.atEnd) retained.push({ topic: from.text(), message: readMessage(from) })
-  return retained
-}
-
-const decodeRecords = (page: Uint8Array): ReadonlyArray<RecordRow> => {
-  const from = new RecordReader(page)
-  const records: Array<RecordRow> = []
-  while (!from.atEnd) records.push(readRecord(from))
-  return records
-}
+const decodeRetained = (from: RecordReader): RetainedRow => ({ topic: from.text(), message: readMessage(from) })

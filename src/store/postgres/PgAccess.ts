@@ -18,7 +18,7 @@ import { bigint, number, type PgStep, type Query } from "./sql.ts"
 export const runSteps = <A>(name: string, steps: () => Step<PgStep<unknown>, A>): Effect.Effect<A, StoreFailure> =>
   Effect.gen(function* () {
     return yield* steps()
-  }).pipe(Effect.mapError((error) => error._tag === "StoreFailure" ? error : failureOf(name, error)))
+  }).pipe(Effect.mapError((error) => failureOf(name, error)))
 
 export const queryOn = (connection: PgConnection): Query => (sql, ...parameters) =>
   Effect.map(connection.query(sql, parameters), ({ rows }) => rows)

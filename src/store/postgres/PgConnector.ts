@@ -63,7 +63,7 @@ export class PgConnector {
     }).pipe(
       // The failure may have left a transaction open. A new connection starts without one.
       Effect.onExit((exit) => Exit.isFailure(exit) ? this.drop() : Effect.void),
-      Effect.mapError((error) => error._tag === "StoreFailure" ? error : failureOf(this.address.name, error)),
+      Effect.mapError((error) => failureOf(this.address.name, error)),
       this.turn.withPermits(1)
     )
   }
@@ -112,7 +112,7 @@ export class PgConnector {
   private findServer(earlier: ReadonlyArray<string> = []): Effect.Effect<PgSession, StoreFailure> {
     return Effect.catch(this.connect(), (error) => {
       const { name } = this.address
-      const { kind, message } = error._tag === "StoreFailure" ? error : failureOf(name, error)
+      const { kind, message } = failureOf(name, error)
       const reasons = [...earlier, earlier.length === 0 ? message : message.replace(`store ${name}: `, "")]
       this.passOverHost()
       return Effect.andThen(

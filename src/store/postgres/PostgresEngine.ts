@@ -23,6 +23,7 @@ import { type Damaged, lastSequence } from "../log/Tables.ts"
 import { LossFeed } from "../Loss.ts"
 import type { OpenReader } from "../StoreReader.ts"
 import { parseAddress } from "./address.ts"
+import { hasTable } from "./createTables.ts"
 import { beatSeconds, Lease, type MemberLease } from "./Lease.ts"
 import { migrate } from "./migrate.ts"
 import { PgAccess, queryOn, runSteps } from "./PgAccess.ts"
@@ -254,10 +255,7 @@ export const openPostgresReader = (url: string, ca = "", snapshot = ""): OpenRea
     const { name, schema } = address
     const reader = new PgConnector(address, (connection) =>
       Effect.gen(function* () {
-        const { rows } = yield* connection.query("SELECT to_regclass($1) IS NOT NULL AS there", [
-          PgTypes.text(`"${schema}".highest`)
-        ])
-        if (rows[0]?.["there"] !== true) {
+        if (!(yield* hasTable(connection, schema, "highest"))) {
           return yield* Effect.fail(storeFailure("other", `store ${name}: there is no store in this schema`))
         }
         yield* connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")

@@ -43,8 +43,10 @@ export const kindOf = ({ reason }: SqlError): StoreFailureKind => {
   return reason._tag === "ConnectionError" || reason._tag === "AuthenticationError" ? "unreachable" : "other"
 }
 
-export const failureOf = (name: string, error: SqlError): StoreFailure =>
-  storeFailure(kindOf(error), `store ${name}: ${causesOf(error.reason.cause, error.reason.message)}`)
+export const failureOf = (name: string, error: SqlError | StoreFailure): StoreFailure =>
+  error._tag === "StoreFailure"
+    ? error
+    : storeFailure(kindOf(error), `store ${name}: ${causesOf(error.reason.cause, error.reason.message)}`)
 
 /**
  * The innermost message has the actual reason, such as "connect ECONNREFUSED …" or "password authentication failed …".

@@ -55,6 +55,9 @@ const headsOf =
       }
     )
 
+const sumsOf = (run: Query, select: string) => (first: number, last: number) =>
+  Effect.map(run(select, number(first), number(last)), (rows) => rows.map(sumsIn))
+
 const byMessage =
   <A>(run: Query, select: string, valueOf: (row: Row, message: number) => A) => (messages: ReadonlyArray<number>) =>
     Effect.map(
@@ -71,16 +74,11 @@ const count = (run: Query, table: string) => () =>
 export const queueTables = (run: Query, schema: string): PgQueueTables => {
   const [queue, messages] = [`"${schema}".queue`, `"${schema}".shared_message`]
   return {
-    readSums: (first, last) =>
-      Effect.map(
-        run(
-          "SELECT session::float8, max(last)::float8 AS last, sum(deliveries)::float8 AS deliveries, " +
-            `sum(inline)::float8 AS inline, sum(owed_bytes)::float8 AS owed_bytes FROM ${queue} ${ofSessions}`,
-          number(first),
-          number(last)
-        ),
-        (rows) => rows.map(sumsIn)
-      ),
+    readSums: sumsOf(
+      run,
+      "SELECT session::float8, max(last)::float8 AS last, sum(deliveries)::float8 AS deliveries, " +
+        `sum(inline)::float8 AS inline, sum(owed_bytes)::float8 AS owed_bytes FROM ${queue} ${ofSessions}`
+    ),
     readHeads: headsOf(
       run,
       queue,
@@ -163,18 +161,13 @@ const converted = (convert: () => Uint8Array): Uint8Array => {
 export const oldQueueTables = (run: Query, schema: string): PgQueueTables => {
   const [deliveries, messages] = [`"${schema}".delivery`, `"${schema}".message`]
   return {
-    readSums: (first, last) =>
-      Effect.map(
-        run(
-          "SELECT session::float8, max(sequence)::float8 AS last, count(*)::float8 AS deliveries, " +
-            "(count(*) - count(message))::float8 AS inline, " +
-            `sum(length(d.body) + coalesce(length(m.body), 0) - ${fixedDeliveryBytes})::float8 AS owed_bytes ` +
-            `FROM ${deliveries} d LEFT JOIN ${messages} m USING (message) ${ofSessions}`,
-          number(first),
-          number(last)
-        ),
-        (rows) => rows.map(sumsIn)
-      ),
+    readSums: sumsOf(
+      run,
+      "SELECT session::float8, max(sequence)::float8 AS last, count(*)::float8 AS deliveries, " +
+        "(count(*) - count(message))::float8 AS inline, " +
+        `sum(length(d.body) + coalesce(length(m.body), 0) - ${fixedDeliveryBytes})::float8 AS owed_bytes ` +
+        `FROM ${deliveries} d LEFT JOIN ${messages} m USING (message) ${ofSessions}`
+    ),
     readHeads: headsOf(
       run,
       deliveries,

@@ -5,17 +5,15 @@ import { Buffer } from "node:buffer"
 import type {
   DeliveryRow,
   DeliveryState,
-  MessageRow,
   RecordRow,
   SessionRow,
+  StoredContent,
   StoredDelivery,
   SubscriptionRow
 } from "../Engine.ts"
 import { joinOwner, splitOwner } from "./ownerInRow.ts"
 import type { RecordReader } from "./RecordReader.ts"
 import type { RecordWriter } from "./RecordWriter.ts"
-
-export type RetainedMessage = Omit<MessageRow, "message">
 
 /** Fields of later versions are at the end, each with its own flag. A row without them has the original layout. */
 export const writeSession = (to: RecordWriter, row: SessionRow) => {
@@ -98,7 +96,7 @@ export const readSubscription = (from: RecordReader, session: number): Subscript
   }
 }
 
-export const writeMessage = (to: RecordWriter, row: RetainedMessage): void => {
+export const writeMessage = (to: RecordWriter, row: StoredContent): void => {
   to.float64(row.receivedAt)
   to.float64(row.expiresAt)
   to.uint32(row.shape)
@@ -107,7 +105,7 @@ export const writeMessage = (to: RecordWriter, row: RetainedMessage): void => {
 }
 
 /** A packet of up to `viewBytes` is a view of the reader's bytes, so do not keep it. */
-export const readMessage = (from: RecordReader, viewBytes = 0): RetainedMessage => {
+export const readMessage = (from: RecordReader, viewBytes = 0): StoredContent => {
   const receivedAt = from.float64()
   const expiresAt = from.float64()
   const shape = from.uint32()

@@ -1,6 +1,7 @@
 // The writer's connection to the database. It finds damage, contains it and reports what is lost.
 // Invariant: work sees only intact rows.
 import type { DatabaseSync } from "node:sqlite"
+import type { LogSink } from "../../metrics/EventLog.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { LogStore } from "../log/LogStore.ts"
 import { LossRecorder } from "../log/LossRecorder.ts"
@@ -12,7 +13,7 @@ import { addTimeChecksum } from "./highestRow.ts"
 import { checkChunkHeads } from "./indexEntries.ts"
 import { migrate } from "./migrate.ts"
 import { withPages } from "./pages/Pages.ts"
-import type { Notice, OpenOptions } from "./protocol.ts"
+import type { OpenOptions } from "./protocol.ts"
 import { logDamage } from "./quarantine.ts"
 import { finishSalvage, salvage } from "./salvage.ts"
 import { prepareSchema, storeVersion } from "./schema.ts"
@@ -29,13 +30,13 @@ export class GuardedDatabase {
   /** A salvage replaces it. */
   database: DatabaseSync
   private readonly options: OpenOptions
-  private readonly notice: Notice
+  private readonly notice: LogSink
   private readonly onLoss: (loss: Loss) => void
   /** Undefined until the file has been read, and again after it was replaced because of damage. */
   private opened: Opened | undefined
 
   /** The caller holds the lock of the file. */
-  constructor(options: OpenOptions, notice: Notice, onLoss: (loss: Loss) => void) {
+  constructor(options: OpenOptions, notice: LogSink, onLoss: (loss: Loss) => void) {
     this.options = options
     this.notice = notice
     this.onLoss = onLoss

@@ -137,12 +137,12 @@ export class SqliteTables implements Tables<never> {
     if (this.version < 2) return ready([])
     const select = `SELECT ${asBytes("key")} AS name, body FROM record WHERE kind = ? AND key > ? ORDER BY key LIMIT ?`
     const keyAt = 4 + Buffer.byteLength(kind)
-    this.checkEntry("record", "<=", [kind, after])
+    this.checkRecordEntry("<=", [kind, after])
     return this.readIntact(
       after,
       (last) => {
         const rows = this.statements.all(select, kind, last, limit)
-        if (rows.length < limit) this.checkEntry("record", ">", [kind])
+        if (rows.length < limit) this.checkRecordEntry(">", [kind])
         return rows
       },
       wholeText,
@@ -155,7 +155,7 @@ export class SqliteTables implements Tables<never> {
     const kinds: Array<string> = []
     // Jumps from one kind to the next by key, without reading the records between them.
     while (this.version >= 2) {
-      this.checkEntry("record", ">", [kinds.at(-1) ?? ""])
+      this.checkRecordEntry(">", [kinds.at(-1) ?? ""])
       const [row] = this.statements.all(
         "SELECT kind FROM record WHERE kind > ? ORDER BY kind LIMIT 1",
         kinds.at(-1) ?? ""
@@ -210,8 +210,8 @@ export class SqliteTables implements Tables<never> {
   }
 
   /** The earlier formats have no indexes. */
-  private checkEntry(table: "record" | "retained", side: "<=" | ">", key: ReadonlyArray<string>): void {
-    if (this.version === storeVersion) checkEntry(this.statements, table, side, key)
+  private checkRecordEntry(side: "<=" | ">", key: ReadonlyArray<string>): void {
+    if (this.version === storeVersion) checkEntry(this.statements, "record", side, key)
   }
 
   /** Returns the body without its checksum. `a` and `b` are part of the checksum; `isOfKey` checks other keys. */

@@ -4,6 +4,8 @@
 // that.
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
+import type { LogSink } from "../../metrics/EventLog.ts"
+import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
 import type { StoredHighest } from "../Engine.ts"
 import type { LogLimits } from "../log/limits.ts"
 import type { Read, ReadResult } from "../log/LogStore.ts"
@@ -12,10 +14,9 @@ import type { Loss } from "../Loss.ts"
 import { highWatermarkOf, type Space } from "../Space.ts"
 import { storeError } from "./failures.ts"
 import { GuardedDatabase, type Opened } from "./GuardedDatabase.ts"
-import type { Notice, OpenOptions } from "./protocol.ts"
+import type { OpenOptions } from "./protocol.ts"
 import { Reserve } from "./Reserve.ts"
 import { requireNoRestore } from "./restoreMark.ts"
-import { ownerOnly } from "./ownerOnly.ts"
 import type { Statements } from "./Statements.ts"
 import { takeLock } from "./takeLock.ts"
 import { markUsed, requireNotEmptied } from "./usedMark.ts"
@@ -38,7 +39,7 @@ const smallStepBytes = 8 * 1024
 
 export class StoreFile {
   private readonly options: OpenOptions
-  private readonly notice: Notice
+  private readonly notice: LogSink
   private readonly lock: DatabaseSync
   private readonly onLoss: (loss: Loss) => void
   private guard: GuardedDatabase
@@ -57,7 +58,7 @@ export class StoreFile {
   /** Only the first failure of maintenance is logged, until it succeeds again. */
   private isMaintenanceFailing = false
 
-  constructor(options: OpenOptions, notice: Notice, onLoss: (loss: Loss) => void = () => {}) {
+  constructor(options: OpenOptions, notice: LogSink, onLoss: (loss: Loss) => void = () => {}) {
     this.options = options
     this.notice = notice
     this.onLoss = onLoss
@@ -67,7 +68,10 @@ export class StoreFile {
     try {
       requireNoRestore(options)
       requireNotEmptied(options)
-      ownerOnly(options.file)
+      // SQLite would make a new file readable for everybody, and would follow another user's symbolic link. It takes an
+      // empty file for a new database. Its write-ahead log gets the owner and permissions of that file.
+      checkDataFile(options.file)
+      createDataFile(options.file)
       this.reserve = new Reserve(options.file, options.storesOnDisk)
       this.guard = this.connect()
       this.open()

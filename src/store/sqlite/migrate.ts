@@ -3,11 +3,12 @@
 // still opens it.
 import * as fs from "node:fs"
 import * as path from "node:path"
+import type { LogSink } from "../../metrics/EventLog.ts"
 import { migrateQueues } from "../log/format2.ts"
 import type { LossRecorder } from "../log/LossRecorder.ts"
 import { type OnDamage, runNow } from "../log/Tables.ts"
 import { StoreError } from "./failures.ts"
-import type { Notice, OpenOptions } from "./protocol.ts"
+import type { OpenOptions } from "./protocol.ts"
 import { provenKey } from "./provenKey.ts"
 import { oldQueueTables } from "./queueTables.ts"
 import { namedTables, queueTables, storeVersion } from "./schema.ts"
@@ -59,7 +60,7 @@ export const migrate = (
   statements: Statements,
   from: number,
   options: OpenOptions,
-  { losses, notice }: { readonly notice: Notice; readonly losses: LossRecorder }
+  { losses, notice }: { readonly notice: LogSink; readonly losses: LossRecorder }
 ): void => {
   const { onDamage } = losses
   const to = new SqliteTables(statements, storeVersion, onDamage)

@@ -30,15 +30,12 @@ export type Ask =
 
 export type StoreResult = StoredHighest | ReadResult | boolean | null
 
-/** A line for the operator's log. */
-export type Notice = LogSink
-
 export type ToWriter = { readonly id: number; readonly ask: Ask }
 
 export type FromWriter =
   | { readonly _tag: "Done"; readonly id: number; readonly result: StoreResult }
   | { readonly _tag: "Page"; readonly id: number; readonly page: ArrayBuffer; readonly length: number }
   | { readonly _tag: "Failed"; readonly id: number; readonly kind: StoreFailureKind; readonly message: string }
-  | { readonly _tag: "Notice"; readonly line: Parameters<Notice> }
+  | { readonly _tag: "Notice"; readonly line: Parameters<LogSink> }
   | { readonly _tag: "Space"; readonly space: Space; readonly usedBytes: number }
   | { readonly _tag: "Loss"; readonly loss: Loss }

@@ -1,7 +1,7 @@
 // Copies damaged rows and records into the table `damaged`, where they do no harm and an operator can inspect them.
 // The LogStore removes damaged records itself; rows of other tables are deleted here.
+import type { LogSink } from "../../metrics/EventLog.ts"
 import { type Damaged, keyColumns, type OnDamage } from "../log/Tables.ts"
-import type { Notice } from "./protocol.ts"
 import type { Statements } from "./Statements.ts"
 
 /** Rows that belong to a session. Without the session nobody can use them. */
@@ -9,7 +9,7 @@ const belongings = [["subscription", "topic_filter"], ["awaiting_pubrel", "packe
 
 const into = "INSERT INTO damaged(found_at, from_table, key_1, key_2, body)"
 
-export const logDamage = (name: string, notice: Notice): OnDamage => ({ key, table }) =>
+export const logDamage = (name: string, notice: LogSink): OnDamage => ({ key, table }) =>
   notice("error", `store ${name}: a damaged row was moved to the table "damaged"`, { table, key: key.join(" ") })
 
 export const keepCopy = (statements: Statements, { bytes, key, table }: Damaged): void =>

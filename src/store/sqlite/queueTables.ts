@@ -32,19 +32,18 @@ const byMessage =
     return ready(found)
   }
 
+const sumsOf = (statements: Statements, select: string) => (first: number, last: number) =>
+  ready(statements.all(select, first, last).map(sumsIn))
+
 const count = (statements: Statements, table: string) => () =>
   ready(Number(statements.all(`SELECT count(*) AS n FROM ${table}`)[0]?.["n"]))
 
 export const queueTables = (statements: Statements): QueueTables<never> => ({
-  readSums: (first, last) =>
-    ready(
-      statements.all(
-        "SELECT session, max(last) AS last, total(deliveries) AS deliveries, total(inline) AS inline, " +
-          "total(owed_bytes) AS owed_bytes FROM queue WHERE session BETWEEN ? AND ? GROUP BY session",
-        first,
-        last
-      ).map(sumsIn)
-    ),
+  readSums: sumsOf(
+    statements,
+    "SELECT session, max(last) AS last, total(deliveries) AS deliveries, total(inline) AS inline, " +
+      "total(owed_bytes) AS owed_bytes FROM queue WHERE session BETWEEN ? AND ? GROUP BY session"
+  ),
   readHeads: headsOf(statements, "queue", "first", "session, first, last, deliveries, inline, owed_bytes, size"),
   readChunks: (heads) =>
     ready(
@@ -93,16 +92,12 @@ export const oldQueueTables = (statements: Statements, onDamage: OnDamage): Queu
     return new Uint8Array(0)
   }
   return {
-    readSums: (first, last) =>
-      ready(
-        statements.all(
-          "SELECT session, max(sequence) AS last, count(*) AS deliveries, total(d.message IS NULL) AS inline, " +
-            `total(length(d.body) - ${fixedDeliveryBytes + checksumSize} + ${messageSize}) AS owed_bytes ` +
-            `FROM ${withMessage} WHERE session BETWEEN ? AND ? GROUP BY session`,
-          first,
-          last
-        ).map(sumsIn)
-      ),
+    readSums: sumsOf(
+      statements,
+      "SELECT session, max(sequence) AS last, count(*) AS deliveries, total(d.message IS NULL) AS inline, " +
+        `total(length(d.body) - ${fixedDeliveryBytes + checksumSize} + ${messageSize}) AS owed_bytes ` +
+        `FROM ${withMessage} WHERE session BETWEEN ? AND ? GROUP BY session`
+    ),
     readHeads: headsOf(
       statements,
       "delivery",

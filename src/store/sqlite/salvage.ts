@@ -3,6 +3,7 @@
 // Invariant: after a crash at any point, the next start finds the damaged database or the complete new one.
 import * as fs from "node:fs"
 import * as path from "node:path"
+import type { LogSink } from "../../metrics/EventLog.ts"
 import { createFreshDataFile, syncFolder } from "../../platform/dataFiles.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { errorMessage } from "../../std/errors.ts"
@@ -13,7 +14,7 @@ import { decodePage } from "./pages/cells.ts"
 import { Header, type Pages, withPages } from "./pages/Pages.ts"
 import { pageBytes } from "./pages/scanWal.ts"
 import { readSchema } from "./pages/trees.ts"
-import type { Notice, OpenOptions } from "./protocol.ts"
+import type { OpenOptions } from "./protocol.ts"
 import { logDamage } from "./quarantine.ts"
 import { RowRescue } from "./RowRescue.ts"
 import { prepareSchema, storeVersion } from "./schema.ts"
@@ -38,7 +39,7 @@ interface Cause {
 export const salvage = (
   { file, name, sync }: Store,
   { part, unsaved = [] }: Cause,
-  notice: Notice
+  notice: LogSink
 ): ReadonlyArray<Loss> => {
   const unfinished = unfinishedOf(file)
   let rescue: RowRescue
@@ -90,7 +91,7 @@ const copy = (
   pages: Pages,
   { file, name }: Omit<Store, "sync">,
   unsaved: ReadonlyArray<Loss>,
-  notice: Notice
+  notice: LogSink
 ): RowRescue => {
   // The header may be wrong about the reserved bytes.
   if (decodePage(pages.header, Header.end, true, pageBytes).isSound) pages.usableBytes = pageBytes

@@ -1,11 +1,8 @@
 // Says whether a store is empty, and empties a store whose content is elsewhere now.
 import { Effect } from "effect"
-import { eachRecord } from "../eachRecord.ts"
-import { eachSession } from "../eachSession.ts"
+import { eachRecord, eachRetained, eachSession } from "../eachRecord.ts"
 import { type Engine, growingChanges, type StoreFailure } from "../Engine.ts"
 import { provenanceKind, storedMemberKind } from "../workers/storedMember.ts"
-
-const pageSize = 1_000
 
 /** A store that only knows its own name and cluster counts as empty. */
 export const isEmpty = Effect.fnUntraced(function* (
@@ -23,11 +20,7 @@ export const isEmpty = Effect.fnUntraced(function* (
 export const emptyStore = Effect.fnUntraced(function* (engine: Engine, now: number) {
   const changes = growingChanges()
   yield* eachSession(engine, ({ row }) => changes.sessionsEnded.push(row.session))
-  for (let after: string | undefined = ""; after !== undefined;) {
-    const page: ReadonlyArray<{ readonly topic: string }> = yield* engine.readRetained(after, pageSize)
-    for (const { topic } of page) changes.retained.push({ topic, message: null })
-    after = page.at(-1)?.topic
-  }
+  yield* eachRetained(engine, ({ topic }) => changes.retained.push({ topic, message: null }))
   for (const kind of yield* engine.recordKinds) {
     yield* eachRecord(engine, kind, ({ key }) => changes.records.push({ kind, key, value: null }))
   }

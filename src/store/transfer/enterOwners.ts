@@ -1,7 +1,7 @@
 // Enters imported sessions in the table of owners of a shared database. There, a session without a row counts as ended.
 import { Array, Effect } from "effect"
 import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
-import { eachSession } from "../eachSession.ts"
+import { eachSession } from "../eachRecord.ts"
 import type { Engine } from "../Engine.ts"
 import { leaseOf } from "../shared/HeldLease.ts"
 import type { OwnerChange } from "../shared/OwnerTable.ts"

@@ -1,7 +1,7 @@
 // Reads a whole store page by page, for an export, and for a check that only reads every row once.
 import { Effect } from "effect"
-import { eachRecordPage } from "../eachRecord.ts"
-import type { StoreFailure } from "../Engine.ts"
+import { eachPage, eachRecordPage } from "../eachRecord.ts"
+import type { StoredSession, StoreFailure } from "../Engine.ts"
 import type { ReadableStore } from "../StoreReader.ts"
 import {
   deliveryLine,
@@ -24,55 +24,30 @@ export const headerLine = ({ highest }: Pick<ReadableStore, "highest">, workers:
 }
 
 /** Calls `write` with the lines of each page. `workers` lists all workers whose stores are in the export. */
-export const exportStore = <E>(
+export const exportStore = Effect.fnUntraced(function* <E>(
   reader: ReadableStore,
   write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>,
   workers: ReadonlyArray<number> = [1]
-): Effect.Effect<void, E | StoreFailure> =>
-  Effect.gen(function* () {
-    yield* write([headerLine(reader, workers)])
-    let after = 0
-    while (true) {
-      const sessions = yield* reader.readSessions(after, pageSize)
-      const last = sessions.at(-1)
-      if (last === undefined) break
-      after = last.row.session
-      for (const { awaitingPubrel, owed, row, subscriptions } of sessions) {
-        yield* write([
-          sessionLine(row),
-          ...subscriptions.map(subscriptionLine),
-          ...awaitingPubrel.map(({ packetIdentifier, since }): Line => ({
-            awaiting_pubrel: { session: row.session, packet_identifier: packetIdentifier, since }
-          }))
-        ])
-        if (owed > 0) yield* deliveries(reader, row.session, write)
-      }
-    }
-    let topic = ""
-    while (true) {
-      const retained = yield* reader.readRetained(topic, pageSize)
-      const last = retained.at(-1)
-      if (last === undefined) break
-      topic = last.topic
-      yield* write(retained.map((one) => retainedLine(one.topic, one.message)))
-    }
-    for (const kind of yield* reader.recordKinds) {
-      yield* eachRecordPage(reader, kind, (page) => write(page.map(recordLine)))
-    }
+): Effect.fn.Return<void, E | StoreFailure> {
+  const writeSession = Effect.fnUntraced(function* ({ awaitingPubrel, owed, row, subscriptions }: StoredSession) {
+    yield* write([
+      sessionLine(row),
+      ...subscriptions.map(subscriptionLine),
+      ...awaitingPubrel.map(({ packetIdentifier, since }): Line => ({
+        awaiting_pubrel: { session: row.session, packet_identifier: packetIdentifier, since }
+      }))
+    ])
+    if (owed <= 0) return
+    const readDeliveries = (after: number) => reader.readDeliveries(row.session, after, pageSize)
+    yield* eachPage(0, readDeliveries, ({ sequence }) => sequence, (page) => write(page.map(deliveryLine)))
   })
+  const readSessions = (after: number) => reader.readSessions(after, pageSize)
+  const readRetained = (after: string) => reader.readRetained(after, pageSize)
 
-const deliveries = <E>(
-  reader: ReadableStore,
-  session: number,
-  write: (lines: ReadonlyArray<Line>) => Effect.Effect<void, E>
-): Effect.Effect<void, E | StoreFailure> =>
-  Effect.gen(function* () {
-    let after = 0
-    while (true) {
-      const page = yield* reader.readDeliveries(session, after, pageSize)
-      const last = page.at(-1)
-      if (last === undefined) return
-      after = last.sequence
-      yield* write(page.map((row) => deliveryLine(row, row.stored)))
-    }
-  })
+  yield* write([headerLine(reader, workers)])
+  yield* eachPage(0, readSessions, ({ row }) => row.session, (page) => Effect.forEach(page, writeSession))
+  yield* eachPage("", readRetained, ({ topic }) => topic, (page) => write(page.map(retainedLine)))
+  for (const kind of yield* reader.recordKinds) {
+    yield* eachRecordPage(reader, kind, (page) => write(page.map(recordLine)))
+  }
+})

@@ -1,11 +1,19 @@
 // The format of `emqttd store export` and `import`: lines of JSON, the same for every engine. Each line is an object
 // with one key, which names its kind. Infinity becomes null, because JSON does not have it; bytes are base64. A
 // delivery includes its message, so no line depends on another.
-import { Result, Schema } from "effect"
+import { Option, Schema } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
 import { mostWorkers } from "../../config/workerSettings.ts"
-import type { DeliveryRow, MessageRow, RecordRow, SessionRow, SubscriptionRow } from "../Engine.ts"
-import type { RetainedMessage } from "../records/rows.ts"
+import type {
+  DeliveryRow,
+  MessageRow,
+  RecordRow,
+  RetainedRow,
+  SessionRow,
+  StoredContent,
+  StoredDelivery,
+  SubscriptionRow
+} from "../Engine.ts"
 
 /** Version 2 added records. */
 export const exportVersion = 2
@@ -91,13 +99,10 @@ const Line = Schema.Union([
 
 export type Line = typeof Line.Type
 
-const decode = Schema.decodeUnknownResult(Schema.fromJsonString(Line))
+const decode = Schema.decodeUnknownOption(Schema.fromJsonString(Line))
 
 /** Returns undefined if the text is not a line of an export. */
-export const parseLine = (text: string): Line | undefined => {
-  const result = decode(text)
-  return Result.isSuccess(result) ? result.success : undefined
-}
+export const parseLine = (text: string): Line | undefined => Option.getOrUndefined(decode(text))
 
 const endless = (value: number): number | null => value === Infinity ? null : value
 const finite = (value: number | null): number => value ?? Infinity
@@ -173,7 +178,7 @@ export const subscriptionOf = ({ subscription: row }: Extract<Line, { subscripti
   ...(row.automatic && { isAutomatic: true })
 })
 
-const messageFields = (row: RetainedMessage) => ({
+const messageFields = (row: StoredContent) => ({
   packet: base64(row.packet),
   shape: row.shape,
   publisher: row.publisher,
@@ -181,7 +186,7 @@ const messageFields = (row: RetainedMessage) => ({
   expires_at: row.expiresAt
 })
 
-const messageOf = (row: ReturnType<typeof messageFields>): RetainedMessage => ({
+const messageOf = (row: ReturnType<typeof messageFields>): StoredContent => ({
   packet: bytesOf(row.packet),
   shape: row.shape,
   publisher: row.publisher,
@@ -189,7 +194,7 @@ const messageOf = (row: ReturnType<typeof messageFields>): RetainedMessage => ({
   expiresAt: row.expires_at
 })
 
-export const deliveryLine = (row: DeliveryRow, stored: MessageRow): Line => ({
+export const deliveryLine = (row: StoredDelivery): Line => ({
   delivery: {
     session: row.session,
     sequence: row.sequence,
@@ -199,7 +204,7 @@ export const deliveryLine = (row: DeliveryRow, stored: MessageRow): Line => ({
     subscription_identifiers: row.subscriptionIdentifiers,
     state: row.state,
     packet_identifier: row.packetIdentifier,
-    message: { message: stored.message, ...messageFields(stored) }
+    message: { message: row.stored.message, ...messageFields(row.stored) }
   }
 })
 
@@ -220,13 +225,13 @@ export const deliveryOf = (
   stored: { message: row.message.message, ...messageOf(row.message) }
 })
 
-export const retainedLine = (topic: string, message: RetainedMessage): Line => ({
+export const retainedLine = ({ message, topic }: RetainedRow): Line => ({
   retained: { topic, message: messageFields(message) }
 })
 
 export const retainedOf = (
   { retained: { message, topic } }: Extract<Line, { retained: unknown }>
-): { readonly topic: string; readonly message: RetainedMessage } => ({ topic, message: messageOf(message) })
+): RetainedRow => ({ topic, message: messageOf(message) })
 
 export const recordLine = ({ key, kind, value }: RecordRow): Line => ({ record: { kind, key, value: base64(value) } })
 
