@@ -71,10 +71,10 @@ const readsOwnJson = [
   "access/users/User.ts",
   "store/Loss.ts",
   "store/postgres/MemberStores.ts",
-  "store/postgres/cluster/PgOwnerTable.ts",
+  "store/postgres/cluster/PgSharedDatabase.ts",
   "messageRules/Envelope.ts",
   "publish/storedSubject.ts",
-  "store/records/ownerInRow.ts",
+  "store/records/rows.ts",
   "store/transfer/lines.ts",
   "store/workers/storedMember.ts",
   // Responses of the management API.

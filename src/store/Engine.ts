@@ -4,7 +4,7 @@
 // Invariants: an engine never blocks the event loop. A batch is committed before the next one begins. A committed
 // change survives everything that the `durability` setting promises.
 import type { Effect, Scope } from "effect"
-import type { LossFeed } from "./Loss.ts"
+import type { Loss, LossFeed } from "./Loss.ts"
 import type { Space } from "./Space.ts"
 
 /**
@@ -72,7 +72,7 @@ export interface MessageRow {
   readonly packet: Uint8Array
   /** `Message.shape`, which says how to read the packet. */
   readonly shape: number
-  /** The client id. The id of the message (messageId.ts) or its owner (storedOrigin.ts) may follow it. */
+  /** The client id. The id of the message (messageId.ts) or its owner (storedMessage.ts) may follow it. */
   readonly publisher: string
   readonly receivedAt: number
   /** 0 = never. */
@@ -302,6 +302,34 @@ export interface Engine {
 }
 
 export type OpenEngine = Effect.Effect<Engine, StoreFailure, Scope.Scope>
+
+/** The read interface of both an engine and a reader. */
+export type ReadableStore = Pick<
+  Engine,
+  | "description"
+  | "highest"
+  | "readSessions"
+  | "readDeliveries"
+  | "readRetained"
+  | "readRecords"
+  | "recordKinds"
+  | "stats"
+>
+
+/**
+ * Reads a store, even while a broker writes to it. It returns everything that was committed when the store was opened,
+ * and perhaps newer changes.
+ */
+export interface StoreReader extends ReadableStore {
+  /** Rows with a wrong checksum found so far, by table and key. They are not changed. */
+  readonly damaged: ReadonlySet<string>
+  /** The losses of these rows. The store has no records of them yet, so a copy of it has to add them. */
+  readonly newLosses: ReadonlyArray<Loss>
+  /** Errors that the engine itself finds in its file, one line each. */
+  readonly errors: Effect.Effect<ReadonlyArray<string>, StoreFailure>
+}
+
+export type OpenReader = Effect.Effect<StoreReader, StoreFailure, Scope.Scope>
 
 /** Changes of a batch that is still being built. */
 export type GrowingChanges = { -readonly [Part in keyof Changes]: Array<Changes[Part][number]> }

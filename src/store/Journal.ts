@@ -16,8 +16,7 @@ import {
   type StoreFailure,
   type SubscriptionRow
 } from "./Engine.ts"
-import { FormingBatch } from "./FormingBatch.ts"
-import { GatheredRetained } from "./GatheredRetained.ts"
+import { FormingBatch, GatheredRetained } from "./FormingBatch.ts"
 import type { RecordedWithId } from "./messageId.ts"
 import { Outage } from "./Outage.ts"
 

@@ -4,8 +4,16 @@
 // delivery is skipped and logged, so no session waits for ever.
 import { Effect } from "effect"
 import { backoffMillis } from "../std/backoff.ts"
-import { type DeliveryPage, type Engine, mayPass, type PageWanted, type StoreFailure, storeFailure } from "./Engine.ts"
-import { readAround } from "./readAround.ts"
+import {
+  type DeliveryPage,
+  type Engine,
+  hasMore,
+  mayPass,
+  pageOf,
+  type PageWanted,
+  type StoreFailure,
+  storeFailure
+} from "./Engine.ts"
 
 export interface DeliveriesWanted extends PageWanted {
   /** Plain code that only passes the rows to an actor and wakes it. */
@@ -151,3 +159,51 @@ const caught = <A>(ask: () => Effect.Effect<A, StoreFailure>): Effect.Effect<A, 
     Effect.suspend(ask),
     (defect) => Effect.fail(storeFailure("other", `the store's reader failed: ${String(defect)}`))
   )
+
+type OnSkipped = (sequence: number, failure: StoreFailure) => void
+
+/** Reads the deliveries of one session. */
+interface DeliveryReads {
+  readonly read: (after: number, limit: number) => Effect.Effect<DeliveryPage, StoreFailure>
+  /** Reads only the key. 0 = there is no next delivery. */
+  readonly next: (after: number) => Effect.Effect<number, StoreFailure>
+}
+
+/**
+ * Reads a page without its unreadable rows, by bisection. If the store cannot even read their keys, the whole read
+ * fails and no row is skipped. One unreadable row in a page of 256 costs about 16 reads.
+ */
+const readAround = (
+  from: DeliveryReads,
+  after: number,
+  limit: number,
+  onSkipped: OnSkipped
+): Effect.Effect<DeliveryPage, StoreFailure> =>
+  Effect.catch(from.read(after, limit), (failure) => {
+    if (mayPass(failure)) return Effect.fail(failure)
+    if (limit > 1) return inHalves(from, after, limit, onSkipped)
+    return Effect.catch(from.read(after, 1), (again) =>
+      Effect.flatMap(from.next(after), (sequence) => {
+        if (sequence === 0 || mayPass(again)) return Effect.fail(again)
+        onSkipped(sequence, again)
+        return readAround(from, sequence, limit, onSkipped)
+      }))
+  })
+
+const inHalves = (
+  from: DeliveryReads,
+  after: number,
+  limit: number,
+  onSkipped: OnSkipped
+): Effect.Effect<DeliveryPage, StoreFailure> => {
+  const half = limit >> 1
+  return Effect.flatMap(readAround(from, after, half, onSkipped), (first) => {
+    const last = first[first.length - 1]
+    // The first half has the last delivery, or has reached the size limit of a page.
+    if (last === undefined || !hasMore(first, half) || first.length < half) return Effect.succeed(first)
+    return Effect.map(
+      readAround(from, last.sequence, limit - half, onSkipped),
+      (rest) => pageOf([...first, ...rest], hasMore(rest, limit - half))
+    )
+  })
+}

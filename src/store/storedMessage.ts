@@ -2,14 +2,16 @@
 // replaces a topic alias, because an alias ends with its connection. A bridge mark is written into the properties.
 // Plain functions.
 import { Buffer } from "node:buffer"
+import { messageOwner, originWithOwner } from "../ledger/messageOwner.ts"
+import { noOwner, parseOwner } from "../ledger/Owner.ts"
 import { headerLength } from "../mqtt/FrameReader.ts"
 import { markApart } from "../mqtt/markApart.ts"
 import { Message } from "../mqtt/Message.ts"
+import type { Origin } from "../mqtt/Origin.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import { errorMessage } from "../std/errors.ts"
 import type { StoredContent } from "./Engine.ts"
-import { storedOrigin } from "./storedOrigin.ts"
 
 /** `messageOf` copies packets up to this size in bytes, so these may be views of a whole page. */
 export const smallPacket = 1_000
@@ -102,4 +104,28 @@ export const messageOf = (content: StoredContent, topics: TopicTable): Message =
     content.expiresAt
   )
   return (shape & Shape.Marked) === 0 ? message : markApart(message)
+}
+
+/** Neighbouring rows usually have the same publisher, so they share these. */
+const written: { origin: Origin; text: string } = { origin: "", text: "" }
+const read = { ...written }
+
+/**
+ * Keeps the owner of a retained or delayed message in its row, after the publisher's client id and U+0000. Earlier
+ * releases cut that off, as they do with the id of a queued message (messageId.ts). Invariant: a row has an owner or a
+ * message id, never both. No node name looks like an owner, because it has no space.
+ */
+export const publisherWithOwner = (message: Message): string => {
+  if (message.origin === written.origin) return written.text
+  const owner = messageOwner(message)
+  written.origin = message.origin
+  return written.text = owner === noOwner ? message.publisher : `${message.publisher}\0${owner}`
+}
+
+export const storedOrigin = (text: string): Origin => {
+  const end = text.indexOf("\0")
+  if (end < 0) return text
+  if (text === read.text) return read.origin
+  read.text = text
+  return read.origin = originWithOwner(text.slice(0, end), parseOwner(text.slice(end + 1)))
 }

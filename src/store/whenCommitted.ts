@@ -1,7 +1,12 @@
-// Calls back once a batch is committed. Use it only for occasional waits. It also waits while the store fails.
-import type { Journal } from "./Journal.ts"
+// Waits for the commit of a batch. Use it only for occasional waits.
+import { Effect } from "effect"
+import type { StoreFailure } from "./Engine.ts"
+import type { Journal, Waiter } from "./Journal.ts"
 
-/** `callback` may run at once, or within a call of the journal. It may only post a message and wake an actor. */
+/**
+ * It also waits while the store fails. `callback` may run at once, or within a call of the journal. It may only post a
+ * message and wake an actor.
+ */
 export const whenCommitted = (journal: Journal, batch: number, callback: () => void): void => {
   if (batch <= journal.committed) return callback()
   journal.wait({ wake: () => whenCommitted(journal, batch, callback) })
@@ -12,3 +17,18 @@ export const whenCommittedOrStalled = (journal: Journal, batch: number, callback
   if (batch <= journal.committed || journal.isStalled) return callback()
   journal.wait({ wake: () => whenCommittedOrStalled(journal, batch, callback) })
 }
+
+/**
+ * Lets the control plane wait for a batch: an administrator's command responds when its changes are on disk. Fails if
+ * the store accepts no changes at the moment. The batch is still tried again.
+ */
+export const awaitBatch = (journal: Journal, batch: number): Effect.Effect<void, StoreFailure> =>
+  Effect.callback<void, StoreFailure>((resume) => {
+    const waiter: Waiter = { wake: () => look() }
+    const look = (): void => {
+      if (journal.committed >= batch) return resume(Effect.void)
+      if (journal.failing !== null) return resume(Effect.fail(journal.failing))
+      journal.wait(waiter)
+    }
+    look()
+  })

@@ -2,8 +2,8 @@
 // small record of each intact segment.
 import { Effect } from "effect"
 import { firstWhere } from "../std/SortedMap.ts"
-import { awaitBatch } from "../store/awaitBatch.ts"
 import type { Engine } from "../store/Engine.ts"
+import { awaitBatch } from "../store/whenCommitted.ts"
 import { blockKind, parseKey, partKey } from "./log/records.ts"
 import type { StreamLog } from "./log/StreamLog.ts"
 import type { Stream, StreamParts } from "./Stream.ts"

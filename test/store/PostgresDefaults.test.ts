@@ -1,8 +1,8 @@
 // The store works whatever defaults an administrator has given its database.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { parseAddress } from "../../src/store/postgres/address.ts"
 import { ClusterConnection } from "../../src/store/postgres/cluster/ClusterConnection.ts"
+import { parseAddress } from "../../src/store/postgres/PgConnector.ts"
 import { openPostgres, openPostgresReader } from "../../src/store/postgres/PostgresEngine.ts"
 import { missingPgBouncer, PgBouncer } from "../support/PgBouncer.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"

@@ -1,8 +1,7 @@
 // A real broker while its PostgreSQL restarts, fails over, loses responses, or goes back in time.
 import { Effect } from "effect"
 import { describe, expect, it, onTestFinished } from "vitest"
-import { parseAddress } from "../../src/store/postgres/address.ts"
-import { PgConnector } from "../../src/store/postgres/PgConnector.ts"
+import { parseAddress, PgConnector } from "../../src/store/postgres/PgConnector.ts"
 import { DatabaseRelay } from "../support/DatabaseRelay.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { eventually } from "../support/eventually.ts"

@@ -3,8 +3,7 @@
 import { Effect } from "effect"
 import * as assert from "node:assert"
 import { createHash } from "node:crypto"
-import { hasMore, type StoreFailure } from "../../src/store/Engine.ts"
-import type { StoreReader } from "../../src/store/StoreReader.ts"
+import { hasMore, type StoreFailure, type StoreReader } from "../../src/store/Engine.ts"
 
 type Readable = Omit<StoreReader, "damaged" | "errors" | "newLosses">
 

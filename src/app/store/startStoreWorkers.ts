@@ -1,15 +1,14 @@
 // Starts the fibers between the journal and the engine: one writes, one reads, one records the time, one cleans up.
 // Without an engine there are none.
 import { Effect } from "effect"
-import type { Supervisor } from "../../otp/Supervisor.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
-import { untilNextRound } from "../../otp/beats.ts"
-import { markingAlive } from "../../store/aliveFile.ts"
-import { describePart, type Part } from "../../store/batchParts.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
+import { untilNextRound } from "../../otp/beats.ts"
+import type { Supervisor } from "../../otp/Supervisor.ts"
+import { markingAlive } from "../../store/aliveFile.ts"
+import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { tickMillis } from "../../store/Outage.ts"
 import { reading } from "../../store/StoreReads.ts"
-import { writing } from "../../store/StoreWriter.ts"
+import { describePart, type Part, writing } from "../../store/StoreWriter.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "./openStore.ts"
 

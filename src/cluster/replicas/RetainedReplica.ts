@@ -4,8 +4,7 @@
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { RetainedReplicas } from "../../retain/RetainedReplicas.ts"
-import { contentOf, messageOf } from "../../store/storedMessage.ts"
-import { publisherWithOwner } from "../../store/storedOrigin.ts"
+import { contentOf, messageOf, publisherWithOwner } from "../../store/storedMessage.ts"
 import { FrameKind, reconciles } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
 

@@ -3,12 +3,12 @@
 // Invariant: a log is closed before it is copied. It is deleted only when a member that is not giving it away itself has
 // committed all of it. A crash or a lost response leaves two copies, and `dropCopy` later deletes one.
 import { Effect, Result, Schedule, Semaphore } from "effect"
-import { awaitBatch } from "../../store/awaitBatch.ts"
 import type { Engine } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { highWatermarkOf } from "../../store/Space.ts"
 import type { HandOver, Receivers } from "../../store/StoredState.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
 import { type LogRow, readLog, type Segment, writeLog } from "../../stream/log/records.ts"
 import { StreamLog } from "../../stream/log/StreamLog.ts"
 import type { Stream } from "../../stream/Stream.ts"

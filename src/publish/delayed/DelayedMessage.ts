@@ -6,8 +6,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
-import { contentOf, messageOf, smallPacket, storedSize } from "../../store/storedMessage.ts"
-import { publisherWithOwner } from "../../store/storedOrigin.ts"
+import { contentOf, messageOf, publisherWithOwner, smallPacket, storedSize } from "../../store/storedMessage.ts"
 import { storedSubject } from "../storedSubject.ts"
 
 /** The key of a record is the id of its message. */

@@ -29,7 +29,7 @@ export const Operation = {
   EndRetained: 13,
   PutRecord: 14,
   EndRecord: 15,
-  /** The same commit has written this record into its table (splitBatch.ts). */
+  /** The same commit has written this record into its table (`splitBatch` in LogStore.ts). */
   RecordInTable: 16
 } as const
 export type Operation = (typeof Operation)[keyof typeof Operation]

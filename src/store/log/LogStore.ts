@@ -7,14 +7,15 @@ import { invariant } from "../../std/invariant.ts"
 import { compareText } from "../../std/SortedMap.ts"
 import type { PageWanted, StoredHighest, StoreStats } from "../Engine.ts"
 import { lossKind } from "../Loss.ts"
+import { RecordWriter } from "../records/RecordWriter.ts"
 import { Checkpoint } from "./Checkpoint.ts"
 import { recordsIn, seal } from "./checksums.ts"
 import { defaultLimits, type LogLimits } from "./limits.ts"
-import type { LossRecorder } from "./LossRecorder.ts"
-import { lostInLog } from "./lostInLog.ts"
+import { beginRecord, endRecord, type LogRecord, Operation } from "./LogRecord.ts"
+import { type LossRecorder, lostInLog } from "./LossRecorder.ts"
+import { recordKeyOf } from "./packBatch.ts"
 import { Queues } from "./Queues.ts"
 import { joinBodies, readNamedRows, readSessions, sessionPage } from "./readRows.ts"
-import { splitBatch } from "./splitBatch.ts"
 import { type KeyedRow, lastSequence, type Step, type Tables, type Writes } from "./Tables.ts"
 import { Tail } from "./Tail.ts"
 
@@ -271,6 +272,29 @@ export class LogStore<Wait> {
     }
     return { ...stats, bytes: yield* this.tables.readSize() }
   }
+}
+
+/**
+ * Takes the large records out of a batch, so that its commit writes them straight into their table. Through the log,
+ * the blocks of streams and uploaded files would be written twice. Invariant: the log gets a note in place of each. So
+ * a replay forgets the earlier changes of that record.
+ * `logged` is the row of the log, without checksums.
+ */
+const splitBatch = (batch: Uint8Array, directBytes: number) => {
+  const isDirect = ({ operation, size }: LogRecord) => operation === Operation.PutRecord && size >= directBytes
+  const records = batch.length < directBytes ? [] : recordsIn(batch)
+  const direct = records.filter(isDirect)
+  if (direct.length === 0) return { logged: batch, direct }
+  const to = new RecordWriter()
+  for (const record of records) {
+    if (!isDirect(record)) to.raw(record.bytes)
+    else {
+      const begun = beginRecord(to, Operation.RecordInTable, 0, 0)
+      for (const text of recordKeyOf(record)) to.text(text)
+      endRecord(to, begun)
+    }
+  }
+  return { logged: to.written(), direct }
 }
 
 function* eachRow<Wait, Key, Row extends KeyedRow<Key>>(

@@ -19,7 +19,7 @@ import { type StoreFailure, storeFailure } from "../Engine.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { RecordWriter } from "../records/RecordWriter.ts"
 import { readRecord, writeRecord } from "../records/rows.ts"
-import { hasTable } from "./createTables.ts"
+import { hasTable } from "./schema.ts"
 
 export const leaseKind = "store lease"
 const key = "writer"

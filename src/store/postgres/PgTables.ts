@@ -1,15 +1,35 @@
 // The tables of the LogStore in PostgreSQL. The caller says how statements and transactions run.
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
-import type { KeyedRow, Lost, OnDamage, Tables, Writes } from "../log/Tables.ts"
-import { readSession, readSubscription } from "../records/rows.ts"
-import { aroundUnreadable } from "./aroundUnreadable.ts"
-import { type Decode, decoded, lostWith, recordKey, removeDamaged, retainedTopic } from "./damagedRows.ts"
+import { type LogRecord, Operation } from "../log/LogRecord.ts"
+import { recordKeyOf, topicOf } from "../log/packBatch.ts"
+import {
+  type Damaged,
+  keyColumns,
+  type KeyedRow,
+  type Lost,
+  type OnDamage,
+  type Tables,
+  type Writes
+} from "../log/Tables.ts"
+import { RecordReader } from "../records/RecordReader.ts"
+import { readMessage, readRecord, readSession, readSubscription } from "../records/rows.ts"
 import { leaseKind } from "./Lease.ts"
-import { oldQueueTables, type PgQueueTables, queueTables } from "./queueTables.ts"
+import { aroundUnreadable, oldQueueTables, type PgQueueTables, queueTables } from "./queueTables.ts"
 import { storeVersion } from "./schema.ts"
-import { bigint, bytesIn, number, type PgStep, type Query, recordKeyText, type Row } from "./sql.ts"
-import { writeRows } from "./writeRows.ts"
+import {
+  bigint,
+  bigints,
+  bodies,
+  bytesIn,
+  number,
+  numbers,
+  type PgStep,
+  type Query,
+  recordKeyText,
+  type Row,
+  texts
+} from "./sql.ts"
 
 export interface PgStatements {
   readonly query: Query
@@ -198,4 +218,146 @@ export class PgTables implements Tables<PgStep<unknown>> {
   private list<A>(select: string, parameters: ReadonlyArray<PgTypes.Parameter>, itemOf: (row: Row) => A) {
     return Effect.map(this.statements.query(select, ...parameters), (rows) => rows.map(itemOf))
   }
+}
+
+const hash = (text: string): string => `sha256(convert_to(${text}, 'UTF8'))`
+
+/**
+ * Each operation needs one statement. The rows have no checksums of ours, because PostgreSQL has its own (`initdb
+ * --data-checksums`).
+ */
+const writeRows = (
+  run: Query,
+  schema: string,
+  operation: number,
+  records: ReadonlyArray<LogRecord>
+): PgStep<unknown> => {
+  const sessions = () => numbers(records.map(({ a }) => a))
+  const packetIdentifiers = () => numbers(records.map(({ b }) => b))
+  const topics = () => texts(records.map(topicOf))
+  const rows = () => bodies(records.map(({ body }) => body))
+  const recordKeys = () => {
+    const keys = records.map(recordKeyOf)
+    return [texts(keys.map(([kind]) => kind)), texts(keys.map(([, key]) => recordKeyText(key)))]
+  }
+  const orReplace = (key: string) => `ON CONFLICT (${key}) DO UPDATE SET body = excluded.body`
+  switch (operation) {
+    case Operation.EndSession:
+      return Effect.forEach(
+        ["session", "subscription", "awaiting_pubrel"],
+        (table) => run(`DELETE FROM "${schema}".${table} WHERE session = ANY(${bigints(1)})`, sessions())
+      )
+    case Operation.PutSession:
+      return run(
+        `INSERT INTO "${schema}".session SELECT * FROM unnest(${bigints(1)}, $2::bytea[]) ${orReplace("session")}`,
+        sessions(),
+        rows()
+      )
+    case Operation.EndSubscription:
+      return run(
+        `DELETE FROM "${schema}".subscription s USING unnest(${bigints(1)}, $2::text[]) AS k(session, topic_filter) ` +
+          `WHERE s.session = k.session AND s.filter_key = ${hash("k.topic_filter")}`,
+        sessions(),
+        topics()
+      )
+    case Operation.PutSubscription:
+      return run(
+        `INSERT INTO "${schema}".subscription SELECT k.session, ${hash("k.topic_filter")}, k.topic_filter, k.body ` +
+          `FROM unnest(${bigints(1)}, $2::text[], $3::bytea[]) AS k(session, topic_filter, body) ` +
+          orReplace("session, filter_key"),
+        sessions(),
+        topics(),
+        rows()
+      )
+    case Operation.PutAwaitingPubrel:
+      return run(
+        `INSERT INTO "${schema}".awaiting_pubrel SELECT * FROM unnest(${bigints(1)}, ${bigints(2)}, $3::bytea[]) ` +
+          orReplace("session, packet_identifier"),
+        sessions(),
+        packetIdentifiers(),
+        rows()
+      )
+    case Operation.EndAwaitingPubrel:
+      return run(
+        `DELETE FROM "${schema}".awaiting_pubrel w USING unnest(${bigints(1)}, ${bigints(2)}) ` +
+          "AS k(session, packet_identifier) WHERE w.session = k.session AND w.packet_identifier = k.packet_identifier",
+        sessions(),
+        packetIdentifiers()
+      )
+    case Operation.PutRetained:
+      return run(
+        `INSERT INTO "${schema}".retained SELECT ${hash("k.topic")}, k.topic, k.body ` +
+          `FROM unnest($1::text[], $2::bytea[]) AS k(topic, body) ${orReplace("topic_key")}`,
+        topics(),
+        rows()
+      )
+    case Operation.EndRetained:
+      return run(
+        `DELETE FROM "${schema}".retained r USING unnest($1::text[]) AS k(topic) WHERE r.topic_key = ${
+          hash("k.topic")
+        }`,
+        topics()
+      )
+    case Operation.PutRecord:
+      return run(
+        `INSERT INTO "${schema}".record SELECT k.kind, ${hash("k.key")}, k.key, k.body ` +
+          `FROM unnest($1::text[], $2::text[], $3::bytea[]) AS k(kind, key, body) ${orReplace("kind, key_hash")}`,
+        ...recordKeys(),
+        rows()
+      )
+    case Operation.EndRecord:
+      return run(
+        `DELETE FROM "${schema}".record r USING unnest($1::text[], $2::text[]) AS k(kind, key) ` +
+          `WHERE r.kind = k.kind AND r.key_hash = ${hash("k.key")}`,
+        ...recordKeys()
+      )
+    default:
+      return Effect.die(new Error(`unknown operation ${operation}`))
+  }
+}
+
+/** Reads a whole body. Returns undefined if it belongs to another key. */
+type Decode<A> = (from: RecordReader) => A | undefined
+
+/** A row counts as damaged if it cannot be decoded, or if its body has another key than its columns. */
+const decoded = <A>(body: Uint8Array, decode: Decode<A>): A | undefined => {
+  const from = new RecordReader(body)
+  try {
+    const value = decode(from)
+    return from.offset === body.length ? value : undefined
+  } catch (error) {
+    if (error instanceof RangeError) return undefined
+    throw error
+  }
+}
+
+const retainedTopic = (column: string): Decode<string> => (from) => {
+  if (from.text() !== column) return undefined
+  readMessage(from, Infinity)
+  return column
+}
+
+const recordKey = (kind: string, column: string): Decode<string> => (from) => {
+  if (from.text() !== kind) return undefined
+  const key = from.text()
+  from.take(from.uint32())
+  return recordKeyText(key) === column ? key : undefined
+}
+
+/** If the columns and the body of a record differ, either may be right. */
+const lostWith = (table: string, key: Lost["key"], body: Uint8Array): ReadonlyArray<Lost> => {
+  const other = table === "record" ? decoded(body, readRecord) : undefined
+  return other === undefined ? [{ table, key }] : [{ table, key }, { table, key: [other.kind, other.key] }]
+}
+
+/** The LogStore ends the queue of a lost session. */
+const removeDamaged = (query: Query, schema: string, { key, table }: Damaged): PgStep<unknown> => {
+  const where = keyColumns.get(table)
+    ?.map((column, at) => `${column} = ${typeof key[at] === "number" ? bigint(at + 1) : `$${at + 1}`}`).join(" AND ")
+  if (where === undefined) return Effect.void
+  const values = key.map((part) => typeof part === "number" ? number(part) : PgTypes.text(part))
+  return Effect.forEach(
+    table === "session" ? [table, "subscription", "awaiting_pubrel"] : [table],
+    (from) => query(`DELETE FROM "${schema}".${from} WHERE ${where}`, ...values)
+  )
 }

@@ -1,7 +1,6 @@
 // The engine that stores everything in a PostgreSQL database. The LogStore runs on the event loop, in short steps
 // between its statements.
 // Invariant: only the broker that has the schema's lease (Lease.ts) can commit. Every commit checks the lease.
-import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, Semaphore } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import {
@@ -10,6 +9,7 @@ import {
   isOfTheChange,
   mayPass,
   type OpenEngine,
+  type OpenReader,
   type StoredHighest,
   type StoreFailure,
   storeFailure
@@ -21,17 +21,14 @@ import { packBatch } from "../log/packBatch.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { type Damaged, lastSequence } from "../log/Tables.ts"
 import { LossFeed } from "../Loss.ts"
-import type { OpenReader } from "../StoreReader.ts"
-import { parseAddress } from "./address.ts"
-import { hasTable } from "./createTables.ts"
 import { beatSeconds, Lease, type MemberLease } from "./Lease.ts"
 import { migrate } from "./migrate.ts"
 import { PgAccess, queryOn, runSteps } from "./PgAccess.ts"
-import { PgConnector } from "./PgConnector.ts"
+import { parseAddress, PgConnector } from "./PgConnector.ts"
 import { PgTables } from "./PgTables.ts"
 import { prepareWriter, versionOf } from "./prepareWriter.ts"
 import { Progress } from "./Progress.ts"
-import { storeVersion } from "./schema.ts"
+import { hasTable, storeVersion } from "./schema.ts"
 import { defaultsWarnings } from "./serverDefaults.ts"
 import { type PgStep, type Query, recordKeyText, texts } from "./sql.ts"
 

@@ -6,9 +6,17 @@ import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import { storeFailure } from "../Engine.ts"
-import { changeTables, createTables, hasTable, requireRight } from "./createTables.ts"
 import { inUse, type Lease } from "./Lease.ts"
-import { queueStatements, recordStatements, statementsFor, storeVersion } from "./schema.ts"
+import {
+  changeTables,
+  createTables,
+  hasTable,
+  queueStatements,
+  recordStatements,
+  requireRight,
+  statementsFor,
+  storeVersion
+} from "./schema.ts"
 import type { PgStep } from "./sql.ts"
 
 export interface WriterOptions {

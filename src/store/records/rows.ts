@@ -11,7 +11,6 @@ import type {
   StoredDelivery,
   SubscriptionRow
 } from "../Engine.ts"
-import { joinOwner, splitOwner } from "./ownerInRow.ts"
 import type { RecordReader } from "./RecordReader.ts"
 import type { RecordWriter } from "./RecordWriter.ts"
 
@@ -64,6 +63,26 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
     ...((flags & 128) === 0 ? {} : { outdated: true }),
     ...(owner === "" ? {} : { owner })
   }
+}
+
+/** The zeros stand for the items that an array may lack. A JSON string cannot contain this text. */
+const afterItems = `,0,0,0,0,0,0,0,0,0,0,"owner",`
+
+/**
+ * Puts the owner of a session into the `by` text of its row. A row has no free flag and no length, so an earlier
+ * release could not skip a new field. Invariant: earlier releases read the same will. They ignore a `by` that is no
+ * JSON array, and further items of one.
+ */
+const joinOwner = (by: string, owner: string): string => {
+  if (owner === "") return by
+  return by === "" ? `\0${owner}` : by.slice(0, -1) + afterItems + JSON.stringify(owner) + by.slice(-1)
+}
+
+const splitOwner = (text: string): readonly [by: string, owner: string] => {
+  if (text.startsWith("\0")) return ["", text.slice(1)]
+  const at = text.lastIndexOf(afterItems)
+  if (at < 0) return [text, ""]
+  return [text.slice(0, at) + text.slice(-1), String(JSON.parse(text.slice(at + afterItems.length, -1)))]
 }
 
 export const writeSubscription = (to: RecordWriter, row: SubscriptionRow): void => {

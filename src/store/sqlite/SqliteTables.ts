@@ -2,22 +2,29 @@
 // own, which is checked here. The LogStore checks the records in the log, in chunks and in shared messages.
 // Invariant: a damaged row is never returned. `onDamage` is called for it, and the list continues without it.
 import type { SQLInputValue } from "node:sqlite"
+import type { LogSink } from "../../metrics/EventLog.ts"
+import type { StoredHighest } from "../Engine.ts"
 import { writeChecksum } from "../log/checksums.ts"
 import { checksumSize, type LogRecord, Operation } from "../log/LogRecord.ts"
 import { recordKeyOf, topicOf } from "../log/packBatch.ts"
-import { type KeyedRow, type OnDamage, type QueueTables, ready, type Tables, type Writes } from "../log/Tables.ts"
+import {
+  type Damaged,
+  keyColumns,
+  type KeyedRow,
+  type OnDamage,
+  type QueueTables,
+  ready,
+  type Tables,
+  type Writes
+} from "../log/Tables.ts"
 import { RecordReader } from "../records/RecordReader.ts"
-import { checksumOf, contentOf } from "./checksum.ts"
-import { BrokenStructure } from "./failures.ts"
-import { readHighest, writeHighest } from "./highestRow.ts"
+import { checksumOf, contentOf, provenKey } from "./checksum.ts"
+import { BrokenStructure, storeError } from "./failures.ts"
 import { checkEntry, deleteNamed, insertChunks } from "./indexEntries.ts"
 import { pageBytes } from "./pages/scanWal.ts"
-import { provenKey } from "./provenKey.ts"
-import { quarantine } from "./quarantine.ts"
 import { oldQueueTables, queueTables } from "./queueTables.ts"
-import { storeVersion } from "./schema.ts"
-import { bytesIn, type Row, type Statements } from "./Statements.ts"
-import { asBytes, wholeText } from "./wholeText.ts"
+import { storeVersion, timeChecksumTable } from "./schema.ts"
+import { asBytes, bytesIn, type Row, type Statements, wholeText } from "./Statements.ts"
 
 /** Where the topic filter stands in the body of a subscription. */
 const filterAt = 5
@@ -268,4 +275,81 @@ const sealed = (record: LogRecord): Uint8Array => {
   const row = record.bodyWithChecksum
   writeChecksum(row, row.length - checksumSize, checksumOf(record.a, record.b, record.body))
   return row
+}
+
+/** SQLite stores a time of today in six bytes. */
+const timeBits = 48
+
+const checksumOfTime = (time: number): number => checksumOf(time, 0, Uint8Array.of(0))
+
+const hasChecksum = (statements: Statements): boolean =>
+  statements.all("SELECT 1 FROM sqlite_master WHERE name = 'time_checksum'").length > 0
+
+/** The store of an earlier release lacks this table. On a full disk, a later start adds it. */
+export const addTimeChecksum = (statements: Statements): void => {
+  try {
+    if (!hasChecksum(statements)) statements.exec(timeChecksumTable)
+  } catch (error) {
+    if (storeError("", error).kind !== "full") throw error
+  }
+}
+
+const writeHighest = (statements: Statements, { committedAt, message, session }: StoredHighest): void => {
+  statements.run("UPDATE highest SET session = ?, message = ?, committed_at = ?", session, message, committedAt)
+  if (hasChecksum(statements)) statements.run("REPLACE INTO time_checksum VALUES(1, ?)", checksumOfTime(committedAt))
+}
+
+/**
+ * This row has no room for a checksum. Still, a flipped bit frees no number that is in use, and does not move the time
+ * from which expiry continues.
+ */
+const readHighest = (statements: Statements, version: number): StoredHighest => {
+  const messages = version < storeVersion ? "message" : "shared_message"
+  const [{ committed_at, message, session } = {}] = statements.all(
+    "SELECT max(session, (SELECT ifnull(max(session), 0) FROM session)) AS session, " +
+      `max(message, (SELECT ifnull(max(message), 0) FROM ${messages})) AS message, committed_at FROM highest`
+  )
+  if (typeof session !== "number" || typeof message !== "number" || typeof committed_at !== "number") {
+    throw new BrokenStructure("highest")
+  }
+  return { session, message, committedAt: correctedTime(statements, committed_at) }
+}
+
+/** An earlier release changes the time without its checksum. So any difference of more than one bit is no damage. */
+const correctedTime = (statements: Statements, time: number): number => {
+  if (!Number.isInteger(time) || !hasChecksum(statements)) return time
+  const checksum = statements.all("SELECT checksum FROM time_checksum")[0]?.["checksum"]
+  const flipped = (bit: number) => Number(BigInt.asIntN(timeBits, BigInt(time) ^ 1n << BigInt(bit)))
+  return Array.from({ length: timeBits }, (_, bit) => flipped(bit)).find((one) => checksumOfTime(one) === checksum) ??
+    time
+}
+
+/** Rows that belong to a session. Without the session nobody can use them. */
+const belongings = [["subscription", "topic_filter"], ["awaiting_pubrel", "packet_identifier"], ["queue", "first"]]
+
+const into = "INSERT INTO damaged(found_at, from_table, key_1, key_2, body)"
+
+export const logDamage = (name: string, notice: LogSink): OnDamage => ({ key, table }) =>
+  notice("error", `store ${name}: a damaged row was moved to the table "damaged"`, { table, key: key.join(" ") })
+
+export const keepCopy = (statements: Statements, { bytes, key, table }: Damaged): void =>
+  statements.run(`${into} VALUES(unixepoch(), ?, ?, ?, ?)`, table, key[0] ?? null, key[1] ?? null, bytes)
+
+/**
+ * Copies damaged rows and records into the table `damaged`, where they do no harm and an operator can inspect them. The
+ * LogStore removes damaged records itself; rows of other tables are deleted here. The LogStore ends the queue of a lost
+ * session.
+ */
+export const quarantine = (statements: Statements, damaged: Damaged): void => {
+  const { key, table } = damaged
+  keepCopy(statements, damaged)
+  const where = keyColumns.get(table)?.map((column) => `${column} = ?`).join(" AND ")
+  if (where !== undefined) statements.run(`DELETE FROM ${table} WHERE ${where}`, ...key)
+  for (const [own, column] of table === "session" ? belongings : []) {
+    statements.run(
+      `${into} SELECT unixepoch(), '${own}', session, ${column}, body FROM ${own} WHERE session = ?`,
+      ...key
+    )
+    if (own !== "queue") statements.run(`DELETE FROM ${own} WHERE session = ?`, ...key)
+  }
 }

@@ -9,6 +9,17 @@ export type Row = Readonly<Record<string, unknown>>
 /** A damaged column may have any type. */
 export const bytesIn = (value: unknown): Uint8Array => value instanceof Uint8Array ? value : Buffer.from(String(value))
 
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
+
+/**
+ * Deno cuts a text at its first NUL character, which the keys of replicated records have. Returns the SELECT expression
+ * that reads the column as bytes.
+ */
+export const asBytes = (column: string): string => `CAST(${column} AS BLOB)`
+
+/** `value` is a text, or the bytes that `asBytes` gives. */
+export const wholeText = (value: unknown): string => value instanceof Uint8Array ? decoder.decode(value) : String(value)
+
 export class Statements {
   readonly pageBytes: number
   private readonly database: DatabaseSync

@@ -16,10 +16,8 @@ import { storeError } from "./failures.ts"
 import { GuardedDatabase, type Opened } from "./GuardedDatabase.ts"
 import type { OpenOptions } from "./protocol.ts"
 import { Reserve } from "./Reserve.ts"
-import { requireNoRestore } from "./restoreMark.ts"
 import type { Statements } from "./Statements.ts"
-import { takeLock } from "./takeLock.ts"
-import { markUsed, requireNotEmptied } from "./usedMark.ts"
+import { markUsed, requireNoRestore, requireNotEmptied, takeLock } from "./takeLock.ts"
 import { exclusiveMode, keepWal, lacksSharedMemory, reuseWal } from "./walSpace.ts"
 
 /**

@@ -1,8 +1,11 @@
 // The checksum of a stored row: CRC-32 of its keys and its body, in the last four bytes of the body. It reveals changed
 // bytes, and a row under a wrong key.
 import { crc32 } from "node:zlib"
-import { intactChecksum } from "../log/checksums.ts"
+import { flipBack, intactChecksum } from "../log/checksums.ts"
 import { checksumSize } from "../log/LogRecord.ts"
+import type { Lost } from "../log/Tables.ts"
+import { RecordReader } from "../records/RecordReader.ts"
+import { readSubscription } from "../records/rows.ts"
 
 /** Two keys, and room for the three bytes of an exchange. */
 const keys = new DataView(new ArrayBuffer(20))
@@ -45,4 +48,28 @@ export const openExchange = (session: number, sequence: number, sealed: unknown)
   if (typeof sealed !== "number") return undefined
   const exchange = sealed % 2 ** 18
   return sealExchange(session, sequence, exchange) === sealed ? exchange : undefined
+}
+
+type Key = Lost["key"]
+
+/** The two numbers that the checksum of a row includes. */
+export const numbersIn = ([a, b]: Key): readonly [number, number] => [
+  typeof a === "number" ? a : 0,
+  typeof b === "number" ? b : 0
+]
+
+/** The texts of a key stand in the body too. The body must be intact. */
+export const keyInBody = (table: string, key: Key, body: Uint8Array): Key => {
+  const from = new RecordReader(body)
+  if (table === "subscription") return key.with(1, readSubscription(from, 0).topicFilter)
+  return key.map((part) => typeof part === "number" ? part : from.text())
+}
+
+/**
+ * Finds the key of a damaged row. The damage may be in the columns of the key, so these alone prove nothing. `key` has
+ * the values of the columns. Returns undefined if more than one bit of the body is wrong.
+ */
+export const provenKey = (table: string, key: Key, body: Uint8Array): Key | undefined => {
+  const original = flipBack(body, checksumOf(...numbersIn(key), body))
+  return original && keyInBody(table, key, original)
 }

@@ -1,10 +1,9 @@
-// Notices a flipped bit in an entry of an index. findDamage.ts has checked their order, so such an entry is still beside
+// Notices a flipped bit in an entry of an index. `findDamage` has checked their order, so such an entry is still beside
 // its right position. But a search for its key would miss it.
 import { compareText } from "../../std/SortedMap.ts"
 import { type Chunk, keyColumns } from "../log/Tables.ts"
 import { BrokenStructure } from "./failures.ts"
-import type { Statements } from "./Statements.ts"
-import { asBytes, wholeText } from "./wholeText.ts"
+import { asBytes, type Statements, wholeText } from "./Statements.ts"
 
 type NamedTable = "record" | "retained"
 type Name = ReadonlyArray<string>

@@ -15,9 +15,9 @@ import { Header, type Pages, withPages } from "./pages/Pages.ts"
 import { pageBytes } from "./pages/scanWal.ts"
 import { readSchema } from "./pages/trees.ts"
 import type { OpenOptions } from "./protocol.ts"
-import { logDamage } from "./quarantine.ts"
 import { RowRescue } from "./RowRescue.ts"
 import { prepareSchema, storeVersion } from "./schema.ts"
+import { logDamage } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 
 type Store = Pick<OpenOptions, "file" | "name" | "sync">

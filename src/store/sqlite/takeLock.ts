@@ -1,7 +1,9 @@
-// Ensures that only one broker uses a directory. The broker that holds the lock file may write to the database.
+// The lock file and the marker files beside a store, which decide whether a broker may open it. Only the broker that
+// holds the lock writes to the database.
 import * as fs from "node:fs"
+import * as path from "node:path"
 import type { DatabaseSync } from "node:sqlite"
-import { checkDataFile, createDataFile } from "../../platform/dataFiles.ts"
+import { checkDataFile, createDataFile, syncFolder } from "../../platform/dataFiles.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { openError, StoreError, storeError } from "./failures.ts"
 import type { OpenOptions } from "./protocol.ts"
@@ -52,4 +54,42 @@ export const isInUse = (file: string): boolean => {
   } finally {
     lock.close()
   }
+}
+
+/**
+ * A file beside a store says that a restore is replacing it. After a crash, some stores of the node may be from the
+ * backup, and others may be missing or newer. So the broker does not open a store with this mark.
+ */
+const restoreMarkOf = (file: string): string => `${file}.restoring`
+
+export const markRestore = (file: string): void => {
+  createDataFile(restoreMarkOf(file))
+  syncFolder(path.dirname(file))
+}
+
+export const unmarkRestore = (file: string): void => {
+  if (!fs.existsSync(restoreMarkOf(file))) return
+  fs.rmSync(restoreMarkOf(file))
+  syncFolder(path.dirname(file))
+}
+
+export const requireNoRestore = ({ file, name }: Pick<OpenOptions, "file" | "name">): void => {
+  if (!fs.existsSync(restoreMarkOf(file))) return
+  throw new StoreError("failing", `store ${name}: a restore was interrupted; run emqttd store restore again`)
+}
+
+/**
+ * SQLite takes a file of 0 bytes for a new database. A mark beside the store tells a file that was cut from a new one.
+ */
+const usedMarkOf = (file: string): string => `${file}.used`
+
+export const markUsed = (file: string): void => void createDataFile(usedMarkOf(file))
+
+/** An operator who deletes the file asks for a new store. */
+export const requireNotEmptied = ({ file, name }: Pick<OpenOptions, "file" | "name">): void => {
+  if (!fs.existsSync(usedMarkOf(file))) return
+  if (!fs.existsSync(file)) return fs.rmSync(usedMarkOf(file))
+  if (fs.statSync(file).size > 0) return
+  const advice = `restore a backup with "emqttd store restore FILE", or delete the file to start with an empty store`
+  throw new StoreError("damaged", `store ${name}: the file is damaged, it has 0 bytes; ${advice}`)
 }

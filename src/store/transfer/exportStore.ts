@@ -1,8 +1,7 @@
 // Reads a whole store page by page, for an export, and for a check that only reads every row once.
 import { Effect } from "effect"
 import { eachPage, eachRecordPage } from "../eachRecord.ts"
-import type { StoredSession, StoreFailure } from "../Engine.ts"
-import type { ReadableStore } from "../StoreReader.ts"
+import type { ReadableStore, StoredSession, StoreFailure } from "../Engine.ts"
 import {
   deliveryLine,
   exportVersion,

@@ -1,6 +1,8 @@
 // Writes the lines of an export into empty stores, in batches. All numbers stay the same, because deliveries in
 // flight refer to them.
-import { Data, Effect } from "effect"
+import { Array, Data, Effect } from "effect"
+import { kindOf, sessionIdOfRow } from "../../config/sessionIds.ts"
+import { eachSession } from "../eachRecord.ts"
 import {
   type Changes,
   type Engine,
@@ -8,9 +10,11 @@ import {
   growingChanges,
   type MessageRow,
   noChanges,
-  type StoreFailure
+  type StoreFailure,
+  type StoreReader
 } from "../Engine.ts"
-import type { StoreReader } from "../StoreReader.ts"
+import { leaseOf } from "../shared/HeldLease.ts"
+import type { OwnerChange } from "../shared/OwnerTable.ts"
 import { isEmpty } from "./emptyStore.ts"
 import {
   deliveryOf,
@@ -166,4 +170,30 @@ const mark = (session: number, message: number, imported: number): Partial<Chang
     state: 0,
     packetIdentifier: 0
   }]
+})
+
+const changesAtOnce = 1_000
+
+/**
+ * Enters imported sessions in the table of owners of a shared database. There, a session without a row counts as ended.
+ * Returns the number of sessions whose clients have a later session in the cluster. `self` names the member.
+ */
+export const enterOwners = Effect.fnUntraced(function* (engine: Engine, self: string) {
+  const owners = leaseOf(engine)?.tenure.owners
+  if (owners === undefined) return 0
+  const tokens = new Map<string, number>()
+  yield* eachSession(engine, ({ row }) => {
+    const clientId = sessionIdOfRow(row)
+    if (row.outdated !== true && kindOf(clientId) !== "rule") tokens.set(clientId, row.token ?? 0)
+  })
+  let outdated = 0
+  for (const part of Array.chunksOf(tokens, changesAtOnce)) {
+    const changes = part.map(([clientId, token]): OwnerChange => ({ _tag: "Enter", clientId, token, begins: false }))
+    const rows = yield* owners.change(changes, 0)
+    outdated += part.filter(([, token], at) => {
+      const row = rows[at]
+      return row?.node !== self || token < row.began
+    }).length
+  }
+  return outdated
 })

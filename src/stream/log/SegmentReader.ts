@@ -3,9 +3,9 @@
 // Invariant: the cache never has much more than `cacheBytes`, however large the streams are.
 import { Effect } from "effect"
 import { firstWhere } from "../../std/SortedMap.ts"
-import { awaitBatch } from "../../store/awaitBatch.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
 import type { BlockStore } from "./BlockStore.ts"
 import { blockBytes } from "./Head.ts"
 import { Items, type Selection } from "./items.ts"

@@ -2,9 +2,9 @@
 // the same batches. The broker must have no connections.
 import { Effect } from "effect"
 import { assert } from "vitest"
-import { awaitBatch } from "../../../src/store/awaitBatch.ts"
-import { merged, partsOf } from "../../../src/store/batchParts.ts"
 import { openMemory } from "../../../src/store/MemoryEngine.ts"
+import { merged, partsOf } from "../../../src/store/StoreWriter.ts"
+import { awaitBatch } from "../../../src/store/whenCommitted.ts"
 import { eventually } from "../eventually.ts"
 import { linesOf } from "./outgoing.ts"
 import { rule } from "./rule.ts"

@@ -8,7 +8,6 @@ import { Refusal } from "../../../cluster/links/handshake.ts"
 import { schemaOf, withSchema } from "../../../config/storeUrl.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { until } from "../../../otp/until.ts"
-import { awaitBatch } from "../../../store/awaitBatch.ts"
 import type { Engine } from "../../../store/Engine.ts"
 import {
   type MemberStore,
@@ -18,6 +17,7 @@ import {
 } from "../../../store/postgres/MemberStores.ts"
 import { openPostgres, openPostgresReader } from "../../../store/postgres/PostgresEngine.ts"
 import { leaseOf } from "../../../store/shared/HeldLease.ts"
+import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { Broker } from "../../Broker.ts"
 import { logSink } from "../../makeFoundation.ts"
 import type { DeadStores } from "./adoptMembers.ts"

@@ -9,8 +9,8 @@ import { revisionKind } from "../../../config/stored/Revision.ts"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { untilNone } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
-import { awaitBatch } from "../../../store/awaitBatch.ts"
 import type { HandOver } from "../../../store/StoredState.ts"
+import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { StartedBroker } from "./Leaving.ts"
 
 type AnyReplica = Pick<Replica<unknown>, "requestTimestamps" | "timestampListeners" | "timestamps">

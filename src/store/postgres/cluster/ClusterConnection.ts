@@ -4,10 +4,9 @@
 import type * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, type Scope } from "effect"
 import type { StoreFailure } from "../../Engine.ts"
-import type { PgAddress } from "../address.ts"
 import { isSerializationFailure } from "../failures.ts"
 import { queryOn } from "../PgAccess.ts"
-import { PgConnector } from "../PgConnector.ts"
+import { type PgAddress, PgConnector } from "../PgConnector.ts"
 import type { Row } from "../sql.ts"
 
 /** Behind a pooler, a single statement has the default isolation level of the server. */

@@ -1,21 +1,22 @@
-// The members of a cluster and their leases in PostgreSQL. The holder of a lease has one connection for its renewals and
-// its changes of owners.
-// Invariant: no two holders ever have the same token. So a statement of a holder finds its row by the token alone.
+// The members of a cluster, their leases and the owners of sessions in PostgreSQL. The holder of a lease has one
+// connection for its renewals and its changes of owners.
+// Invariant: no two holders ever have the same fencing token. So a statement finds the row of its holder by that alone.
 import * as PgTypes from "@effect/sql-pg/PgTypes"
-import { Effect, type Scope } from "effect"
+import { Effect, Schema, type Scope } from "effect"
 import { withSchema } from "../../../config/storeUrl.ts"
 import type { LogSink } from "../../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../../Engine.ts"
+import { type OwnerChange, type OwnerRow, type OwnerTable, Stage } from "../../shared/OwnerTable.ts"
 import type { LeaseRequest, MemberRow, Roster, SharedDatabase, Tenure } from "../../shared/SharedDatabase.ts"
-import type { PgAddress } from "../address.ts"
-import { createTables, hasTable } from "../createTables.ts"
-import { openPostgres } from "../PostgresEngine.ts"
-import { bigint, number, type Row } from "../sql.ts"
+import { markIn } from "../Lease.ts"
+import { readMemberStores } from "../MemberStores.ts"
+import type { PgAddress } from "../PgConnector.ts"
+import { openPostgres, openPostgresReader } from "../PostgresEngine.ts"
+import { createTables, hasTable } from "../schema.ts"
+import { bigint, bigints, bodies, bytesIn, number, numbers, type Row, texts } from "../sql.ts"
 import { ClusterConnection } from "./ClusterConnection.ts"
-import { clusterStatements, clusterVersion, derivedSchemaOf, withSettings } from "./clusterSchema.ts"
+import { clusterStatements, clusterVersion, derivedSchemaOf, idPrefix, withSettings } from "./clusterSchema.ts"
 import { clusterAddress, type ClusterLocation, markOf, memberSchema } from "./memberSchema.ts"
-import { decodeStage, PgOwnerTable } from "./PgOwnerTable.ts"
-import { requireNoFormerStore } from "./requireNoFormerStore.ts"
 
 export interface SharedOptions extends ClusterLocation {
   readonly durability: "fsync" | "process"
@@ -174,3 +175,127 @@ const takeLease = Effect.fnUntraced(function* (
     remove: Effect.asVoid(connection.query(removal(address.schema, token, derived)))
   }
 })
+
+const namedStores = "SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace " +
+  "WHERE relname = 'record_key' AND nspname ~ '^[a-z_][a-z0-9_]*$' AND nspname !~ '^emqttd_node_.*_[0-9a-f]{12}$' " +
+  "AND has_schema_privilege(n.oid, 'USAGE')"
+
+/**
+ * Keeps a node from beginning with an empty store if its operator has removed `?schema=` too early. The node does not
+ * take the store that it finds, because another cluster may have a node with the same name.
+ */
+const requireNoFormerStore = Effect.fnUntraced(function* (
+  connection: ClusterConnection,
+  { ca, url }: ClusterLocation,
+  node: string
+) {
+  const isFormerStore = Effect.fnUntraced(function* (schema: string) {
+    if ((yield* connection.connector.use((one) => markIn(one, schema))) !== "") return false
+    const stores = yield* readMemberStores(yield* openPostgresReader(withSchema(url, schema), ca))
+    return stores.get(node)?.schema === schema
+  }, Effect.scoped)
+
+  for (const { nspname } of yield* connection.query(namedStores)) {
+    const schema = String(nspname)
+    // A schema that this node could not read is not its store.
+    const isFormer = yield* Effect.catchIf(
+      isFormerStore(schema),
+      ({ kind }) => kind !== "unreachable",
+      () => Effect.succeed(false)
+    )
+    if (!isFormer) continue
+    return yield* Effect.fail(storeFailure(
+      "other",
+      `store of ${node}: the schema ${schema} has the store of a node with this name. To keep its sessions, start once ` +
+        `with ?schema=${schema} in store.url. If it belongs to another cluster, choose another node.name`
+    ))
+  }
+})
+
+const OwnerRows = Schema.Array(
+  Schema.NullOr(Schema.Struct({ node: Schema.String, token: Schema.Finite, began: Schema.Finite }))
+)
+const decodeRows = Schema.decodeUnknownSync(Schema.fromJsonString(OwnerRows))
+
+const clockAhead = "the clock of this node is more than a day ahead of the clock of the database; " +
+  "correct the clock that is wrong, and then restart this node"
+
+const decodeStage = Schema.decodeUnknownSync(Schema.Literals(Object.values(Stage)))
+
+/** Each call needs one round trip. */
+class PgOwnerTable implements OwnerTable {
+  private readonly connection: ClusterConnection
+  private readonly name: string
+  private readonly token: PgTypes.Parameter
+  private readonly lost: Effect.Effect<never, StoreFailure>
+
+  /** `token` is that of the lease. */
+  constructor(connection: ClusterConnection, name: string, token: number) {
+    this.connection = connection
+    this.name = name
+    this.token = number(token)
+    this.lost = Effect.fail(storeFailure("locked", `store of ${name}: another emqttd has taken over this store`))
+  }
+
+  change(
+    changes: ReadonlyArray<OwnerChange>,
+    leastToken: number
+  ): Effect.Effect<ReadonlyArray<OwnerRow | undefined>, StoreFailure> {
+    const { connection } = this
+    const called = connection.query(
+      `CALL ${connection.schema}.change_owners(${bigint(1)}, ${bigint(2)}, $3::text[], $4::bytea[], ${bigints(5)}, ` +
+        "$6::text[], $7::text[]::boolean[], NULL)",
+      this.token,
+      number(leastToken),
+      texts(changes.map(({ _tag }) => _tag)),
+      bodies(changes.map(({ clientId }) => Buffer.from(clientId))),
+      numbers(changes.map((change) => "token" in change ? change.token : 0)),
+      texts(changes.map((change) => "from" in change ? change.from : "")),
+      texts(changes.map((change) => String("begins" in change && change.begins)))
+    )
+    return Effect.flatMap(called, ([result]) => {
+      const answer = result?.["answer"]
+      if (answer === "ahead") return Effect.fail(storeFailure("failing", clockAhead))
+      return answer === null ? this.lost : Effect.succeed(decodeRows(answer).map((row) => row ?? undefined))
+    })
+  }
+
+  readOwn(
+    after: string,
+    limit: number
+  ): Effect.Effect<ReadonlyArray<{ readonly clientId: string; readonly token: number }>, StoreFailure> {
+    const { connection } = this
+    const page = connection.query(
+      `SELECT client_id, token FROM ${connection.schema}.owner WHERE node = $1 AND client_id > $2 ` +
+        `AND ${idPrefix("client_id")} >= ${idPrefix("$2")} ORDER BY ${idPrefix("client_id")}, client_id LIMIT ${
+          bigint(3)
+        }`,
+      PgTypes.text(this.name),
+      PgTypes.bytea(Buffer.from(after)),
+      number(limit)
+    )
+    return Effect.map(
+      page,
+      (rows) =>
+        rows.map((row) => ({
+          clientId: Buffer.from(bytesIn(row["client_id"])).toString(),
+          token: Number(row["token"])
+        }))
+    )
+  }
+
+  reach(stage: Stage): Effect.Effect<ReadonlyMap<string, Stage>, StoreFailure> {
+    const { connection } = this
+    return Effect.gen({ self: this }, function* () {
+      const raised = yield* connection.query(
+        `UPDATE ${connection.schema}.member SET stage = greatest(stage, $2) WHERE ${withSettings} ` +
+          `AND token = ${bigint(1)} AND NOT released RETURNING name`,
+        this.token,
+        PgTypes.int4(stage)
+      )
+      if (raised.length === 0) return yield* this.lost
+      const rows = yield* connection.query(`SELECT name, stage FROM ${connection.schema}.member`)
+      return new Map(rows.map((row) => [String(row["name"]), decodeStage(row["stage"])]))
+    })
+  }
+}
