@@ -1,6 +1,6 @@
-// Collects the changes of durable sessions and the retainer until the store has committed them. It is plain code on the
-// packet path. Each change joins the current batch. When the writer is idle, the batch goes to it at the end of the
-// scheduler's turn. So batches grow under load, and a single message does not wait for a timer.
+// Group commit: collects the changes of durable sessions and the retainer until the store has committed them. It is
+// plain code on the packet path. Each change joins the current batch. When the writer is idle, the batch goes to it at
+// the end of the scheduler's turn. So batches grow under load, and a single message does not wait for a timer.
 // Invariants: batches are committed in the order of their numbers, each as a whole. A batch has only the last change of
 // each row. A delivery that finishes before its batch is written is never written.
 import type { Counters } from "../metrics/Counters.ts"

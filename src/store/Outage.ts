@@ -1,5 +1,5 @@
-// Classifies the store by its current batch: it works, it stalls, or it is down. Plain state of the Journal.
-// Invariant: time counts in ticks of the journal, so a pause of the whole process is no outage of the store.
+// Classifies the store by its current batch: it works, it stalls, or it is down. Plain state of the Journal. Time
+// counts in ticks of the journal, so a pause of the whole process is no outage of the store.
 import { type StoreFailure, storeFailure } from "./Engine.ts"
 
 /** The time between two calls of `Journal.tick`. */

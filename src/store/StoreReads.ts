@@ -1,7 +1,6 @@
 // Requests of sessions to read stored deliveries. Plain code asks, and the reader's fiber responds. Each session has at
-// most one request here.
-// Invariant: every request gets a response. A failed page is read again and does not block others. An unreadable
-// delivery is skipped and logged, so no session waits for ever.
+// most one request here. Every request gets a response. A failed page is read again with exponential back-off, and does
+// not block others. An unreadable delivery is skipped and logged, so no session waits for ever.
 import { Effect } from "effect"
 import { backoffMillis } from "../std/backoff.ts"
 import {

@@ -1,6 +1,6 @@
-// The fiber that commits the Journal's batches, one after the other.
-// Invariants: a batch is tried until it is committed, in spite of failures and crashes. If the engine never accepts one
-// change of a batch, only that change is skipped and logged.
+// The fiber that commits the Journal's batches, one after the other. A batch is tried until it is committed, in spite
+// of failures and crashes. If the engine never accepts one change of a batch, bisection finds it, and only that change
+// is skipped and logged.
 import { Clock, Effect } from "effect"
 import { Histogram } from "../metrics/Histogram.ts"
 import { timed } from "../metrics/timed.ts"

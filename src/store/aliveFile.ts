@@ -1,7 +1,7 @@
 // Updates the time of a file beside the data while the store accepts no changes. After a crash, this time tells the
 // next start how long the broker ran. Its clients count as connected until then. The time of a file can be changed even
-// on a full disk. If that fails, only the time of the last commit is known.
-// Invariant: the file is updated only while the store fails, and errors here have no effect.
+// on a full disk. If that fails, only the time of the last commit is known. The file is updated only while the store
+// fails, and errors here have no effect.
 import { Clock, Effect } from "effect"
 import * as fs from "node:fs/promises"
 import * as path from "node:path"

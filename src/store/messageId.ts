@@ -1,6 +1,6 @@
-// In a cluster, a stored message has an id: the node where it was published and its position there. Sessions
-// recognise a message by its id. In a row it follows the publisher's client id, so rows keep their layout.
-// Invariant: U+0000 separates the parts, because neither a client id nor a node name can contain it.
+// In a cluster, a stored message has an id: the node where it was published and its position there. Sessions recognise
+// a message by its id. In a row it follows the publisher's client id, so rows keep their layout. U+0000 separates the
+// parts, because neither a client id nor a node name can contain it.
 import type { Message, Recorded } from "../mqtt/Message.ts"
 
 export interface MessageId {

@@ -1,5 +1,4 @@
-// Opens the engine that the settings select.
-// Invariant: `durability = "memory"` never writes to disk, whatever the engine.
+// Opens the engine that the settings select. `durability = "memory"` never writes to disk, whatever the engine.
 import { Effect, type Scope } from "effect"
 import * as path from "node:path"
 import { nodeNameOf } from "../config/nodeAddresses.ts"

@@ -1,6 +1,6 @@
-// One member's part in the backup of a cluster: a snapshot of its SQLite store (sqlite/snapshots.ts), and a copy of that
-// snapshot from which the caller reads. A thread does the work (copierThread.ts). manage/backups/ takes the steps.
-// Invariant: the copy has no name once it is complete, so it vanishes with `end` or with the process.
+// One member's part in the backup of a cluster: a snapshot of its SQLite store (sqlite/snapshots.ts), and a copy of
+// that snapshot from which the caller reads. A thread does the work (copierThread.ts). manage/backups/ takes the steps.
+// The copy has no name once it is complete, so it vanishes with `end` or with the process.
 import { Deferred, Effect } from "effect"
 import * as fs from "node:fs"
 import type { Worker } from "node:worker_threads"

@@ -5,7 +5,7 @@
 //
 // Both have the table `backup`, which says that the file has all stores of its node. Earlier releases wrote a copy
 // without that table, and they refuse a bundle.
-// Invariant: the file appears only when it is complete, and only its owner can read it.
+// The file appears only when it is complete, and only its owner can read it.
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"

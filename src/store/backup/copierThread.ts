@@ -1,6 +1,6 @@
-// The thread that copies the store of a running member for a backup of its cluster. LiveCopy.ts starts it, and this file
-// is an entry point of the build.
-// Invariant: it holds the broker's commits back for `holdMillis` at most, whatever becomes of the caller.
+// The thread that copies the store of a running member for a backup of its cluster. LiveCopy.ts starts it, and this
+// file is an entry point of the build. It holds the broker's commits back for `holdMillis` at most, whatever becomes of
+// the caller.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { DatabaseSync } from "node:sqlite"

@@ -1,6 +1,6 @@
 // Removes the stored secrets and the uploaded private keys from the copy of a store, before it leaves over the network.
-// Invariant: a secret becomes ********, which no node applies. So a restored node names the missing secrets, and does not
-// run with other settings in silence.
+// A secret becomes ********, which no node applies. So a restored node names the missing secrets, and does not run with
+// other settings in silence.
 import { Effect } from "effect"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { recordOf, revisionKind, revisionOf } from "../../config/stored/Revision.ts"

@@ -1,7 +1,7 @@
-// The store that appends, for SQLite and PostgreSQL alike. A commit adds one row to the log. The Tail has the changes of
-// the log in memory. When the log is long enough, a Checkpoint moves them into the tables in bulk and deletes the rows.
-// SQLite's thread calls the methods one after the other. PostgreSQL's engine may read during a commit, but not during a
-// checkpoint step.
+// A store with a write-ahead log, for SQLite and PostgreSQL alike. A commit adds one row to the log. The Tail has the
+// changes of the log in memory. When the log is long enough, a Checkpoint moves them into the tables in bulk and
+// deletes the rows. SQLite's thread calls the methods one after the other. PostgreSQL's engine may read during a
+// commit, but not during a checkpoint step.
 // Invariant: the log never has much more than twice `tailBytes`. So memory and the replay at a start are bounded.
 import { invariant } from "../../std/invariant.ts"
 import { compareText } from "../../std/SortedMap.ts"

@@ -1,6 +1,5 @@
-// Reads the queues of sessions: the chunks of the tables with the changes of the tail. Part of the LogStore.
-// Invariant: a damaged delivery is never returned. It is reported once and counts as finished, so the next checkpoint
-// removes it.
+// Reads the queues of sessions: the chunks of the tables with the changes of the tail. Part of the LogStore. A damaged
+// delivery is never returned. It is reported once and counts as finished, so the next checkpoint removes it.
 import { increment, sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import { deliveryPageBytes, type PageWanted } from "../Engine.ts"

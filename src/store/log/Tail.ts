@@ -1,5 +1,5 @@
-// The changes in the log that the tables may not have yet, by their keys. It has only the last change of each row.
-// Reads lay it over the tables, and a Checkpoint empties it into them. Plain state of the LogStore.
+// The memtable: the changes in the log that the tables may not have yet, by their keys. It has only the last change of
+// each row. Reads lay it over the tables, and a Checkpoint empties it into them. Plain state of the LogStore.
 // Invariant: the tables with the tail give the same result if the tables have some of its changes already. So a start
 // can replay the whole log, wherever a checkpoint was interrupted.
 import { invariant } from "../../std/invariant.ts"

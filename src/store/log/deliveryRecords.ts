@@ -1,5 +1,5 @@
 // The records of queued messages. They are short, because the store writes each of them to the log and to a chunk.
-// Invariant: every later version can read these records. A different layout needs a new store version.
+// Every later version can read these records. A different layout needs a new store version.
 import { Buffer } from "node:buffer"
 import type { DeliveryRow, MessageRow, StoredDelivery } from "../Engine.ts"
 import type { RecordReader } from "../records/RecordReader.ts"

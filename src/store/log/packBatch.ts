@@ -1,5 +1,5 @@
-// Packs a batch of changes into the records of one row of the log, on the event loop.
-// Invariant: the records are in the order in which they must be applied. A message comes before its deliveries.
+// Packs a batch of changes into the records of one row of the log, on the event loop. The records are in the order in
+// which they must be applied. A message comes before its deliveries.
 import { increment } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Changes, MessageRow } from "../Engine.ts"

@@ -1,6 +1,6 @@
-// Ensures that only one broker writes to a schema. The lease is a row in the table `record` with a token, and each new
-// holder gets a greater token. Every commit checks the token in its own transaction. So a broker that has lost the
-// lease cannot write, whatever is between it and the server. Used by PostgresEngine.ts.
+// Ensures that only one broker writes to a schema. The lease is a row in the table `record` with a fencing token, and
+// each new holder gets a greater token. Every commit checks the token in its own transaction. So a broker that has lost
+// the lease cannot write, whatever is between it and the server. Used by PostgresEngine.ts.
 //
 // A holder with a direct connection to the server is alive as long as it has the advisory lock (prepareWriter.ts).
 // Behind a pooler such a lock has no meaning. So the holder also updates the row every two seconds. After ten seconds

@@ -1,7 +1,7 @@
 // Remembers where each member has its store in PostgreSQL. The records are in the store of this node, so they survive a
-// power failure of the whole cluster. This node can then still adopt a member that does not return.
-// Invariant: each store records its own random id (`storeMark`) under the name of its node. So nobody adopts a schema
-// of the same name in another database, or a store that was adopted before.
+// power failure of the whole cluster. This node can then still adopt a member that does not return. Each store records
+// its own random id (`storeMark`) under the name of its node. So nobody adopts a schema of the same name in another
+// database, or a store that was adopted before.
 import { Effect, Option, Schema } from "effect"
 import { eachRecord } from "../eachRecord.ts"
 import type { Engine, StoreFailure } from "../Engine.ts"

@@ -1,6 +1,6 @@
 // A connection to PostgreSQL that reconnects. It connects when it is needed, closes after a failure, and is prepared
-// again each time. If the address has several hosts, it looks for the primary among them.
-// Invariant: each failure has one clear line, and a failed connection is never used again.
+// again each time. For a failover, it looks for the primary among the hosts of the address. Each failure has one clear
+// line, and a failed connection is never used again.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import type { BackendMessage } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"

@@ -3,7 +3,7 @@
 //
 // A row in the table `record` counts the transactions, and each append leaves a row in the log until the next
 // transaction. So the database has all commits if it has the count of the last transaction and the last row since then.
-// Invariant: every write checks this in its own transaction, because behind a pooler a failover closes no connection.
+// Every write checks this in its own transaction, because behind a pooler a failover closes no connection.
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Deferred, Effect } from "effect"
 import { type StoreFailure, storeFailure } from "../Engine.ts"

@@ -1,5 +1,5 @@
 // Turns errors of PostgreSQL into the broker's kinds of failure, by SQLSTATE, because the server may translate its
-// texts. Used by PgConnector.ts. Codes: https://www.postgresql.org/docs/current/errcodes-appendix.html
+// texts. Codes: https://www.postgresql.org/docs/current/errcodes-appendix.html
 import type { SqlError } from "effect/sql/SqlError"
 import { type StoreFailure, storeFailure, type StoreFailureKind } from "../Engine.ts"
 

@@ -1,6 +1,6 @@
 // Turns a schema of the format 2 into one of today, when its own broker opens it. An adoption leaves the format alone.
-// Invariant: the migration is one transaction. If it is interrupted, the schema is as before, and the former release
-// still opens it.
+// The migration is one transaction. If it is interrupted, the schema is as before, and the former release still opens
+// it.
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"

@@ -1,7 +1,6 @@
 // Prepares a new writing connection before its first commit: settings, advisory lock, tables and lease. Used by
-// PostgresEngine.ts.
-// Invariant: a schema that another running broker uses is not changed. This also holds for brokers of release 0.1.0,
-// which know only the lock.
+// PostgresEngine.ts. A schema that another running broker uses is not changed. This also holds for brokers of release
+// 0.1.0, which know only the lock.
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"

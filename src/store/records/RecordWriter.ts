@@ -1,5 +1,5 @@
-// Writes rows into a growing buffer: little-endian numbers, and texts and bytes with their length before them.
-// Invariant: written bytes keep their offset, even when a larger buffer replaces the old one.
+// Writes rows into a growing buffer: little-endian numbers, and texts and bytes with their length before them. Written
+// bytes keep their offset, even when a larger buffer replaces the old one.
 
 const encoder = new TextEncoder()
 

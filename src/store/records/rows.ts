@@ -1,6 +1,5 @@
 // Encodes each row of the store as bytes, in the same way for all engines. The key of a row is stored beside these
-// bytes.
-// Invariant: every later version can read these rows. A different layout needs a new store version.
+// bytes. Every later version can read these rows. A different layout needs a new store version.
 import { Buffer } from "node:buffer"
 import type {
   DeliveryRow,
@@ -70,7 +69,7 @@ const afterItems = `,0,0,0,0,0,0,0,0,0,0,"owner",`
 
 /**
  * Puts the owner of a session into the `by` text of its row. A row has no free flag and no length, so an earlier
- * release could not skip a new field. Invariant: earlier releases read the same will. They ignore a `by` that is no
+ * release could not skip a new field. Earlier releases read the same will. They ignore a `by` that is no
  * JSON array, and further items of one.
  */
 const joinOwner = (by: string, owner: string): string => {

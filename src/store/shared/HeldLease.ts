@@ -1,6 +1,6 @@
 // The lease that a broker holds in the shared database. It renews the lease, and each renewal shows the leases of the
-// other members. The broker finds it with `leaseOf`.
-// Invariant: the watch gets a roster only with a renewal. So a node without its own lease sees no other lease as lost.
+// other members. The broker finds it with `leaseOf`. The watch gets a roster only with a renewal. So a node without its
+// own lease sees no other lease as lost.
 import { Deferred, Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"

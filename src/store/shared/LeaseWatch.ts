@@ -1,6 +1,6 @@
-// Checks the leases of the members from one roster after the other. Pure. It compares no clocks of different machines.
-// Invariant: silence counts only while this node itself has an unbroken contact with the database. So after a restart
-// or a failover of the database, every holder gets the whole time to renew its lease.
+// A failure detector: checks the heartbeats in the leases of the members from one roster after the other. Pure. It
+// compares no clocks of different machines. Silence counts only while this node itself has an unbroken contact with the
+// database. So after a restart or a failover of the database, every holder gets the whole time to renew its lease.
 import type { MemberRow, Roster } from "./SharedDatabase.ts"
 
 /** The pause between two renewals of a lease. */

@@ -1,5 +1,5 @@
-// Opens the store of a member in the shared database: the own store at the start, or that of a lost member.
-// Invariant: nobody takes a lease that its holder still renews.
+// Opens the store of a member in the shared database: the own store at the start, or that of a lost member. Nobody
+// takes a lease that its holder still renews.
 import { Effect, type Scope } from "effect"
 import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
 import { type DatabaseAccess, HeldLease } from "./HeldLease.ts"

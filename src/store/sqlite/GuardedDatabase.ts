@@ -1,5 +1,5 @@
-// The writer's connection to the database. It finds damage, contains it and reports what is lost.
-// Invariant: work sees only intact rows.
+// The writer's connection to the database. It finds damage, contains it and reports what is lost. Its callers see only intact
+// rows.
 import type { DatabaseSync } from "node:sqlite"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
@@ -106,7 +106,7 @@ const headerLimits = [[18, 2], [19, 2], [47, 4], [59, 1]] as const
 /**
  * Looks for damage that would hide rows, before SQLite opens a store and drops the evidence. SQLite's own check would
  * read the whole file. This reads the write-ahead log, the indexes, and the tables that a start reads anyway.
- * Invariant: every other row is looked up by a key from these, so a read notices if it is missing. Returns the name of
+ * Every other row is looked up by a key from these, so a read notices if it is missing. Returns the name of
  * the first damaged part. SQLite and `requireStore` refuse the files that this cannot read.
  */
 const findDamage = (pages: Pages): string | undefined => {

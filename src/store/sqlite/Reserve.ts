@@ -1,7 +1,7 @@
-// The disk space that keeps a store writable on a full disk. Another program could take any byte that is given back,
-// so the reserve is inside the store's own files. It has three parts of the same size: the length of the write-ahead
-// log, rows of zeros whose deletion makes free pages, and a margin that new messages leave free. Part of the StoreFile.
-// Invariant: on a disk with much free space, only the write-ahead log is padded, once in a run.
+// The disk space that keeps a store writable on a full disk. Another program could take any byte that is given back, so
+// the reserve is inside the store's own files. It has three parts of the same size: the length of the write-ahead log,
+// a ballast of rows of zeros whose deletion makes free pages, and a margin that new messages leave free. Part of the
+// StoreFile. On a disk with much free space, only the write-ahead log is padded, once in a run.
 import * as fs from "node:fs"
 import { ownUser } from "../../platform/dataFiles.ts"
 import { freeBytesAt, reservePartOf, reserveParts } from "../Space.ts"

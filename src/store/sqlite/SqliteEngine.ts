@@ -1,6 +1,6 @@
 // The engine that stores everything in one SQLite database. A separate thread (writer.ts) uses the database; the event
-// loop only encodes batches and decodes responses.
-// Invariant: if the thread dies, its open requests fail, and the next request starts a new thread.
+// loop only encodes batches and decodes responses. If the thread dies, its open requests fail, and the next request
+// starts a new thread.
 import { Effect } from "effect"
 import { statfsSync } from "node:fs"
 import * as path from "node:path"

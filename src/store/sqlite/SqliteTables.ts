@@ -1,6 +1,6 @@
 // The tables of the LogStore in SQLite. Rows of sessions, retained messages and records end with a checksum of their
-// own, which is checked here. The LogStore checks the records in the log, in chunks and in shared messages.
-// Invariant: a damaged row is never returned. `onDamage` is called for it, and the list continues without it.
+// own, which is checked here. The LogStore checks the records in the log, in chunks and in shared messages. A damaged
+// row is never returned. `onDamage` is called for it, and the list continues without it.
 import type { SQLInputValue } from "node:sqlite"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import type { StoredHighest } from "../Engine.ts"

@@ -1,6 +1,5 @@
-// Turns a store of the formats 1 and 2 into one of today, when the broker opens it.
-// Invariant: the migration is one transaction. If it is interrupted, the store is as before, and the former release
-// still opens it.
+// Turns a store of the formats 1 and 2 into one of today, when the broker opens it. The migration is one transaction.
+// If it is interrupted, the store is as before, and the former release still opens it.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { LogSink } from "../../metrics/EventLog.ts"

@@ -1,7 +1,7 @@
-// Takes snapshots of stores that brokers write to. Sessions and messages move between the stores of a cluster, so
-// snapshots of different moments could all miss one of them.
-// Invariant: the commits of all stores are held back until each store has its snapshot. The snapshots together then show
-// what a power failure at that moment would have left, and a cluster recovers from that.
+// Takes a consistent snapshot across stores that brokers write to. Sessions and messages move between the stores of a
+// cluster, so snapshots of different moments could all miss one of them. The commits of all stores are held back until
+// each store has its snapshot. The snapshots together then show what a power failure at that moment would have left,
+// and a cluster recovers from that.
 import type { DatabaseSync } from "node:sqlite"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { storeError } from "./failures.ts"

@@ -1,6 +1,5 @@
 // The thread that uses the database. SQLite waits for the disk here and never on the event loop. This file is an entry
-// point of the build.
-// Invariant: it responds to every request once, in the order of arrival.
+// point of the build. It responds to every request once, in the order of arrival.
 import { parentPort } from "node:worker_threads"
 import type { Space } from "../Space.ts"
 import { StoreError, storeError } from "./failures.ts"

@@ -1,6 +1,5 @@
 // A connection to the shared tables of a cluster. The store has other connections, so its long commits delay nothing
-// here.
-// Invariant: each statement is a transaction of its own. So a frozen node holds no lock, and a pooler changes nothing.
+// here. Each statement is a transaction of its own. So a frozen node holds no lock, and a pooler changes nothing.
 import type * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, type Scope } from "effect"
 import type { StoreFailure } from "../../Engine.ts"

@@ -1,5 +1,5 @@
-// Reads the pages of a database without SQLite, with the commits of its write-ahead log. It never writes.
-// Invariant: this process has no connection to the database meanwhile, because closing the file would release its locks.
+// Reads the pages of a database without SQLite, with the commits of its write-ahead log. It never writes. This process
+// has no connection to the database meanwhile, because closing the file would release its locks.
 import * as fs from "node:fs"
 import { type Frame, openWal, pageBytes, readAt, scanWal, type Wal } from "./scanWal.ts"
 

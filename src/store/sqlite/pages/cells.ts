@@ -1,5 +1,5 @@
-// Decodes one page of a b-tree of SQLite, and the records in its cells (sqlite.org/fileformat2.html).
-// Invariant: any bytes may be passed. Damage gives a result that says so, and never an exception.
+// Decodes one page of a b-tree of SQLite, and the records in its cells (sqlite.org/fileformat2.html). Any bytes may be
+// passed. Damage gives a result that says so, and never an exception.
 import { Header, type Pages } from "./Pages.ts"
 import { pageBytes } from "./scanWal.ts"
 

@@ -1,6 +1,6 @@
-// Reads SQLite's write-ahead log (sqlite.org/fileformat2.html). SQLite takes the first frame with a wrong checksum for the
-// end, and drops all later commits in silence. This tells damage from the torn end that a crash leaves.
-// Invariant: a frame counts as damaged only if a later commit is intact, and if a power cut does not explain it.
+// Reads SQLite's write-ahead log (sqlite.org/fileformat2.html). SQLite takes the first frame with a wrong checksum for
+// the end, and drops all later commits in silence. This tells damage from the torn end that a crash leaves. A frame
+// counts as damaged only if a later commit is intact, and if a power cut does not explain it.
 import * as fs from "node:fs"
 import { errorCode } from "../../../std/errors.ts"
 
