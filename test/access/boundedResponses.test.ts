@@ -26,11 +26,11 @@ describe("JSON from elsewhere", () => {
   it("a response of an HTTP service that is deep or has thousands of keys is an error, in a few words", () => {
     const body = `{"result":"allow","acl":${nested(32_000)}}`
     assert.strictEqual(
-      verdictOf({ status: 200, isJson: true, body }),
+      verdictOf({ status: 200, isJson: true, body }).reason,
       `the JSON response is nested deeper than ${deepestJson} levels`
     )
     const keys = Object.fromEntries(Array.from({ length: 6_000 }, (_, index) => [`k${index}`, 1]))
-    assert.strictEqual(rulesFromJson("x", [keys]), "rule 1: more than 32 keys")
+    assert.strictEqual(rulesFromJson("x", [keys]).reason, "rule 1: more than 32 keys")
   })
 
   it.effect("a token with a deep header is none, and one with deep claims is refused, signed or not", () =>

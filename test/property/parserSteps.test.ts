@@ -6,6 +6,7 @@ import { parseDirectoryTemplate } from "../../src/access/backends/parseDirectory
 import { parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
 import { placeholdersOfConnect, RequestTemplate } from "../../src/access/http/RequestTemplate.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
+import { InputError } from "../../src/std/InputError.ts"
 import { assertCostBelow } from "../support/cost.ts"
 import { parseRules } from "../support/parseAccessFiles.ts"
 
@@ -83,7 +84,7 @@ describe("twice the input costs about twice the steps", () => {
   it("regular expressions: with the length of the name", () => {
     for (const source of ["(a*)*b", "(a|a)*c", "(a?){30}a{30}", ".*a.*a.*a"]) {
       const pattern = NamePattern.parse(source)
-      if (typeof pattern === "string") throw new Error(pattern)
+      if (pattern instanceof InputError) throw new Error(pattern.reason)
       const match = (length: number) => () => pattern.matches("a".repeat(length))
       assertCostBelow(32, match(100), match(800), { what: source })
     }

@@ -4,6 +4,7 @@ import { readTerms, type Term } from "../../src/access/rules/ErlangTerms.ts"
 import { type RuleTextType } from "../../src/access/rules/loadRules.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
 import { anyQoS, type Rule, type TopicSpec, type Who } from "../../src/access/rules/Rule.ts"
+import { InputError } from "../../src/std/InputError.ts"
 import { holds, randomOf } from "../router/recorder.ts"
 import { parseRules } from "../support/parseAccessFiles.ts"
 import { assert } from "../support/quickAssert.ts"
@@ -257,8 +258,8 @@ describe("what was written is what is read", () => {
       const random = randomOf(seed)
       const source = expressionBy(random)
       const pattern = NamePattern.parse(source)
-      if (typeof pattern === "string") {
-        holds(pattern.startsWith("its repetitions"), () => `seed ${seed}: ${source}: ${pattern}`)
+      if (pattern instanceof InputError) {
+        holds(pattern.reason.startsWith("its repetitions"), () => `seed ${seed}: ${source}: ${pattern.reason}`)
         continue
       }
       const expected = new RegExp(`^(?:${source})$`, "s")

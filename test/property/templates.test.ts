@@ -7,6 +7,7 @@ import { directoryText, parseDirectoryTemplate } from "../../src/access/backends
 import type { Names } from "../../src/access/backends/placeholders.ts"
 import { parametersOf, parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
 import { placeholdersOfConnect, RequestTemplate, type RequestValues } from "../../src/access/http/RequestTemplate.ts"
+import { InputError } from "../../src/std/InputError.ts"
 import { holds, randomOf } from "../router/recorder.ts"
 import { assert } from "../support/quickAssert.ts"
 
@@ -48,7 +49,7 @@ describe("a name of a client stays one value", () => {
       const parts = Array.from({ length: 1 + random(6) }, () => pick(random, pieces))
       const text = `select ${parts.map(([sql]) => sql).join(pick(random, [" ", " , ", "\n"]))}`
       const parsed = parseSqlTemplate(text, pick(random, ["postgres", "mysql"] as const))
-      if (typeof parsed === "string") return assert.fail(`seed ${seed}: ${text}: ${parsed}`)
+      if (parsed instanceof InputError) return assert.fail(`seed ${seed}: ${text}: ${parsed.reason}`)
       const names = namesBy(random)
       const parameters = parametersOf(parsed, names)
       holds(parameters.length === parts.reduce((sum, [, count]) => sum + count, 0), () => `seed ${seed}: ${text}`)
@@ -68,7 +69,7 @@ describe("a name of a client stays one value", () => {
         () => pick(random, [...signs.filter((sign) => sign !== "%"), "$$", "E'"])
       ).join("")
       const parsed = parseSqlTemplate(text, pick(random, ["postgres", "mysql"] as const))
-      if (typeof parsed === "string") continue
+      if (parsed instanceof InputError) continue
       taken++
       holds(!/%[uc]/.test(parsed.sql), () => `seed ${seed}: ${text} became ${parsed.sql}`)
     }
@@ -83,7 +84,7 @@ describe("a name of a client stays one value", () => {
         () => pick(random, ["mqtt_user:%u", "%c", "password", "%u:%c", "50%%"])
       )
       const parsed = parseCommandTemplate(["HGET", ...words].join(pick(random, [" ", "  ", "\t"])))
-      if (typeof parsed === "string") return assert.fail(parsed)
+      if (parsed instanceof InputError) return assert.fail(parsed.reason)
       const { clientId, userName = "", ...names } = namesBy(random)
       const put = (word: string) =>
         word.replace(
@@ -112,7 +113,7 @@ describe("a name of a client stays one value", () => {
       const method = pick(random, ["get", "post", "json"] as const)
       const settings = { url: "http://127.0.0.1:8080/auth/%c/x?u=%u", method, params: "user=%u,both=%c-%u" }
       const template = RequestTemplate.parse(settings, ["x-client: %c"], placeholdersOfConnect)
-      if (typeof template === "string") return assert.fail(template)
+      if (template instanceof InputError) return assert.fail(template.reason)
       const { clientId, userName = "" } = namesBy(random)
       const nothing = { password: "", address: "", listener: "", certificateName: "", certificateSubject: "" }
       const values: RequestValues = { ...nothing, clientId, userName, topic: "", access: "", qos: "", retain: "" }

@@ -1,5 +1,6 @@
 // Splits the template of a Redis command into its arguments, for authentication, access rules and sinks. Pure.
 // Invariant: only a space outside of quotes, JSON and placeholders ends a word. Unclear quotes are an error.
+import { InputError } from "../../std/InputError.ts"
 
 export interface CommandWord {
   /** Without the quotes around the whole word. */
@@ -37,8 +38,7 @@ const endOfJson = (text: string, start: number): number => {
 const unquoted = (word: string): string =>
   word.slice(1, -1).replace(/\$\{[^{}]*\}|""/g, (found) => found === `""` ? `"` : found)
 
-/** Returns a text that says what is wrong, if the template has an error. */
-export const commandWords = (template: string): ReadonlyArray<CommandWord> | string => {
+export const commandWords = (template: string): ReadonlyArray<CommandWord> | InputError => {
   const masked = template.replace(placeholder, ({ length }) => "x".repeat(length))
   const words: Array<CommandWord> = []
   for (let start = endOf(/\s*/y, masked, 0); start < masked.length;) {
@@ -48,8 +48,10 @@ export const commandWords = (template: string): ReadonlyArray<CommandWord> | str
     // redis-cli takes single quotes around spaces and JSON. Here they would become a part of the data.
     const isSingleQuoted = /^'(?:[^']*$|.*")/.test(masked.slice(start, end)) && masked.includes("'", start + 1)
     if (end < 0 || /\S/.test(masked.charAt(end)) || isSingleQuoted) {
-      return `the quotes or brackets of word ${words.length + 1} do not enclose one argument. ` +
-        `Write JSON without quotes around it, and other text as "a ""quoted"" word"`
+      return new InputError(
+        `the quotes or brackets of word ${words.length + 1} do not enclose one argument. ` +
+          `Write JSON without quotes around it, and other text as "a ""quoted"" word"`
+      )
     }
     const text = template.slice(start, end)
     words.push({ text: isQuoted ? unquoted(text) : text, isJson })

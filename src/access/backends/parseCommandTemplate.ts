@@ -1,5 +1,6 @@
 // Turns a Redis command with placeholders (`HGET mqtt_user:%u password`) into a list of arguments.
 // Invariant: a value is part of one argument, even if it contains spaces or line ends.
+import { InputError } from "../../std/InputError.ts"
 import { commandWords } from "./commandWords.ts"
 import { cutTemplate, fill, type Names, type Piece, type Placeholder, placeholdersIn } from "./placeholders.ts"
 
@@ -8,14 +9,13 @@ export interface CommandTemplate {
   readonly uses: ReadonlySet<Placeholder>
 }
 
-/** Returns an error message if the template is invalid. */
-export const parseCommandTemplate = (template: string): CommandTemplate | string => {
+export const parseCommandTemplate = (template: string): CommandTemplate | InputError => {
   const split = commandWords(template)
-  if (typeof split === "string") return split
+  if (split instanceof InputError) return split
   const words = split.map(({ text }) => cutTemplate(text))
   const [name] = words
-  if (name === undefined) return "empty"
-  if (placeholdersIn(name).size > 0) return "the command's name cannot be a placeholder"
+  if (name === undefined) return new InputError("empty")
+  if (placeholdersIn(name).size > 0) return new InputError("the command's name cannot be a placeholder")
   return { words, uses: placeholdersIn(words.flat()) }
 }
 

@@ -1,6 +1,7 @@
 // Turns the original emqttd's SQL with placeholders into a statement with parameters. '%u' and %u each become one
 // parameter, and so does a literal that contains more ('device-%c').
 // Invariant: every placeholder becomes a parameter, or the template is refused.
+import { InputError } from "../../std/InputError.ts"
 import { cutTemplate, fill, type Names, type Piece, type Placeholder, placeholdersIn } from "./placeholders.ts"
 
 export type SqlDialect = "postgres" | "mysql"
@@ -16,11 +17,8 @@ export interface SqlTemplate {
 export const parametersOf = ({ parameters }: SqlTemplate, names: Names): ReadonlyArray<string | null> =>
   parameters.map((pieces) => fill(pieces, names) ?? null)
 
-/** Returns an error message if the template is invalid. */
-export const parseSqlTemplate = (template: string, dialect: SqlDialect): SqlTemplate | string => {
-  const parser = new SqlParser(template.trim().replace(/;$/, ""), dialect)
-  return parser.parse()
-}
+export const parseSqlTemplate = (template: string, dialect: SqlDialect): SqlTemplate | InputError =>
+  new SqlParser(template.trim().replace(/;$/, ""), dialect).parse()
 
 const dollarTag = /\$(?:[A-Za-z_][A-Za-z0-9_]*)?\$/y
 
@@ -36,10 +34,10 @@ class SqlParser {
     this.dialect = dialect
   }
 
-  parse(): SqlTemplate | string {
+  parse(): SqlTemplate | InputError {
     while (this.at < this.text.length) {
       const error = this.step()
-      if (error !== undefined) return error
+      if (error !== undefined) return new InputError(error)
     }
     return { sql: this.sql, parameters: this.parameters, uses: placeholdersIn(this.parameters.flat()) }
   }

@@ -1,12 +1,13 @@
 // Parses the queries or commands that a table of settings holds for a database. Every error is one line that names its
 // setting.
+import { InputError } from "../../std/InputError.ts"
 import type { Placeholder } from "./placeholders.ts"
 
 /** Returns the parsed templates, or their errors. "" means that there is no template. */
 export const parseTemplates = <T extends { readonly uses: ReadonlySet<Placeholder> }, Key extends string>(
   table: string,
   texts: { readonly [K in Key]: string },
-  parse: (text: string) => T | string
+  parse: (text: string) => T | InputError
 ): { readonly templates: Partial<Record<Key, T>>; readonly errors: ReadonlyArray<string> } => {
   const templates: Partial<Record<Key, T>> = {}
   const errors: Array<string> = []
@@ -14,10 +15,10 @@ export const parseTemplates = <T extends { readonly uses: ReadonlySet<Placeholde
     const text = texts[key]
     const parsed = text === "" ? undefined : parse(text)
     // Access rules are fetched after the CONNECT, when these values are no longer known.
-    const unknown = typeof parsed !== "object" || !key.startsWith("acl_")
+    const unknown = parsed === undefined || parsed instanceof InputError || !key.startsWith("acl_")
       ? undefined
       : ["%P" as const, "%d" as const].find((placeholder) => parsed.uses.has(placeholder))
-    if (typeof parsed === "string") errors.push(`${table}.${key}: ${parsed}`)
+    if (parsed instanceof InputError) errors.push(`${table}.${key}: ${parsed.reason}`)
     else if (unknown !== undefined) errors.push(`${table}.${key}: ${unknown} is not known when rules are fetched`)
     else if (parsed !== undefined) templates[key] = parsed
   }

@@ -2,6 +2,7 @@
 // Invariant: if one row cannot be read, none of the client's rows count, because the unreadable one may be the one that
 // denies.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
 import { anyQoS, type Rule, type RuleFile, showValue, type TopicSpec, type Who } from "../rules/Rule.ts"
 
@@ -23,15 +24,12 @@ const denial: Rule = {
   line: 0
 }
 
-/**
- * `name` stands for a file name in decisions, as in "postgres:2". Returns a text that says what is wrong, if a row has
- * an error.
- */
-export const rulesOfRows = (name: string, rows: ReadonlyArray<AclRow>): RuleFile | string => {
+/** `name` stands for a file name in decisions, as in "postgres:2". */
+export const rulesOfRows = (name: string, rows: ReadonlyArray<AclRow>): RuleFile | InputError => {
   const rules: Array<Rule> = []
   for (const [index, row] of rows.entries()) {
     const rule = row === nothingElse ? denial : ruleOf(row, index + 1)
-    if (typeof rule === "string") return `row ${index + 1}: ${rule}`
+    if (rule instanceof InputError) return new InputError(`row ${index + 1}: ${rule.reason}`)
     rules.push(rule)
   }
   return { file: name, rules, dialect: "first_match" }
@@ -43,18 +41,18 @@ export const rowsOfHash = (hash: ReadonlyArray<readonly [topic: string, access: 
     ? []
     : [...hash.map(([topic, access]) => ({ allow: 1, access, topic, [ofHash]: true } as const)), nothingElse]
 
-const ruleOf = (row: AclRow, line: number): Rule | string => {
+const ruleOf = (row: AclRow, line: number): Rule | InputError => {
   const effect = effects.get(textOf(row["allow"]))
-  if (effect === undefined) return `allow: expected 1 or 0, got ${showValue(row["allow"])}`
+  if (effect === undefined) return new InputError(`allow: expected 1 or 0, got ${showValue(row["allow"])}`)
   const action = actions.get(textOf(row["access"]))
   if (action === undefined) {
-    return `access: expected 1 (subscribe), 2 (publish) or 3 (both), got ${showValue(row["access"])}`
+    return new InputError(`access: expected 1 (subscribe), 2 (publish) or 3 (both), got ${showValue(row["access"])}`)
   }
   // In hashes, the original emqttd replaces placeholders anywhere in a topic.
   const topic = topicOf(row["topic"], row[ofHash] === true ? "anywhere" : "levels")
-  if (topic === undefined) return `topic: ${showValue(row["topic"])} is not a topic filter`
+  if (topic === undefined) return new InputError(`topic: ${showValue(row["topic"])} is not a topic filter`)
   const who = whoOf(row)
-  if (typeof who === "string") return who
+  if (who instanceof InputError) return who
   return { effect, action, who, topics: [topic], qos: anyQoS, retain: undefined, line }
 }
 
@@ -91,22 +89,22 @@ const topicOf = (value: unknown, placeholders: TopicSpec["placeholders"]): Topic
 }
 
 /** A column that the query does not return sets no condition. At least one returned column must have a value. */
-const whoOf = (row: AclRow): Who | string => {
+const whoOf = (row: AclRow): Who | InputError => {
   const { clientid, ipaddr, username } = row
   if (username === "$all") return { _tag: "All" }
   const all: Array<Who> = []
   if (isGiven(ipaddr)) {
     const range = AddressRange.parse(textOf(ipaddr))
-    if (range === undefined) return `ipaddr: ${showValue(ipaddr)} is neither an address nor a range`
+    if (range === undefined) return new InputError(`ipaddr: ${showValue(ipaddr)} is neither an address nor a range`)
     all.push({ _tag: "Address", range })
   }
   if (isGiven(username)) all.push({ _tag: "User", name: textOf(username) })
   if (isGiven(clientid)) all.push({ _tag: "Client", clientId: textOf(clientid) })
   const [only] = all
   if (only === undefined) {
-    return [clientid, ipaddr, username].every((value) => value === undefined)
-      ? { _tag: "All" }
-      : `ipaddr, username and clientid are all empty: fill one of them, or set username to "$all" for every client`
+    return [clientid, ipaddr, username].every((value) => value === undefined) ? { _tag: "All" } : new InputError(
+      `ipaddr, username and clientid are all empty: fill one of them, or set username to "$all" for every client`
+    )
   }
   return all.length === 1 ? only : { _tag: "And", all }
 }

@@ -3,6 +3,7 @@
 // Invariant: a value stays a value, even if it contains special characters. It cannot break out of its field in a URL,
 // form, JSON text or header. It cannot lead to another host or path. A `%` in a value is not a placeholder.
 import { HttpClientRequest } from "effect/http"
+import { InputError } from "../../std/InputError.ts"
 
 /** All values that a template may use. "" stands for a missing one. */
 export interface RequestValues {
@@ -71,33 +72,35 @@ export class RequestTemplate {
     this.headers = headers
   }
 
-  /** Each header is "name: value". Returns a text that says what is wrong, in one line without secrets. */
+  /** Each header is "name: value". An error is one line without secrets. */
   static parse(
     { method, params, url }: RequestSettings,
     headers: ReadonlyArray<string>,
     allowed: string
-  ): RequestTemplate | string {
+  ): RequestTemplate | InputError {
     const [, origin, rest = ""] = /^(https?:\/\/[^/?#%@\\\s]+)([/?][^#\\\s]*)?$/i.exec(url) ?? []
     if (origin === undefined || !URL.canParse(origin)) {
-      return "expected http:// or https://, a host without a placeholder or user, and a path"
+      return new InputError("expected http:// or https://, a host without a placeholder or user, and a path")
     }
-    if (isStep(rest)) return "the path contains . or .."
+    if (isStep(rest)) return new InputError("the path contains . or ..")
     const path = parseText(rest, allowed, true)
-    if (typeof path === "string") return path
+    if (path instanceof InputError) return path
     const pairs: Array<readonly [string, Text]> = []
     for (const pair of params.split(",").map((one) => one.trim()).filter((one) => one !== "")) {
       const [, name, value = ""] = /^([^=]+)=(.*)$/s.exec(pair) ?? []
-      if (name === undefined) return `parameter ${pairs.length + 1}: expected parameters as in name=%u,other=%c`
+      if (name === undefined) {
+        return new InputError(`parameter ${pairs.length + 1}: expected parameters as in name=%u,other=%c`)
+      }
       const text = parseText(value, allowed, false)
-      if (typeof text === "string") return text
+      if (text instanceof InputError) return text
       pairs.push([name.trim(), text])
     }
     const fields: Array<readonly [string, Text]> = []
     for (const [index, header] of headers.entries()) {
       const [, name, value = ""] = /^([!#$%&'*+.^_`|~\w-]+):[ \t]*([\x20-\x7e\t]*)$/.exec(header) ?? []
-      if (name === undefined) return `header ${index + 1}: expected "name: value"`
+      if (name === undefined) return new InputError(`header ${index + 1}: expected "name: value"`)
       const text = parseText(value, allowed, false)
-      if (typeof text === "string") return `header ${index + 1}: ${text}`
+      if (text instanceof InputError) return new InputError(`header ${index + 1}: ${text.reason}`)
       fields.push([name, text])
     }
     return new RequestTemplate(method, origin, path, pairs, fields)
@@ -127,7 +130,7 @@ export class RequestTemplate {
 }
 
 /** `%%` gives a percent sign. In a URL, `%20` stays as it is. */
-const parseText = (text: string, allowed: string, isUrl: boolean): Text | string => {
+const parseText = (text: string, allowed: string, isUrl: boolean): Text | InputError => {
   const pieces: Array<Piece> = []
   let plain = ""
   for (let i = 0; i < text.length; i++) {
@@ -135,7 +138,7 @@ const parseText = (text: string, allowed: string, isUrl: boolean): Text | string
     if (text[i] !== "%") plain += text[i]
     else if (placeholders.has(next)) {
       const value = placeholders.get(next)
-      if (value === undefined || !allowed.includes(next)) return `%${next} is not known here`
+      if (value === undefined || !allowed.includes(next)) return new InputError(`%${next} is not known here`)
       if (plain !== "") pieces.push(plain)
       plain = ""
       pieces.push({ value })
@@ -144,9 +147,9 @@ const parseText = (text: string, allowed: string, isUrl: boolean): Text | string
       plain += "%"
       i++
     } else if (isUrl && /^[0-9a-f]{2}$/i.test(text.slice(i + 1, i + 3))) plain += "%"
-    else {return `unknown placeholder %${next}; there are ${
+    else {return new InputError(`unknown placeholder %${next}; there are ${
         [...allowed].map((letter) => `%${letter}`).join(", ")
-      }; %% is a percent sign`}
+      }; %% is a percent sign`)}
   }
   if (plain !== "") pieces.push(plain)
   return pieces

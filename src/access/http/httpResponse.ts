@@ -4,6 +4,7 @@
 import { Predicate } from "effect"
 import { deepestJson, JsonError } from "../../platform/json/readJson.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
+import { InputError } from "../../std/InputError.ts"
 import type { HttpResponse } from "./HttpBackend.ts"
 
 export interface HttpVerdict {
@@ -25,17 +26,17 @@ const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
   expiresAt: undefined
 })
 
-/** Returns the verdict, or a text that says what is wrong. HttpBackend has handled the statuses that mean a failure. */
-export const verdictOf = ({ body: given, isJson, status }: HttpResponse): HttpVerdict | string => {
+/** HttpBackend has handled the statuses that mean a failure. */
+export const verdictOf = ({ body: given, isJson, status }: HttpResponse): HttpVerdict | InputError => {
   if (status >= 400) return plain("deny")
   // This also removes a byte-order mark.
   const body = given.trim()
   if (isJson || looksModern(body)) {
     const json = readRoundedJson(body)
     if (json instanceof JsonError) {
-      if (json.isTooDeep) return `the JSON response is nested deeper than ${deepestJson} levels`
+      if (json.isTooDeep) return new InputError(`the JSON response is nested deeper than ${deepestJson} levels`)
       // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
-      return /^[{["]/.test(body) ? "the response is no JSON" : plain(wordOf(body))
+      return /^[{["]/.test(body) ? new InputError("the response is no JSON") : plain(wordOf(body))
     }
     if (Predicate.isObject(json) && !Array.isArray(json) && modernKeys.some((key) => Object.hasOwn(json, key))) {
       return ofJson(json)
@@ -59,18 +60,20 @@ const wordOf = (body: string): HttpVerdict["result"] => {
   return text === "ignore" || text === "deny" ? text : "allow"
 }
 
-const ofJson = (json: object): HttpVerdict | string => {
+const ofJson = (json: object): HttpVerdict | InputError => {
   const field = (name: string): unknown => Object.entries(json).find(([key]) => key === name)?.[1]
   const result = (["allow", "deny", "ignore"] as const).find((one) => one === field("result"))
-  if (result === undefined) return `the JSON response has no "result" of allow, deny or ignore`
+  if (result === undefined) return new InputError(`the JSON response has no "result" of allow, deny or ignore`)
   const superuser = field("is_superuser") ?? false
-  if (typeof superuser !== "boolean") return `"is_superuser" is neither true nor false`
+  if (typeof superuser !== "boolean") return new InputError(`"is_superuser" is neither true nor false`)
   const expireAt = field("expire_at")
   if (expireAt !== undefined && expireAt !== null && typeof expireAt !== "number") {
-    return `"expire_at" is not a number of seconds`
+    return new InputError(`"expire_at" is not a number of seconds`)
   }
   const userName = field("user_name") ?? undefined
-  if (userName !== undefined && (typeof userName !== "string" || userName === "")) return `"user_name" is no name`
+  if (userName !== undefined && (typeof userName !== "string" || userName === "")) {
+    return new InputError(`"user_name" is no name`)
+  }
   return {
     result,
     superuser,

@@ -6,6 +6,7 @@ import { Effect } from "effect"
 import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { InputError } from "../../std/InputError.ts"
 import type { HttpBackend } from "../http/HttpBackend.ts"
 import { verdictOf } from "../http/httpResponse.ts"
 import type { RequestTemplate } from "../http/RequestTemplate.ts"
@@ -76,7 +77,7 @@ export class HttpRules implements AskedSource {
         onFailure: ({ message }) => this.failed(message),
         onSuccess: (response): FetchedDecision => {
           const verdict = verdictOf(response)
-          if (typeof verdict === "string") return this.failed(`auth_http: ${verdict}`)
+          if (verdict instanceof InputError) return this.failed(`auth_http: ${verdict.reason}`)
           return { decision: decisions[verdict.result], keeps: true }
         }
       })

@@ -2,6 +2,7 @@
 // a name that keeps the process busy. This is a Thompson machine: its cost is the length of the name multiplied by the
 // size of the expression.
 // Invariant: the expression has to match the whole name.
+import { InputError } from "../../std/InputError.ts"
 import { type Item, parsePattern } from "./parsePattern.ts"
 
 /** Names up to this length are checked, in UTF-16 units. For a longer one the result is unknown. */
@@ -28,9 +29,9 @@ export class NamePattern {
   }
 
   /** Returns an error message if the expression is invalid. */
-  static parse(source: string): NamePattern | string {
+  static parse(source: string): NamePattern | InputError {
     const parsed = parsePattern(source)
-    if (typeof parsed === "string") return parsed
+    if (typeof parsed === "string") return new InputError(parsed)
     const states: Array<State> = []
     const last = add(states, undefined, none, none)
     const first = build(states, parsed, last)

@@ -2,6 +2,7 @@
 // Invariant: if one row has an error, none of the client's rows count.
 import { Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType } from "../../config/Settings.ts"
+import { InputError } from "../../std/InputError.ts"
 import { makeBackend } from "../backends/makeBackend.ts"
 import type { Backend } from "../backends/Backend.ts"
 import { rulesOfRows } from "../backends/rulesOfRows.ts"
@@ -28,6 +29,8 @@ const rulesOf = (
   const names = { address, certificateName, clientId, userName, certificateSubject: undefined, password: undefined }
   return Effect.flatMap(backend.findRules(names), (rows) => {
     const rules = rulesOfRows(backend.name, rows)
-    return typeof rules === "string" ? Effect.fail({ message: `${backend.name}: ${rules}` }) : Effect.succeed(rules)
+    return rules instanceof InputError
+      ? Effect.fail({ message: `${backend.name}: ${rules.reason}` })
+      : Effect.succeed(rules)
   })
 }

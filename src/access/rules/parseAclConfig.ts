@@ -9,6 +9,7 @@
 // clientid, {re, "…"}, ipaddrs, the action all, {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
 // Invariant: the parser reports every error with its line, and returns no invalid rule.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { readTerms, type Term } from "./ErlangTerms.ts"
 import { NamePattern } from "./NamePattern.ts"
@@ -182,7 +183,7 @@ class RuleReader {
       return this.badWho(term, `expected all, a "name" or {re, "expression"}`)
     }
     const pattern = NamePattern.parse(wholeNames(source.text))
-    if (typeof pattern === "string") return this.badWho(term, pattern)
+    if (pattern instanceof InputError) return this.badWho(term, pattern.reason)
     return isUser ? { _tag: "UserPattern", pattern } : { _tag: "ClientPattern", pattern }
   }
 

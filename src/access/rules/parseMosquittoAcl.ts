@@ -3,6 +3,7 @@
 // denied. Topics above the first `user` apply only to clients without a user name.
 // Invariant: every error is found, with its line.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { InputError } from "../../std/InputError.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, type Who } from "./Rule.ts"
 import type { Steps } from "./steps.ts"
 
@@ -34,8 +35,8 @@ export function* parseMosquittoAcl(file: string, text: string): Steps<ParsedRule
       continue
     }
     const grant = grantOf(rest)
-    if (typeof grant === "string") {
-      errors.push({ line, message: `${keyword}: ${grant}` })
+    if (grant instanceof InputError) {
+      errors.push({ line, message: `${keyword}: ${grant.reason}` })
       continue
     }
     const isPattern = keyword === "pattern"
@@ -66,26 +67,25 @@ interface Grant {
 
 const readwrite: Grant["access"] = { effect: "allow", action: "pubsub" }
 
-/**
- * The first word is the access if another one follows. A text without white space is a filter. Returns a text that says
- * what is wrong, if there is an error.
- */
-const grantOf = (rest: string): Grant | string => {
+/** The first word is the access if another one follows. A text without white space is a filter. */
+const grantOf = (rest: string): Grant | InputError => {
   const [, first = "", second = ""] = /^([^ ]*) *(.*)$/s.exec(rest) ?? []
-  if (first === "") return "no topic filter"
+  if (first === "") return new InputError("no topic filter")
   // Otherwise "deny", a tab and a filter would be read as one filter, and the denial would disappear.
   if (/^(?:(?:read|write|readwrite|deny) *)?[^\S ]/.test(rest)) {
-    return "a tab or a special space stands before the filter. Use an ordinary space."
+    return new InputError("a tab or a special space stands before the filter. Use an ordinary space.")
   }
   if (second === "") return validGrant(readwrite, first)
   const access = words.get(first)
   return access === undefined
-    ? `expected read, write, readwrite or deny, got ${JSON.stringify(first.slice(0, 60))}`
+    ? new InputError(`expected read, write, readwrite or deny, got ${JSON.stringify(first.slice(0, 60))}`)
     : validGrant(access, second)
 }
 
-const validGrant = (access: Grant["access"], filter: string): Grant | string =>
-  validateTopicFilter(filter) ? { access, filter } : `${JSON.stringify(filter.slice(0, 60))} is not a topic filter`
+const validGrant = (access: Grant["access"], filter: string): Grant | InputError =>
+  validateTopicFilter(filter)
+    ? { access, filter }
+    : new InputError(`${JSON.stringify(filter.slice(0, 60))} is not a topic filter`)
 
 const denialsFirst = (rules: ReadonlyArray<Rule>): ReadonlyArray<Rule> => [
   ...rules.filter(({ effect }) => effect === "deny"),

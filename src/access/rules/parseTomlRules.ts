@@ -6,6 +6,7 @@ import { Predicate, Result } from "effect"
 import { parseToml } from "../../config/parseToml.ts"
 import { nearest } from "../../config/suggest.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, showValue, type TopicSpec, type Who } from "./Rule.ts"
@@ -113,26 +114,27 @@ export const readRuleTable = (
   return { rule, errors: reader.errors }
 }
 
-const textConditions: ReadonlyArray<readonly [key: string, expected: string, who: (text: string) => Who | string]> = [
-  ["user", "a user name", (name) => ({ _tag: "User", name })],
-  ["client", "a client id", (clientId) => ({ _tag: "Client", clientId })],
-  ["user_regex", "a regular expression", (text) => patternOf(text, (pattern) => ({ _tag: "UserPattern", pattern }))],
+const textConditions: ReadonlyArray<readonly [key: string, expected: string, who: (text: string) => Who | InputError]> =
   [
-    "client_regex",
-    "a regular expression",
-    (text) => patternOf(text, (pattern) => ({ _tag: "ClientPattern", pattern }))
-  ],
-  ["address", 'an address or a range as "10.0.0.0/8"', (text) => {
-    const range = AddressRange.parse(text)
-    return range === undefined ? "neither an address nor a range" : { _tag: "Address", range }
-  }],
-  ["listener", "a listener's name", (name) => ({ _tag: "Listener", name })],
-  ["certificate_cn", "a common name", (commonName) => ({ _tag: "CertificateName", commonName })]
-]
+    ["user", "a user name", (name) => ({ _tag: "User", name })],
+    ["client", "a client id", (clientId) => ({ _tag: "Client", clientId })],
+    ["user_regex", "a regular expression", (text) => patternOf(text, (pattern) => ({ _tag: "UserPattern", pattern }))],
+    [
+      "client_regex",
+      "a regular expression",
+      (text) => patternOf(text, (pattern) => ({ _tag: "ClientPattern", pattern }))
+    ],
+    ["address", 'an address or a range as "10.0.0.0/8"', (text) => {
+      const range = AddressRange.parse(text)
+      return range === undefined ? new InputError("neither an address nor a range") : { _tag: "Address", range }
+    }],
+    ["listener", "a listener's name", (name) => ({ _tag: "Listener", name })],
+    ["certificate_cn", "a common name", (commonName) => ({ _tag: "CertificateName", commonName })]
+  ]
 
-const patternOf = (text: string, who: (pattern: NamePattern) => Who): Who | string => {
+const patternOf = (text: string, who: (pattern: NamePattern) => Who): Who | InputError => {
   const pattern = NamePattern.parse(text)
-  return typeof pattern === "string" ? pattern : who(pattern)
+  return pattern instanceof InputError ? pattern : who(pattern)
 }
 
 const knownKeys = [...textConditions.map(([key]) => key), "effect", "anonymous", "action", "topics", "qos", "retain"]
@@ -196,9 +198,9 @@ class TableReader {
       if (value === undefined) continue
       const any: Array<Who> = []
       for (const one of listOf(value)) {
-        const who = typeof one === "string" && one !== "" ? whoOf(one) : ""
-        if (typeof who !== "string") any.push(who)
-        else this.error(key, `expected ${expected}, got ${showValue(one)}${who === "" ? "" : `: ${who}`}`)
+        const who = typeof one === "string" && one !== "" ? whoOf(one) : undefined
+        if (who !== undefined && !(who instanceof InputError)) any.push(who)
+        else this.error(key, `expected ${expected}, got ${showValue(one)}${who === undefined ? "" : `: ${who.reason}`}`)
       }
       all.push(any.length === 1 && any[0] !== undefined ? any[0] : { _tag: "Or", any })
     }

@@ -3,6 +3,7 @@
 // Invariant: if one part cannot be read, the result is an error, never fewer rules.
 import { Predicate } from "effect"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { InputError } from "../../std/InputError.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import { anyQoS, type Rule, type RuleFile, showValue } from "./Rule.ts"
 
@@ -20,26 +21,28 @@ const lists: ReadonlyMap<string, Rule["action"]> = new Map<string, Rule["action"
   ["pubsub", "pubsub"]
 ])
 
-/** `file` is the name in decisions ("jwt claim acl"). Returns an error message if the value is invalid. */
-export const rulesFromJson = (file: string, value: unknown): RuleFile | string => {
+/** `file` is the name in decisions ("jwt claim acl"). */
+export const rulesFromJson = (file: string, value: unknown): RuleFile | InputError => {
   if (Array.isArray(value)) return fromRules(file, value)
   if (Predicate.isObject(value)) return fromLists(file, value)
-  return "expected lists of topics by action, or a list of rules"
+  return new InputError("expected lists of topics by action, or a list of rules")
 }
 
 /** An action that no list grants is denied. */
-const fromLists = (file: string, value: object): RuleFile | string => {
+const fromLists = (file: string, value: object): RuleFile | InputError => {
   const rules: Array<Rule> = []
   let topics = 0
   for (const [key, filters] of Object.entries(value)) {
     const action = lists.get(key)
-    if (action === undefined) return `unknown key ${showValue(key)}; expected ${[...lists.keys()].join(", ")}`
-    if (!Array.isArray(filters)) return `${key}: expected a list of topic filters`
+    if (action === undefined) {
+      return new InputError(`unknown key ${showValue(key)}; expected ${[...lists.keys()].join(", ")}`)
+    }
+    if (!Array.isArray(filters)) return new InputError(`${key}: expected a list of topic filters`)
     topics += filters.length
-    if (topics > atMost) return `more than ${atMost} topics`
+    if (topics > atMost) return new InputError(`more than ${atMost} topics`)
     const specs = filters.map((filter: unknown) => typeof filter === "string" ? specOf(filter) : undefined)
     const wrong = specs.indexOf(undefined)
-    if (wrong >= 0) return `${key}: expected a topic filter, got ${showValue(filters[wrong])}`
+    if (wrong >= 0) return new InputError(`${key}: expected a topic filter, got ${showValue(filters[wrong])}`)
     const line = rules.length + 1
     rules.push({ ...everyone, effect: "allow", action, topics: specs.filter((spec) => spec !== undefined), line })
   }
@@ -49,19 +52,19 @@ const fromLists = (file: string, value: object): RuleFile | string => {
 
 const everyone = { who: { _tag: "All" }, qos: anyQoS, retain: undefined } as const
 
-const fromRules = (file: string, value: ReadonlyArray<unknown>): RuleFile | string => {
-  if (value.length > atMost) return `more than ${atMost} rules`
+const fromRules = (file: string, value: ReadonlyArray<unknown>): RuleFile | InputError => {
+  if (value.length > atMost) return new InputError(`more than ${atMost} rules`)
   const rules: Array<Rule> = []
   let topics = 0
   for (const [index, one] of value.entries()) {
     if (!Predicate.isObject(one) || Array.isArray(one)) {
-      return `rule ${index + 1}: expected an object, got ${showValue(one)}`
+      return new InputError(`rule ${index + 1}: expected an object, got ${showValue(one)}`)
     }
-    if (Object.keys(one).length > keysAtMost) return `rule ${index + 1}: more than ${keysAtMost} keys`
+    if (Object.keys(one).length > keysAtMost) return new InputError(`rule ${index + 1}: more than ${keysAtMost} keys`)
     const { errors, rule } = readRuleTable(inOurWords(one), index + 1)
-    if (errors[0] !== undefined) return `rule ${index + 1}: ${errors[0].message}`
+    if (errors[0] !== undefined) return new InputError(`rule ${index + 1}: ${errors[0].message}`)
     topics += rule.topics?.length ?? 0
-    if (topics > atMost) return `more than ${atMost} topics`
+    if (topics > atMost) return new InputError(`more than ${atMost} topics`)
     rules.push(rule)
   }
   return { file, rules, dialect: "first_match" }

@@ -3,6 +3,7 @@
 // Invariants: only a proof over the nonces of this exchange lets a client in. Until then the client cannot tell whether
 // the user exists.
 import { timingSafeEqual } from "node:crypto"
+import { InputError } from "../../std/InputError.ts"
 import { digest, hashOf, hmac, type ScramKeys, type ScramMechanism } from "./ScramKeys.ts"
 import { type ClientFirst, readClientFinal, readClientFirst, textOf } from "./scramMessages.ts"
 
@@ -49,7 +50,7 @@ export class ScramExchange {
 
   private onFirst(text: string): ScramStep {
     const first = readClientFirst(text)
-    if (typeof first === "string") return failure(first)
+    if (first instanceof InputError) return failure(first.reason)
     const { authorizationName, nonce: clientNonce, userName } = first
     // A client cannot act for another user.
     if (authorizationName !== undefined && authorizationName !== userName) {
@@ -67,7 +68,7 @@ export class ScramExchange {
     if (challenge === undefined) return failure("other-error")
     const { first: { bare, gs2Header, userName }, keys, known, nonce, serverFirst } = challenge
     const final = readClientFinal(text)
-    if (typeof final === "string") return failure(final, userName)
+    if (final instanceof InputError) return failure(final.reason, userName)
     // The client's first message was changed on the way, to force a weaker mechanism.
     if (final.channelBinding !== gs2Header) return failure("channel-bindings-dont-match", userName)
     if (final.nonce !== nonce) return failure("wrong nonce", userName)

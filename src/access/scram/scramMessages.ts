@@ -1,5 +1,6 @@
 // Reads the two messages that a SCRAM client sends, strictly by the grammar of RFC 5802 section 7. An error names the
 // problem in the RFC's words.
+import { InputError } from "../../std/InputError.ts"
 
 /** client-first-message. */
 export interface ClientFirst {
@@ -44,38 +45,39 @@ const nameOf = (saslName: string): string | undefined => {
   return saslName.replaceAll("=2C", ",").replaceAll("=3D", "=")
 }
 
+const otherError = new InputError("other-error")
+
 const isNonce = (text: string): boolean => /^[\x21-\x2b\x2d-\x7e]+$/.test(text)
 
-/** Returns an error text if the message is invalid. */
-export const readClientFirst = (text: string): ClientFirst | string => {
+export const readClientFirst = (text: string): ClientFirst | InputError => {
   const [, gs2Header, flag, authorization, bare] = /^(([^,]*),([^,]*),)(.*)$/s.exec(text) ?? []
-  if (gs2Header === undefined || flag === undefined || bare === undefined) return "other-error"
+  if (gs2Header === undefined || flag === undefined || bare === undefined) return otherError
   // The broker offers no mechanism with channel binding. So the flag "y" is not a downgrade, and the flag "p" asks for
   // a mechanism that does not exist here.
-  if (flag.startsWith("p=")) return "server-does-support-no-channel-binding"
-  if (flag !== "n" && flag !== "y") return "other-error"
+  if (flag.startsWith("p=")) return new InputError("server-does-support-no-channel-binding")
+  if (flag !== "n" && flag !== "y") return otherError
   const given = authorization === "" ? undefined : /^a=(.*)$/s.exec(authorization ?? "")?.[1]
-  if (authorization !== "" && given === undefined) return "other-error"
+  if (authorization !== "" && given === undefined) return otherError
   const authorizationName = given === undefined ? undefined : nameOf(given)
-  if (given !== undefined && authorizationName === undefined) return "invalid-username-encoding"
+  if (given !== undefined && authorizationName === undefined) return new InputError("invalid-username-encoding")
   const [first = "", second = ""] = bare.split(",")
-  if (first.startsWith("m=")) return "extensions-not-supported"
-  if (!first.startsWith("n=")) return "other-error"
+  if (first.startsWith("m=")) return new InputError("extensions-not-supported")
+  if (!first.startsWith("n=")) return otherError
   const userName = nameOf(first.slice(2))
-  if (userName === undefined) return "invalid-username-encoding"
+  if (userName === undefined) return new InputError("invalid-username-encoding")
   const nonce = second.slice(2)
-  if (!second.startsWith("r=") || !isNonce(nonce)) return "other-error"
+  if (!second.startsWith("r=") || !isNonce(nonce)) return otherError
   return { gs2Header, authorizationName, userName, nonce, bare }
 }
 
-export const readClientFinal = (text: string): ClientFinal | string => {
+export const readClientFinal = (text: string): ClientFinal | InputError => {
   const [, withoutProof, encodedProof] = /^(.*),p=([^,]*)$/s.exec(text) ?? []
-  if (withoutProof === undefined || encodedProof === undefined) return "other-error"
+  if (withoutProof === undefined || encodedProof === undefined) return otherError
   const [binding = "", nonce = ""] = withoutProof.split(",")
-  if (!binding.startsWith("c=") || !nonce.startsWith("r=")) return "other-error"
+  if (!binding.startsWith("c=") || !nonce.startsWith("r=")) return otherError
   const channelBinding = bytesOf(binding.slice(2))
   const proof = bytesOf(encodedProof)
-  if (channelBinding === undefined || proof === undefined) return "invalid-encoding"
+  if (channelBinding === undefined || proof === undefined) return new InputError("invalid-encoding")
   return { channelBinding: channelBinding.toString("latin1"), nonce: nonce.slice(2), proof, withoutProof }
 }
 

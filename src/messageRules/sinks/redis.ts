@@ -3,6 +3,7 @@
 import { Effect, Result } from "effect"
 import { type CommandWord, commandWords } from "../../access/backends/commandWords.ts"
 import { openRedis } from "../../access/backends/openRedis.ts"
+import { InputError } from "../../std/InputError.ts"
 import { templateFields } from "../Envelope.ts"
 import type { OpenSink } from "../Sink.ts"
 import { parseJson } from "../sql/Value.ts"
@@ -53,7 +54,7 @@ const wordOf = ({ isJson, text }: CommandWord, index: number): Parsed<Word> =>
 
 const wordsOf = (template: string): Parsed<ReadonlyArray<Word>> => {
   const words = commandWords(template)
-  if (typeof words === "string") return invalidTemplate(words)
+  if (words instanceof InputError) return invalidTemplate(words.reason)
   if (words.length === 0) return invalidTemplate("a command is needed, as in HSET ${clientid} temp ${temp}")
   if (words[0]?.text.includes("${")) return invalidTemplate("the name of the command must not be a placeholder")
   return Result.all(words.map(wordOf))

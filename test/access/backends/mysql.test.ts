@@ -3,6 +3,7 @@ import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
 import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 import { mariaDb, mysql, type MysqlProduct, MysqlServer } from "../../support/MysqlServer.ts"
 import { releaseOnly } from "../../support/releaseCheck.ts"
 import { names, sqlSettings } from "./backendLog.ts"
@@ -48,7 +49,7 @@ const contract = (product: MysqlProduct) => () => {
         assert.isTrue(yield* backend.isSuperuser(names), type)
         assert.isFalse(yield* backend.isSuperuser({ ...names, userName: "eve" }), type)
         const found = rulesOfRows("mysql", yield* backend.findRules(names))
-        assert.deepStrictEqual(typeof found === "string" ? [found] : found.rules.map(({ effect }) => effect), [
+        assert.deepStrictEqual(found instanceof InputError ? [found.reason] : found.rules.map(({ effect }) => effect), [
           "allow",
           "deny"
         ], type)

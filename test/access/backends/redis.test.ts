@@ -4,6 +4,7 @@ import { Effect, Redacted, type Scope } from "effect"
 import type { Backend } from "../../../src/access/backends/Backend.ts"
 import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
 import { type AuthRedisSettings, defaultSettings } from "../../../src/config/Settings.ts"
 import { attacks, type Host, host, made, names, pooled } from "./backendLog.ts"
@@ -78,7 +79,9 @@ describe("redis", () => {
     Effect.gen(function* () {
       const rules = rulesOfRows("redis", yield* (yield* make()).findRules(names))
       assert.deepStrictEqual(
-        typeof rules === "string" ? rules : rules.rules.map(({ action, topics }) => [action, topics?.[0]?.filter]),
+        rules instanceof InputError
+          ? rules.reason
+          : rules.rules.map(({ action, topics }) => [action, topics?.[0]?.filter]),
         [["pubsub", "own/%u"], ["subscribe", "in/#"], ["pubsub", undefined]]
       )
       assert.deepStrictEqual(yield* (yield* make()).findRules({ ...names, userName: "eve" }), [])

@@ -4,10 +4,11 @@ import { type AclRow, rowsOfHash, rulesOfRows } from "../../../src/access/backen
 import { Authorization } from "../../../src/access/rules/Authorization.ts"
 import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown } from "../../../src/access/rules/Rule.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 
 const asked = (rows: ReadonlyArray<AclRow>, userName: string | undefined = "bob", address = "10.0.0.7") => {
   const rules = rulesOfRows("postgres", rows)
-  if (typeof rules === "string") throw new Error(rules)
+  if (rules instanceof InputError) throw new Error(rules.reason)
   const authorization = new Authorization([rules], { noMatch: "deny", denyCovers: true })
   const subject = { ...nobodyKnown("c1"), userName, address }
   return new Permissions({ authorization }, subject, 0)
@@ -76,7 +77,7 @@ describe("rows", () => {
       [row(1, "10.0.0.0/40", "bob", null, 1, "a"), /ipaddr: "10.0.0.0\/40" is neither an address nor a range/],
       [row(0, null, null, "", 1, "a"), /ipaddr, username and clientid are all empty/]
     ]
-    for (const [one, error] of errors) assert.match(String(rulesOfRows("postgres", [one])), error)
+    for (const [one, error] of errors) assert.match(rulesOfRows("postgres", [one]).reason, error)
   })
 
   it("Redis: topics with 1, 2 or 3, all of which allow", () => {
@@ -88,13 +89,13 @@ describe("rows", () => {
       [true, false, true]
     )
     assert.isTrue(permissions.publish("c/c1", 0, false).allowed)
-    assert.match(String(rulesOfRows("redis", rowsOfHash([["a", "7"]]))), /row 1: access/)
+    assert.match(rulesOfRows("redis", rowsOfHash([["a", "7"]])).reason, /row 1: access/)
   })
 
   it("Redis: a client with rules may do nothing else, one without is left to the next source", () => {
     const ask = (rows: ReadonlyArray<AclRow>) => {
       const rules = rulesOfRows("redis", rows)
-      if (typeof rules === "string") throw new Error(rules)
+      if (rules instanceof InputError) throw new Error(rules.reason)
       return new Permissions(
         { authorization: new Authorization([rules], { noMatch: "allow", denyCovers: true }) },
         nobodyKnown("c1"),
@@ -113,7 +114,7 @@ describe("rows", () => {
   it("Redis: names stand anywhere in a topic, and widen none", () => {
     const ask = (clientId: string, userName: string) => {
       const rules = rulesOfRows("redis", rowsOfHash([["dev-%c/%u.log", "3"], ["%u%c/#", "3"]]))
-      if (typeof rules === "string") throw new Error(rules)
+      if (rules instanceof InputError) throw new Error(rules.reason)
       const authorization = new Authorization([rules], { noMatch: "deny", denyCovers: true })
       return new Permissions({ authorization }, { ...nobodyKnown(clientId), userName }, 0)
     }

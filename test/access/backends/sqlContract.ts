@@ -6,6 +6,7 @@ import type { Backend } from "../../../src/access/backends/Backend.ts"
 import type { makeBackend } from "../../../src/access/backends/makeBackend.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import type { AuthSqlSettings } from "../../../src/config/Settings.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 import { attacks, type Host, host, made, names } from "./backendLog.ts"
 
 export interface SqlServer {
@@ -100,7 +101,7 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>) => {
         const rules = rulesOfRows(contract.name, yield* (yield* make()).findRules(names))
         assert.isObject(rules)
         assert.deepStrictEqual(
-          typeof rules === "string" ? [] : rules.rules.map(({ action, effect, topics, who }) => [
+          rules instanceof InputError ? [] : rules.rules.map(({ action, effect, topics, who }) => [
             effect,
             who._tag,
             action,

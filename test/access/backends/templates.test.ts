@@ -5,6 +5,7 @@ import { directoryText, parseDirectoryTemplate } from "../../../src/access/backe
 import { type Names, passwordText } from "../../../src/access/backends/placeholders.ts"
 import { withNameColumns } from "../../../src/access/backends/withNameColumns.ts"
 import { parametersOf, parseSqlTemplate, type SqlDialect } from "../../../src/access/backends/parseSqlTemplate.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 
 const names: Names = {
   clientId: "c1",
@@ -17,7 +18,7 @@ const names: Names = {
 
 const sql = (template: string, dialect: SqlDialect = "postgres", who: Names = names) => {
   const parsed = parseSqlTemplate(template, dialect)
-  return typeof parsed === "string" ? parsed : [parsed.sql, ...parametersOf(parsed, who)]
+  return parsed instanceof InputError ? parsed.reason : [parsed.sql, ...parametersOf(parsed, who)]
 }
 
 describe("SQL", () => {
@@ -102,7 +103,7 @@ describe("SQL", () => {
 describe("Redis", () => {
   const words = (template: string, who: Names = names) => {
     const parsed = parseCommandTemplate(template)
-    return typeof parsed === "string" ? parsed : argumentsOf(parsed, who)
+    return parsed instanceof InputError ? parsed.reason : argumentsOf(parsed, who)
   }
 
   it("the original's commands", () => {

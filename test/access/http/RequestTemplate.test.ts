@@ -8,6 +8,7 @@ import {
   RequestTemplate,
   type RequestValues
 } from "../../../src/access/http/RequestTemplate.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 
 const values: RequestValues = {
   clientId: "c1",
@@ -42,7 +43,7 @@ const sent = (
   placeholders = placeholdersOfConnect
 ): Promise<{ readonly line: string; readonly url: URL; readonly body: string; readonly headers: Headers }> => {
   const template = parse(request, headers, placeholders)
-  if (typeof template === "string") throw new Error(template)
+  if (template instanceof InputError) throw new Error(template.reason)
   const filled = template.fill({ ...values, ...change })
   if (filled === undefined) throw new Error("cannot be filled")
   return Effect.runPromise(Effect.gen(function* () {
@@ -132,8 +133,8 @@ describe("a request to an HTTP service", () => {
 
   it("steps in a path lead nowhere", () => {
     const template = parse({ url: "http://h/auth/%c/%u%l" })
-    assert.isTrue(typeof template !== "string")
-    if (typeof template === "string") return
+    assert.isTrue(!(template instanceof InputError))
+    if (template instanceof InputError) return
     for (const step of ["..", "."]) {
       assert.isUndefined(template.fill({ ...values, clientId: step }))
       assert.isUndefined(template.fill({ ...values, userName: step, listener: "" }))
@@ -167,14 +168,14 @@ describe("a request to an HTTP service", () => {
       ] as const
     ) {
       const parsed = parse(request, headers)
-      assert.isString(parsed)
-      assert.match(String(parsed), error)
-      assert.notInclude(String(parsed), "secret")
+      assert.instanceOf(parsed, InputError)
+      assert.match(parsed.reason, error)
+      assert.notInclude(parsed.reason, "secret")
     }
   })
 
   it("the password is known to the authenticator alone; what stands in a URL already escaped stays", async () => {
-    assert.strictEqual(parse({ params: "p=%P" }, [], placeholdersOfAction), "%P is not known here")
+    assert.strictEqual(parse({ params: "p=%P" }, [], placeholdersOfAction).reason, "%P is not known here")
     assert.strictEqual((await sent({ method: "get", url: "http://h/a%20b/%%c" })).line, "GET http://h/a%20b/%c ")
   })
 })

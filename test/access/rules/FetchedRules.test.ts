@@ -10,6 +10,7 @@ import { Permissions } from "../../../src/access/rules/Permissions.ts"
 import { nobodyKnown, type RuleFile, type Subject } from "../../../src/access/rules/Rule.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 
 /** A database that responds when the test says so. */
 class Database {
@@ -58,7 +59,7 @@ class Database {
     this.asked.push(clientId)
     if (this.failure !== undefined) return Effect.fail({ message: this.failure })
     const rules = rulesOfRows("postgres", this.topics.map((topic) => ({ allow: 1, access: 3, topic })))
-    return typeof rules === "string" ? Effect.fail({ message: rules }) : Effect.succeed(rules)
+    return rules instanceof InputError ? Effect.fail({ message: rules.reason }) : Effect.succeed(rules)
   }
 }
 

@@ -1,6 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { AddressRange } from "../../../src/access/rules/AddressRange.ts"
 import { maxNameLength, NamePattern } from "../../../src/access/rules/NamePattern.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 import { permissionsOf, rulesOf } from "./asking.ts"
 
 describe("AddressRange", () => {
@@ -44,7 +45,7 @@ describe("AddressRange", () => {
 describe("NamePattern", () => {
   const patternOf = (source: string): NamePattern => {
     const pattern = NamePattern.parse(source)
-    if (typeof pattern === "string") throw new Error(`${source}: ${pattern}`)
+    if (pattern instanceof InputError) throw new Error(`${source}: ${pattern.reason}`)
     return pattern
   }
 
@@ -132,7 +133,7 @@ describe("NamePattern", () => {
     ["(a{100}){100}", "its repetitions expand to more than 1000 characters"],
     ["x".repeat(257), "longer than 256 characters"],
     ["(".repeat(20) + ")".repeat(20), "groups nested deeper than 16"]
-  ])("%s is refused", (source, error) => assert.strictEqual(NamePattern.parse(source), error))
+  ])("%s is refused", (source, error) => assert.strictEqual(NamePattern.parse(source).reason, error))
 
   it("a name that is too long to be matched is denied, and allowed nothing", () => {
     const rules = (effect: string) =>

@@ -4,6 +4,7 @@
 // service and nowhere else.
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { InputError } from "../../../std/InputError.ts"
 import type { HttpBackend } from "../../http/HttpBackend.ts"
 import { type HttpVerdict, verdictOf } from "../../http/httpResponse.ts"
 import type { RequestTemplate, RequestValues } from "../../http/RequestTemplate.ts"
@@ -51,7 +52,7 @@ export class HttpAuthenticator implements Authenticator {
       if (result === "ignore") return Effect.succeed(ignore)
       if (result === "deny") return Effect.succeed(denied("the service denies it"))
       const rules = acl === undefined ? undefined : rulesFromJson("http acl", acl)
-      if (typeof rules === "string") return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules}`))
+      if (rules instanceof InputError) return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules.reason}`))
       // The name in the response takes precedence. The client's own name counts only if auth_req has asked about it.
       const checked = userName ?? (this.asksName ? credentials.userName : undefined)
       return Effect.map(
@@ -79,8 +80,8 @@ export class HttpAuthenticator implements Authenticator {
     if (request === undefined) return Effect.succeed(denied("a name that cannot be in the path"))
     return Effect.flatMap(this.backend.send(request), (response) => {
       const verdict = verdictOf(response)
-      return typeof verdict === "string"
-        ? Effect.fail(authenticatorFailure(`auth_http: ${verdict}`))
+      return verdict instanceof InputError
+        ? Effect.fail(authenticatorFailure(`auth_http: ${verdict.reason}`))
         : Effect.succeed(verdict)
     })
   }

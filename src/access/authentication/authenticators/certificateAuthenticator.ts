@@ -2,6 +2,7 @@
 // name in the certificate as its user name. Invariant: it allows no client without a verified certificate, and gives no
 // other user name.
 import { Effect } from "effect"
+import { InputError } from "../../../std/InputError.ts"
 import { NamePattern } from "../../rules/NamePattern.ts"
 import type { AuthCertificateSettings } from "../../../config/Settings.ts"
 import { type Authenticator, ignore } from "../Authenticator.ts"
@@ -34,8 +35,8 @@ export const makeCertificateAuthenticator: AuthenticatorFactory = (
 ) => {
   const { commonNameRegex } = authCertificate
   const names = commonNameRegex === "" ? undefined : NamePattern.parse(commonNameRegex)
-  return typeof names === "string"
-    ? Effect.fail(new AuthenticationInvalid({ errors: [`auth_certificate.common_name_regex: ${names}`] }))
+  return names instanceof InputError
+    ? Effect.fail(new AuthenticationInvalid({ errors: [`auth_certificate.common_name_regex: ${names.reason}`] }))
     : Effect.succeed(certificateAuthenticator(
       authCertificate,
       names,

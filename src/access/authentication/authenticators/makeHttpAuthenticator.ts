@@ -1,5 +1,6 @@
 // Makes the authenticator "http" from `[auth_http]`. An invalid template is never used.
 import { Effect } from "effect"
+import { InputError } from "../../../std/InputError.ts"
 import { headersOf, makeHttpBackend } from "../../http/makeHttpBackend.ts"
 import { placeholdersOfConnect, type RequestSettings, RequestTemplate } from "../../http/RequestTemplate.ts"
 import { HttpAuthenticator } from "./HttpAuthenticator.ts"
@@ -12,8 +13,8 @@ export const makeHttpAuthenticator: AuthenticatorFactory = ({ auth_http: authHtt
     const errors: Array<string> = []
     const template = (key: string, request: RequestSettings): RequestTemplate | undefined => {
       const parsed = RequestTemplate.parse(request, headers, placeholdersOfConnect)
-      if (typeof parsed !== "string") return parsed
-      errors.push(`auth_http.${key}: ${parsed}`)
+      if (!(parsed instanceof InputError)) return parsed
+      errors.push(`auth_http.${key}: ${parsed.reason}`)
       return undefined
     }
     if (authReq === "") errors.push("auth_http.auth_req: needed by the authenticator")

@@ -6,6 +6,7 @@ import { decodeProtectedHeader, errors, jwtVerify, type JWTVerifyOptions, type P
 import { type AuthJwtSettings, keyAlgorithms, secretAlgorithms } from "../../../../config/sections/authJwt.ts"
 import { ReasonCode } from "../../../../mqtt/ReasonCode.ts"
 import { JsonError, readJson } from "../../../../platform/json/readJson.ts"
+import { InputError } from "../../../../std/InputError.ts"
 import { rulesFromJson } from "../../../rules/rulesFromJson.ts"
 import type { Allow, Authenticator, AuthenticatorFailure, AuthResult, Credentials, Deny } from "../../Authenticator.ts"
 import { ignore } from "../../Authenticator.ts"
@@ -134,7 +135,7 @@ export class JwtAuthenticator implements Authenticator {
     }
     const acl = claimAt(claims, claimAcl)
     const rules = acl === undefined ? undefined : rulesFromJson(`jwt claim ${claimAcl}`, acl)
-    if (typeof rules === "string") return wrong(`claim ${claimAcl}: ${rules}`)
+    if (rules instanceof InputError) return wrong(`claim ${claimAcl}: ${rules.reason}`)
     const { exp } = claims
     const allowed: Allow = {
       _tag: "Allow",
