@@ -1,6 +1,6 @@
-// Finds the matches of a regular expression in one text. It tries the alternatives in the order of PCRE, and remembers
-// each fork that it has taken at each position. Pure.
-// Invariant: all matches together take time in proportion to the length of the text, and every step is charged.
+// Finds the matches of a regular expression in one text, by memoized backtracking. It tries the alternatives in the
+// order of PCRE, and remembers each fork that it has taken at each position. So all matches together take linear time
+// in the length of the text, and every step is charged. Pure.
 import { wordBytes } from "./byteSets.ts"
 import { type Regex, stateKinds } from "./compileRegex.ts"
 import { anchors } from "./parseRegex.ts"

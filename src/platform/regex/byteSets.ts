@@ -1,7 +1,7 @@
 // The sets of bytes that regular expressions name, such as `\d` and `[:alpha:]`. They are those of PCRE without
 // Unicode, which EMQX uses. Pure.
 
-/** Has 256 entries. An entry is 1 if its byte belongs to the set. */
+/** An entry is 1 if its byte belongs to the set. It has 256 entries, or fewer if texts have a smaller alphabet. */
 export type ByteSet = Uint8Array
 
 export const rangeOf = (from: number, to: number): ByteSet => new Uint8Array(256).fill(1, from, to + 1)
@@ -9,7 +9,7 @@ export const rangeOf = (from: number, to: number): ByteSet => new Uint8Array(256
 export const oppositeOf = (set: ByteSet): ByteSet => set.map((entry) => entry ^ 1)
 
 export const addTo = (set: ByteSet, more: ByteSet): void => {
-  for (let byte = 0; byte < 256; byte++) if (more[byte] === 1) set[byte] = 1
+  for (let byte = 0; byte < more.length; byte++) if (more[byte] === 1) set[byte] = 1
 }
 
 export const inBothCases = (set: ByteSet): ByteSet => {

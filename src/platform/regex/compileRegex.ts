@@ -1,5 +1,6 @@
-// Turns a regular expression into the states that a RegexSearch walks through. Pure.
-// Invariant: every circle of states reads a byte. So the outcome from a state depends only on the offset in the text.
+// Turns a regular expression into the states of an NFA, which a RegexSearch walks through. Pure. Unless any match will
+// do, every circle of states reads a byte. So the outcome from a state depends only on the offset in the text.
+import { sumOf } from "../../std/collections.ts"
 import { addTo, allBytes, type ByteSet } from "./byteSets.ts"
 import { anchors, type Item, parseRegex, RegexRefused, type Repeat } from "./parseRegex.ts"
 
@@ -28,10 +29,18 @@ export interface Regex {
 export const compileRegex = (source: string, keepsGroups: boolean): Regex => {
   if (source.length > longestPattern) throw new RegexRefused(`the pattern has more than ${longestPattern} bytes`, false)
   const { groups, item } = parseRegex(source)
-  const builder = new StateBuilder(keepsGroups)
+  return compileTree(item, keepsGroups ? "groups" : "matches", groups)
+}
+
+/** The result that a search needs: only that there is a match, the matches that PCRE finds, or also their groups. */
+type Finds = "any" | "matches" | "groups"
+
+/** All sets of the tree have the same length. Throws RegexRefused. */
+export const compileTree = (item: Item, finds: Finds, groups = 0): Regex => {
+  const builder = new StateBuilder(finds)
   const last = builder.add(done, 0, 0)
   const first = builder.build(item, last, last)
-  const sets = new Uint8Array(builder.sets.size * 256)
+  const sets = new Uint8Array(sumOf(builder.sets.keys(), ({ length }) => length))
   for (const [set, offset] of builder.sets) sets.set(set, offset)
   const firstBytes = new Uint8Array(256)
   if (addFirstBytes(item, firstBytes)) addTo(firstBytes, allBytes)
@@ -66,11 +75,11 @@ class StateBuilder {
   readonly states: Array<number> = []
   readonly sets = new Map<ByteSet, number>()
   forks = 0
-  private readonly keepsGroups: boolean
+  private readonly finds: Finds
   private built = 0
 
-  constructor(keepsGroups: boolean) {
-    this.keepsGroups = keepsGroups
+  constructor(finds: Finds) {
+    this.finds = finds
   }
 
   add(kind: number, next: number, detail: number, other = 0): number {
@@ -87,7 +96,7 @@ class StateBuilder {
     if (++this.built > mostStates * 4) throw this.tooLarge()
     switch (item._tag) {
       case "Byte": {
-        const offset = this.sets.get(item.set) ?? this.sets.size * 256
+        const offset = this.sets.get(item.set) ?? this.sets.size * item.set.length
         this.sets.set(item.set, offset)
         return this.add(read, next, offset)
       }
@@ -99,7 +108,7 @@ class StateBuilder {
         return item.items.map((one) => this.build(one, next, nextIfEmpty))
           .reduceRight((later, earlier) => this.add(fork, earlier, this.forks++, later))
       case "Group": {
-        if (!this.keepsGroups) return this.build(item.item, next, nextIfEmpty)
+        if (this.finds !== "groups") return this.build(item.item, next, nextIfEmpty)
         const end = this.add(mark, next, item.number * 2 + 1)
         const emptyEnd = next === nextIfEmpty ? end : this.add(mark, nextIfEmpty, item.number * 2 + 1)
         return this.add(mark, this.build(item.item, end, emptyEnd), item.number * 2)
@@ -126,7 +135,8 @@ class StateBuilder {
     let exits = after
     if (most === Infinity) {
       const loop = either(0, after[0])
-      const round = this.build(item, loop, after[0])
+      // An empty round decides only which match is found. Its own exit would multiply the states of nested loops.
+      const round = this.build(item, loop, this.finds === "any" ? loop : after[0])
       this.states[loop + (isGreedy ? 1 : 3)] = round
       if (isGreedy && item._tag === "Byte") this.states[loop] = run
       exits = [round, after[0] === after[1] ? round : this.build(item, loop, after[1])]

@@ -110,6 +110,19 @@ describe("NamePattern", () => {
     }
   })
 
+  it("tells all characters of the longest expression apart, and matches UTF-16 units", () => {
+    const longest = String.fromCharCode(...Array.from({ length: 256 }, (_, index) => 0x4e00 + 2 * index))
+    assert.isTrue(patternOf(longest).matches(longest))
+    for (const last of ["\u4e00", "\u4e01", "a"]) {
+      assert.isFalse(patternOf(longest).matches(longest.slice(0, -1) + last))
+    }
+    assert.deepStrictEqual(["ü", "\n", "😀"].map((name) => patternOf(".").matches(name)), [true, true, false])
+  })
+
+  it("accepts the deepest loops that may be empty", () => {
+    assert.isTrue(patternOf("(a?".repeat(16) + "b?)*".repeat(16)).matches("abba"))
+  })
+
   it("an expression that takes others for ever takes steps in proportion to the name", () => {
     const pattern = patternOf("(a|a)*(a|a)*(a*)*b")
     assert.isFalse(pattern.matches("a".repeat(maxNameLength)))

@@ -1,5 +1,5 @@
 // The functions of message rules with regular expressions. As in EMQX, they match bytes and follow PCRE.
-import { parsePattern } from "../../../access/rules/parsePattern.ts"
+import { NamePattern } from "../../../access/rules/NamePattern.ts"
 import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
 import type { Literals } from "../RuleFunction.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
@@ -69,7 +69,8 @@ const patternError = (literals: Literals): string | undefined => {
  * such as `[:digit:]`. A rule with such a pattern still starts.
  */
 const wasAccepted = ([, pattern]: Literals): boolean =>
-  typeof pattern === "string" && [pattern, `(?:${pattern})`].some((one) => typeof parsePattern(one) !== "string")
+  typeof pattern === "string" &&
+  [pattern, `(?:${pattern})`].some((one) => NamePattern.parse(one) instanceof NamePattern)
 
 /** Bytes to copy, or the number of a group. */
 type Replacement = ReadonlyArray<Buffer | number>
