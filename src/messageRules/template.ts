@@ -1,6 +1,7 @@
 // Templates of message rules, such as "INSERT INTO t VALUES (${temp})": text with placeholders for parts of a result. The
 // sinks decide how a value is written, because a statement, a line and a URL need different forms. Pure.
 import { Data, Result } from "effect"
+import { splitTemplate } from "../std/template.ts"
 import { bytesOf, jsonOf, parseJson, partOf, type Step, textOf, type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface Template {
@@ -17,7 +18,7 @@ export type Parsed<A> = Result.Result<A, TemplateInvalid>
 export const invalidTemplate = (message: string): Parsed<never> => Result.fail(new TemplateInvalid({ message }))
 
 /** `${.}` is the whole result. */
-const placeholder = /\$\{([^{}]*)\}/g
+const placeholder = /(\$\{[^{}]*\})/
 
 /** A key, in quotes or not, and the indexes after it. */
 const step = /\s*(?:"([^"]*)"|'([^']*)'|([^[\].]+))((?:\[-?\d+\])*)\s*(?:\.(?!$)|$)/y
@@ -36,19 +37,15 @@ const stepsOf = (path: string): ReadonlyArray<Step> | undefined => {
 }
 
 export const parseTemplate = (text: string): Parsed<Template> => {
-  const texts: Array<string> = []
+  const { placeholders, texts } = splitTemplate(text, placeholder)
   const paths: Array<ReadonlyArray<Step>> = []
-  let at = 0
-  for (const match of text.matchAll(placeholder)) {
-    const steps = stepsOf(match[1] ?? "")
+  for (const written of placeholders) {
+    const steps = stepsOf(written.slice(2, -1))
     if (steps === undefined) {
-      return invalidTemplate(`${match[0]} is not a placeholder, expected a name, as in \${payload.temp}`)
+      return invalidTemplate(`${written} is not a placeholder, expected a name, as in \${payload.temp}`)
     }
-    texts.push(text.slice(at, match.index))
     paths.push(steps)
-    at = match.index + match[0].length
   }
-  texts.push(text.slice(at))
   return Result.succeed({ texts, paths })
 }
 

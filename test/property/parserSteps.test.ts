@@ -2,8 +2,8 @@
 // take 64 times as long.
 import { describe, it } from "@effect/vitest"
 import { parseCommandTemplate } from "../../src/access/backends/parseCommandTemplate.ts"
-import { parseDirectoryTemplate } from "../../src/access/backends/parseDirectoryTemplate.ts"
 import { parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
+import { cutTemplate } from "../../src/access/backends/placeholders.ts"
 import { placeholdersOfConnect, RequestTemplate } from "../../src/access/http/RequestTemplate.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
 import { InputError } from "../../src/std/InputError.ts"
@@ -67,7 +67,7 @@ const parsers: ReadonlyArray<
   ]],
   ["SQL for MySQL", (text) => parseSqlTemplate(text, "mysql"), ["a = '%u' or ", `"a\\`, "`a` ", "# a\n", "%u,", "%%"]],
   ["Redis commands", parseCommandTemplate, ["a:%u ", "%u", " ", "%%", "%"]],
-  ["names of LDAP entries", parseDirectoryTemplate, ["(uid=%u)", "%%", "%"]],
+  ["names of LDAP entries", cutTemplate, ["(uid=%u)", "%%", "%"]],
   ["URLs", (text) => request(text), ["a/%u/", "%20", "a=%u&", "%%"]],
   ["parameters", (text) => request("", text), ["a=%u,", "a=", ",", " "]],
   ["headers", (text) => request("", "", [`x: ${text}`]), ["%u ", " ", "a:", "%%"]]

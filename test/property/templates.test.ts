@@ -3,8 +3,8 @@ import { describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { HttpClientRequest } from "effect/http"
 import { argumentsOf, parseCommandTemplate } from "../../src/access/backends/parseCommandTemplate.ts"
-import { directoryText, parseDirectoryTemplate } from "../../src/access/backends/parseDirectoryTemplate.ts"
-import type { Names } from "../../src/access/backends/placeholders.ts"
+import { directoryText } from "../../src/access/backends/parseDirectoryTemplate.ts"
+import { cutTemplate, type Names } from "../../src/access/backends/placeholders.ts"
 import { parametersOf, parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
 import { placeholdersOfConnect, RequestTemplate, type RequestValues } from "../../src/access/http/RequestTemplate.ts"
 import { InputError } from "../../src/std/InputError.ts"
@@ -96,7 +96,7 @@ describe("a name of a client stays one value", () => {
   })
 
   it("in a name of LDAP: nothing in it has a meaning there, and it can be read back (2,000 names)", () => {
-    const template = parseDirectoryTemplate("(&(uid=%u)(cn=x-%c))")
+    const template = cutTemplate("(&(uid=%u)(cn=x-%c))")
     for (let seed = 1; seed <= 2_000; seed++) {
       const names = namesBy(randomOf(seed))
       const text = directoryText(template, names) ?? ""

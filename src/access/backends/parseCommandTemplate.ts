@@ -2,10 +2,10 @@
 // Invariant: a value is part of one argument, even if it contains spaces or line ends.
 import { InputError } from "../../std/InputError.ts"
 import { commandWords } from "./commandWords.ts"
-import { cutTemplate, fill, type Names, type Piece, type Placeholder, placeholdersIn } from "./placeholders.ts"
+import { cutTemplate, fill, type Names, type Placeholder, placeholdersIn, type Template } from "./placeholders.ts"
 
 export interface CommandTemplate {
-  readonly words: ReadonlyArray<ReadonlyArray<Piece>>
+  readonly words: ReadonlyArray<Template>
   readonly uses: ReadonlySet<Placeholder>
 }
 
@@ -15,8 +15,8 @@ export const parseCommandTemplate = (template: string): CommandTemplate | InputE
   const words = split.map(({ text }) => cutTemplate(text))
   const [name] = words
   if (name === undefined) return new InputError("empty")
-  if (placeholdersIn(name).size > 0) return new InputError("the command's name cannot be a placeholder")
-  return { words, uses: placeholdersIn(words.flat()) }
+  if (name.placeholders.length > 0) return new InputError("the command's name cannot be a placeholder")
+  return { words, uses: placeholdersIn(words) }
 }
 
 /** Returns undefined if a value is missing, so there is nothing to ask for. */

@@ -2,20 +2,20 @@
 // parameter, and so does a literal that contains more ('device-%c').
 // Invariant: every placeholder becomes a parameter, or the template is refused.
 import { InputError } from "../../std/InputError.ts"
-import { cutTemplate, fill, type Names, type Piece, type Placeholder, placeholdersIn } from "./placeholders.ts"
+import { cutTemplate, fill, type Names, type Placeholder, placeholdersIn, type Template } from "./placeholders.ts"
 
 export type SqlDialect = "postgres" | "mysql"
 
 export interface SqlTemplate {
   /** The statement with $1, $2… or ? for its parameters. */
   readonly sql: string
-  readonly parameters: ReadonlyArray<ReadonlyArray<Piece>>
+  readonly parameters: ReadonlyArray<Template>
   readonly uses: ReadonlySet<Placeholder>
 }
 
 /** Null stands for a missing value, because it equals nothing in SQL. */
 export const parametersOf = ({ parameters }: SqlTemplate, names: Names): ReadonlyArray<string | null> =>
-  parameters.map((pieces) => fill(pieces, names) ?? null)
+  parameters.map((value) => fill(value, names) ?? null)
 
 export const parseSqlTemplate = (template: string, dialect: SqlDialect): SqlTemplate | InputError =>
   new SqlParser(template.trim().replace(/;$/, ""), dialect).parse()
@@ -25,7 +25,7 @@ const dollarTag = /\$(?:[A-Za-z_][A-Za-z0-9_]*)?\$/y
 class SqlParser {
   private readonly text: string
   private readonly dialect: SqlDialect
-  private readonly parameters: Array<ReadonlyArray<Piece>> = []
+  private readonly parameters: Array<Template> = []
   private sql = ""
   private at = 0
 
@@ -39,7 +39,7 @@ class SqlParser {
       const error = this.step()
       if (error !== undefined) return new InputError(error)
     }
-    return { sql: this.sql, parameters: this.parameters, uses: placeholdersIn(this.parameters.flat()) }
+    return { sql: this.sql, parameters: this.parameters, uses: placeholdersIn(this.parameters) }
   }
 
   /** Reads one token. */
@@ -59,9 +59,9 @@ class SqlParser {
       if (/\d/.test(two)) return `${two} is not a placeholder: use %u, %c, %a, %P, %C and %d`
     }
     if (here === "?" && isMysql) return "? is not a placeholder: use %u, %c, %a, %P, %C and %d"
-    const [piece] = here === "%" ? cutTemplate(two) : []
-    if (piece !== undefined && "placeholder" in piece) {
-      this.parameter([piece])
+    const value = here === "%" ? cutTemplate(two) : undefined
+    if (value?.placeholders.length === 1) {
+      this.parameter(value)
       this.at += 2
       return undefined
     }
@@ -74,8 +74,7 @@ class SqlParser {
   private verbatim(end: string, what: string): string | undefined {
     const close = this.text.indexOf(end, this.at + (end === "\n" ? 1 : end.length))
     const whole = this.text.slice(this.at, close === -1 ? this.text.length : close + end.length)
-    const pieces = cutTemplate(whole)
-    const [first] = placeholdersIn(pieces)
+    const [first] = cutTemplate(whole).placeholders
     if (first !== undefined) return `${first} stands in ${what}, where no value is allowed`
     this.sql += whole
     this.at += whole.length
@@ -99,14 +98,14 @@ class SqlParser {
     }
     const whole = this.text.slice(this.at, end + 1)
     const content = whole.slice(1, -1).replaceAll(quote + quote, quote)
-    const pieces = cutTemplate(content)
-    const [first] = placeholdersIn(pieces)
+    const value = cutTemplate(content)
+    const [first] = value.placeholders
     if (first === undefined) this.sql += whole.replaceAll("%%", "%")
     else {
       if (escaped || /[A-Za-z0-9_$&]$/.test(this.before)) {
         return `${first} stands in ${whole}: write a plain '…' without a prefix and without a backslash`
       }
-      this.parameter(pieces)
+      this.parameter(value)
     }
     this.at = end + 1
     return undefined
@@ -117,8 +116,8 @@ class SqlParser {
     return this.text.slice(Math.max(0, this.at - 2), this.at)
   }
 
-  private parameter(pieces: ReadonlyArray<Piece>): void {
-    this.parameters.push(pieces)
+  private parameter(value: Template): void {
+    this.parameters.push(value)
     this.sql += this.dialect === "mysql" ? "?" : `$${this.parameters.length}`
   }
 }

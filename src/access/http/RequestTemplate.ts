@@ -4,6 +4,7 @@
 // form, JSON text or header. It cannot lead to another host or path. A `%` in a value is not a placeholder.
 import { HttpClientRequest } from "effect/http"
 import { InputError } from "../../std/InputError.ts"
+import { joinTemplate, type SplitTemplate, splitTemplate } from "../../std/template.ts"
 
 /** All values that a template may use. "" stands for a missing one. */
 export interface RequestValues {
@@ -48,8 +49,7 @@ export interface RequestSettings {
   readonly params: string
 }
 
-type Piece = string | { readonly value: keyof RequestValues }
-type Text = ReadonlyArray<Piece>
+type Text = SplitTemplate<keyof RequestValues>
 
 export class RequestTemplate {
   private readonly method: RequestSettings["method"]
@@ -83,7 +83,7 @@ export class RequestTemplate {
       return new InputError("expected http:// or https://, a host without a placeholder or user, and a path")
     }
     if (isStep(rest)) return new InputError("the path contains . or ..")
-    const path = parseText(rest, allowed, true)
+    const path = parseText(rest, allowed, urlSyntax)
     if (path instanceof InputError) return path
     const pairs: Array<readonly [string, Text]> = []
     for (const pair of params.split(",").map((one) => one.trim()).filter((one) => one !== "")) {
@@ -91,7 +91,7 @@ export class RequestTemplate {
       if (name === undefined) {
         return new InputError(`parameter ${pairs.length + 1}: expected parameters as in name=%u,other=%c`)
       }
-      const text = parseText(value, allowed, false)
+      const text = parseText(value, allowed, textSyntax)
       if (text instanceof InputError) return text
       pairs.push([name.trim(), text])
     }
@@ -99,7 +99,7 @@ export class RequestTemplate {
     for (const [index, header] of headers.entries()) {
       const [, name, value = ""] = /^([!#$%&'*+.^_`|~\w-]+):[ \t]*([\x20-\x7e\t]*)$/.exec(header) ?? []
       if (name === undefined) return new InputError(`header ${index + 1}: expected "name: value"`)
-      const text = parseText(value, allowed, false)
+      const text = parseText(value, allowed, textSyntax)
       if (text instanceof InputError) return new InputError(`header ${index + 1}: ${text.reason}`)
       fields.push([name, text])
     }
@@ -107,7 +107,7 @@ export class RequestTemplate {
   }
 
   uses(value: keyof RequestValues): boolean {
-    const inText = (text: Text) => text.some((piece) => typeof piece !== "string" && piece.value === value)
+    const inText = (text: Text) => text.placeholders.includes(value)
     return inText(this.path) || this.params.some(([, text]) => inText(text)) ||
       this.headers.some(([, text]) => inText(text))
   }
@@ -129,37 +129,27 @@ export class RequestTemplate {
   }
 }
 
-/** `%%` gives a percent sign. In a URL, `%20` stays as it is. */
-const parseText = (text: string, allowed: string, isUrl: boolean): Text | InputError => {
-  const pieces: Array<Piece> = []
-  let plain = ""
-  for (let i = 0; i < text.length; i++) {
-    const next = text[i + 1] ?? ""
-    if (text[i] !== "%") plain += text[i]
-    else if (placeholders.has(next)) {
-      const value = placeholders.get(next)
-      if (value === undefined || !allowed.includes(next)) return new InputError(`%${next} is not known here`)
-      if (plain !== "") pieces.push(plain)
-      plain = ""
-      pieces.push({ value })
-      i++
-    } else if (next === "%") {
-      plain += "%"
-      i++
-    } else if (isUrl && /^[0-9a-f]{2}$/i.test(text.slice(i + 1, i + 3))) plain += "%"
-    else {return new InputError(`unknown placeholder %${next}; there are ${
-        [...allowed].map((letter) => `%${letter}`).join(", ")
-      }; %% is a percent sign`)}
+const textSyntax = /(%[^]?)/
+/** In a URL, `%20` stays as it is. But `%cd` begins with a placeholder. */
+const urlSyntax = /(%[acdAC]|%(?![0-9a-fA-F]{2})[^]?)/
+
+const parseText = (text: string, allowed: string, syntax: RegExp): Text | InputError => {
+  const split = splitTemplate(text, syntax)
+  const values: Array<keyof RequestValues> = []
+  for (const written of split.placeholders) {
+    const value = placeholders.get(written.slice(1))
+    if (value === undefined) {
+      const known = [...allowed].map((letter) => `%${letter}`).join(", ")
+      return new InputError(`unknown placeholder ${written}; there are ${known}; %% is a percent sign`)
+    }
+    if (!allowed.includes(written.slice(1))) return new InputError(`${written} is not known here`)
+    values.push(value)
   }
-  if (plain !== "") pieces.push(plain)
-  return pieces
+  return { texts: split.texts, placeholders: values }
 }
 
-const put = (text: Text, values: RequestValues, escape: (value: string) => string): string => {
-  let whole = ""
-  for (const piece of text) whole += typeof piece === "string" ? piece : escape(values[piece.value])
-  return whole
-}
+const put = (text: Text, values: RequestValues, escape: (value: string) => string): string =>
+  joinTemplate(text, text.placeholders.map((name) => escape(values[name])))
 
 const asItIs = (value: string): string => value
 

@@ -3,7 +3,8 @@ import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import * as net from "node:net"
 import { openLdap } from "../../../src/access/backends/openLdap.ts"
-import { directoryText, parseDirectoryTemplate } from "../../../src/access/backends/parseDirectoryTemplate.ts"
+import { directoryText } from "../../../src/access/backends/parseDirectoryTemplate.ts"
+import { cutTemplate } from "../../../src/access/backends/placeholders.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { adminName, adminPassword, missingSlapd, SlapdServer, suffix } from "../../support/SlapdServer.ts"
 import { attacks, names, withoutTls } from "./backendLog.ts"
@@ -12,7 +13,7 @@ const missing = missingSlapd ?? opensslMissing
 
 const entries = [["bob", "bob's"], ["o'neil, jr.", "comma"], ["zoë", "ünï"]].map(([uid, password]) =>
   [
-    `dn: ${directoryText(parseDirectoryTemplate(`uid=%u,${suffix}`), { ...names, userName: uid })}`,
+    `dn: ${directoryText(cutTemplate(`uid=%u,${suffix}`), { ...names, userName: uid })}`,
     "objectClass: inetOrgPerson",
     `cn: ${uid}`,
     "sn: x",
@@ -36,8 +37,8 @@ beforeAll(async () => {
 })
 afterAll(() => server?.stop())
 
-const dn = (uid: string) => directoryText(parseDirectoryTemplate(`uid=%u,${suffix}`), { ...names, userName: uid }) ?? ""
-const filter = (uid: string) => directoryText(parseDirectoryTemplate("(uid=%u)"), { ...names, userName: uid }) ?? ""
+const dn = (uid: string) => directoryText(cutTemplate(`uid=%u,${suffix}`), { ...names, userName: uid }) ?? ""
+const filter = (uid: string) => directoryText(cutTemplate("(uid=%u)"), { ...names, userName: uid }) ?? ""
 
 const test = (
   title: string,

@@ -1,8 +1,8 @@
 // Placeholders: what of a template is text and what becomes a parameter, an argument or an escaped value.
 import { assert, describe, it } from "@effect/vitest"
 import { argumentsOf, parseCommandTemplate } from "../../../src/access/backends/parseCommandTemplate.ts"
-import { directoryText, parseDirectoryTemplate } from "../../../src/access/backends/parseDirectoryTemplate.ts"
-import { type Names, passwordText } from "../../../src/access/backends/placeholders.ts"
+import { directoryText } from "../../../src/access/backends/parseDirectoryTemplate.ts"
+import { cutTemplate, type Names, passwordText } from "../../../src/access/backends/placeholders.ts"
 import { withNameColumns } from "../../../src/access/backends/withNameColumns.ts"
 import { parametersOf, parseSqlTemplate, type SqlDialect } from "../../../src/access/backends/parseSqlTemplate.ts"
 import { InputError } from "../../../src/std/InputError.ts"
@@ -142,7 +142,7 @@ describe("Redis", () => {
 
 describe("LDAP", () => {
   const text = (template: string, userName: string | undefined) =>
-    directoryText(parseDirectoryTemplate(template), { ...names, userName })
+    directoryText(cutTemplate(template), { ...names, userName })
 
   it("a value is escaped, in a name and in a filter alike", () => {
     assert.strictEqual(text("uid=%u,dc=example", "bob-1.x@y_z"), "uid=bob-1.x@y_z,dc=example")

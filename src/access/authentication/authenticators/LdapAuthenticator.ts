@@ -8,8 +8,9 @@ import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { AuthLdapSettings } from "../../../config/Settings.ts"
 import { type BackendFailure, backendFailure } from "../../backends/Backend.ts"
 import { attributeOf, spelledAs, valuesOfName } from "../../backends/directoryNames.ts"
-import { directoryText, directoryValue, parseDirectoryTemplate } from "../../backends/parseDirectoryTemplate.ts"
+import { directoryText, directoryValue } from "../../backends/parseDirectoryTemplate.ts"
 import type { LdapConnection, LdapEntry } from "../../backends/openLdap.ts"
+import { cutTemplate, type Template } from "../../backends/placeholders.ts"
 import { readReachSettings } from "../../backends/transport.ts"
 import { ConnectionPool } from "../../backends/ConnectionPool.ts"
 import { type Authenticator, type AuthResult, type Credentials, type Deny, ignore } from "../Authenticator.ts"
@@ -35,15 +36,15 @@ class LdapAuthenticator implements Authenticator {
   private readonly settings: AuthLdapSettings
   private readonly bindPassword: string
   private readonly pool: ConnectionPool<LdapConnection>
-  private readonly dn: ReturnType<typeof parseDirectoryTemplate>
-  private readonly filter: ReturnType<typeof parseDirectoryTemplate>
+  private readonly dn: Template
+  private readonly filter: Template
 
   constructor(settings: AuthLdapSettings, bindPassword: string, pool: ConnectionPool<LdapConnection>) {
     this.settings = settings
     this.bindPassword = bindPassword
     this.pool = pool
-    this.dn = parseDirectoryTemplate(settings.dn)
-    this.filter = parseDirectoryTemplate(settings.searchFilter)
+    this.dn = cutTemplate(settings.dn)
+    this.filter = cutTemplate(settings.searchFilter)
   }
 
   check(credentials: Credentials): ReturnType<Authenticator["check"]> {
@@ -136,9 +137,7 @@ class LdapAuthenticator implements Authenticator {
   }
 
   private asks(placeholder: "%u" | "%c"): boolean {
-    return (this.settings.dn === "" ? this.filter : this.dn).some((piece) =>
-      "placeholder" in piece && piece.placeholder === placeholder
-    )
+    return (this.settings.dn === "" ? this.filter : this.dn).placeholders.includes(placeholder)
   }
 
   private spelling(spelled: Spelled, placeholder: "%u" | "%c", given: string): string {
