@@ -6,7 +6,7 @@ import { generateKeyPairSync } from "node:crypto"
 import { RemoteKeySet } from "../../src/access/authentication/authenticators/jwt/RemoteKeySet.ts"
 import { PasswordChecks } from "../../src/access/authentication/passwords/PasswordChecks.ts"
 import { backendFailure } from "../../src/access/backends/Backend.ts"
-import { ConnectionPool } from "../../src/access/backends/ConnectionPool.ts"
+import { BackendPool } from "../../src/access/backends/ConnectionPool.ts"
 import { awaited } from "../../src/access/rules/AskedRules.ts"
 import { FetchedSource } from "../../src/access/rules/FetchedRules.ts"
 import { anyQoS, nobodyKnown } from "../../src/access/rules/Rule.ts"
@@ -15,7 +15,7 @@ import { checkCount } from "../support/innerState.ts"
 import { rule, same } from "../support/invariants/rule.ts"
 import { fiberHistory, othersRun, takeOne } from "./histories.ts"
 
-fiberHistory("ConnectionPool keeps its limits, and never uses a connection that has failed", function* (random) {
+fiberHistory("BackendPool keeps its limits, and never uses a connection that has failed", function* (random) {
   const [poolSize, maxWaiting] = [1 + random.below(3), random.below(4)]
   const [open, working, callers, lines] = [new Set(), new Set(), [], []]
   let [now, isReachable, wrongUses, mostAttempts] = [0, true, 0, 0]
@@ -25,7 +25,7 @@ fiberHistory("ConnectionPool keeps its limits, and never uses a connection that 
     open.add(connection)
     return connection
   }
-  const pool = new ConnectionPool({
+  const pool = new BackendPool({
     name: "db",
     settings: { poolSize, maxWaiting, timeoutMillis: 100, breakerFailures: 3, breakerRestMillis: 30 },
     host: { now: () => now, log, counters: new Counters() },

@@ -1,9 +1,8 @@
-// Holds the connections to one database, and a breaker. It limits the connections, the waiting requests and the time
-// for a response.
-// Invariants: a connection that failed is never used again. Requests change nothing in the database, so a request that
-// met a closed connection is repeated once on a new one. The log gets one line when a database becomes unreachable, and
-// one when it is back.
-import { Effect, Exit, Fiber, Scope, Semaphore } from "effect"
+// The connection pool of all databases, for sinks and for access control. BackendPool adds what access control needs: a
+// circuit breaker, a limit of waiting requests, a time-out and one retry. Effect's `Pool` does not fit, because the
+// retry has to know a reused connection and to close all idle ones.
+// Invariant: a connection that has failed or was interrupted is never used again.
+import { type Cause, Effect, Exit, Fiber, Scope, Semaphore } from "effect"
 import type { BackendSettings } from "../../config/Settings.ts"
 import { Breaker } from "../http/Breaker.ts"
 import { type BackendFailure, backendFailure, type BackendHost } from "./Backend.ts"
@@ -12,6 +11,71 @@ import { type BackendFailure, backendFailure, type BackendHost } from "./Backend
 export interface DatabaseConnection {
   /** False once the other side has closed it. */
   readonly isOpen: () => boolean
+}
+
+interface Held<S> {
+  readonly connection: S
+  readonly scope: Scope.Closeable
+}
+
+export class ConnectionPool<S extends DatabaseConnection, E> {
+  isClosed = false
+  /** A caller of `borrow` has to hold one. */
+  readonly slots: Semaphore.Semaphore
+  private readonly open: Effect.Effect<S, E, Scope.Scope>
+  private readonly isHarmless: (cause: Cause.Cause<E>) => boolean
+  private readonly idle: Array<Held<S>> = []
+
+  /** A harmless failure leaves its connection usable. */
+  constructor(size: number, open: Effect.Effect<S, E, Scope.Scope>, isHarmless: (cause: Cause.Cause<E>) => boolean) {
+    this.slots = Semaphore.makeUnsafe(size)
+    this.open = open
+    this.isHarmless = isHarmless
+  }
+
+  /** Runs the work on an idle connection, or on a new one. */
+  borrow<A>(work: (connection: S, isReused: boolean) => Effect.Effect<A, E>): Effect.Effect<A, E> {
+    return Effect.suspend(() => {
+      const kept = this.takeIdle()
+      return Effect.flatMap(kept === undefined ? this.connect() : Effect.succeed(kept), (held) => {
+        const working = Effect.suspend(() => work(held.connection, held === kept))
+        return Effect.onExit(working, (exit) => this.giveBack(held, exit))
+      })
+    })
+  }
+
+  readonly dropIdle: Effect.Effect<void> = Effect.suspend(() =>
+    Effect.forEach(this.idle.splice(0), ({ scope }) => Scope.close(scope, Exit.void), { discard: true })
+  )
+
+  readonly close: Effect.Effect<void> = Effect.suspend(() => {
+    this.isClosed = true
+    return this.dropIdle
+  })
+
+  private takeIdle(): Held<S> | undefined {
+    for (let held = this.idle.pop(); held !== undefined; held = this.idle.pop()) {
+      if (held.connection.isOpen()) return held
+      Effect.runFork(Scope.close(held.scope, Exit.void))
+    }
+    return undefined
+  }
+
+  private connect(): Effect.Effect<Held<S>, E> {
+    const scope = Scope.makeUnsafe()
+    return this.open.pipe(
+      Scope.provide(scope),
+      Effect.map((connection) => ({ connection, scope })),
+      Effect.onError(() => Scope.close(scope, Exit.void))
+    )
+  }
+
+  private giveBack(held: Held<S>, exit: Exit.Exit<unknown, E>): Effect.Effect<void> {
+    const isUsable = Exit.isSuccess(exit) || this.isHarmless(exit.cause)
+    if (!isUsable || this.isClosed || !held.connection.isOpen()) return Scope.close(held.scope, Exit.void)
+    this.idle.push(held)
+    return Effect.void
+  }
 }
 
 export type PoolSettings = Pick<
@@ -27,23 +91,18 @@ export interface PoolOptions<S extends DatabaseConnection> {
   readonly host: BackendHost
 }
 
-interface Held<S> {
-  readonly connection: S
-  readonly scope: Scope.Closeable
-}
+const isRefusal = ({ reasons }: Cause.Cause<BackendFailure>): boolean =>
+  reasons.every((reason) => reason._tag === "Fail" && reason.error.kind === "refused")
 
-export class ConnectionPool<S extends DatabaseConnection> {
+export class BackendPool<S extends DatabaseConnection> extends ConnectionPool<S, BackendFailure> {
   private readonly options: PoolOptions<S>
-  private readonly slots: Semaphore.Semaphore
-  private readonly idle: Array<Held<S>> = []
   private readonly breaker: Breaker
   private present = 0
-  private closed = false
 
   constructor(options: PoolOptions<S>) {
+    const { host: { log }, name, open, settings } = options
+    super(settings.poolSize, open, isRefusal)
     this.options = options
-    const { host: { log }, name, settings } = options
-    this.slots = Semaphore.makeUnsafe(settings.poolSize)
     this.breaker = new Breaker({
       failures: settings.breakerFailures,
       restMillis: settings.breakerRestMillis,
@@ -67,14 +126,9 @@ export class ConnectionPool<S extends DatabaseConnection> {
     })
   }
 
-  readonly close: Effect.Effect<void> = Effect.suspend(() => {
-    this.closed = true
-    return this.dropIdle()
-  })
-
   private refusal(): BackendFailure | undefined {
     const { host: { counters, now }, name, settings: { maxWaiting, poolSize } } = this.options
-    if (this.closed) return backendFailure("away", `${name}: closed`)
+    if (this.isClosed) return backendFailure("away", `${name}: closed`)
     if (this.present >= maxWaiting + poolSize) {
       counters.database_requests_refused_total++
       return backendFailure("busy", `${name}: ${maxWaiting} requests wait already (max_waiting)`)
@@ -90,7 +144,7 @@ export class ConnectionPool<S extends DatabaseConnection> {
       let started = false
       const begin = Effect.suspend(() => {
         started = true
-        return this.attempt(work, true)
+        return this.attempt(work)
       })
       return this.slots.withPermits(1)(begin).pipe(
         Effect.timeoutOrElse({
@@ -110,60 +164,18 @@ export class ConnectionPool<S extends DatabaseConnection> {
     })
   }
 
-  private attempt<A>(
-    work: (connection: S) => Effect.Effect<A, BackendFailure>,
-    again: boolean
-  ): Effect.Effect<A, BackendFailure> {
-    return Effect.suspend(() => {
-      const kept = this.takeIdle()
-      return Effect.flatMap(
-        kept === undefined ? this.open() : Effect.succeed(kept),
-        (held) =>
-          work(held.connection).pipe(
-            Effect.onExit((exit) => this.giveBack(held, exit)),
-            Effect.catchIf(
-              ({ kind }) => kind === "away" && kept !== undefined && again,
-              // If the server has closed one idle connection, it has probably closed all.
-              () => Effect.andThen(this.dropIdle(), this.attempt(work, false))
-            )
-          )
-      )
-    })
-  }
-
-  private takeIdle(): Held<S> | undefined {
-    for (let held = this.idle.pop(); held !== undefined; held = this.idle.pop()) {
-      if (held.connection.isOpen()) return held
-      Effect.runFork(Scope.close(held.scope, Exit.void))
-    }
-    return undefined
-  }
-
-  private open(): Effect.Effect<Held<S>, BackendFailure> {
-    return Effect.suspend(() => {
-      const scope = Scope.makeUnsafe()
-      return this.options.open.pipe(
-        Scope.provide(scope),
-        Effect.map((connection) => ({ connection, scope })),
-        Effect.onExit((exit) => Exit.isFailure(exit) ? Scope.close(scope, exit) : Effect.void)
-      )
-    })
-  }
-
-  private giveBack<A>(held: Held<S>, exit: Exit.Exit<A, BackendFailure>): Effect.Effect<void> {
-    const usable = Exit.match(exit, {
-      onSuccess: () => true,
-      onFailure: (cause) => cause.reasons.every((reason) => reason._tag === "Fail" && reason.error.kind === "refused")
-    })
-    if (usable && !this.closed && held.connection.isOpen()) {
-      this.idle.push(held)
-      return Effect.void
-    }
-    return Scope.close(held.scope, Exit.void)
-  }
-
-  private dropIdle(): Effect.Effect<void> {
-    return Effect.forEach(this.idle.splice(0), ({ scope }) => Scope.close(scope, Exit.void), { discard: true })
+  /** Requests change nothing in the database, so one that met a closed connection is repeated once. */
+  private attempt<A>(work: (connection: S) => Effect.Effect<A, BackendFailure>): Effect.Effect<A, BackendFailure> {
+    let mayBeStale = false
+    return Effect.catchIf(
+      this.borrow((connection, isReused) => {
+        mayBeStale = isReused
+        return work(connection)
+      }),
+      ({ kind }) => kind === "away" && mayBeStale,
+      // If the server has closed one idle connection, it has probably closed all.
+      () => Effect.andThen(this.dropIdle, this.borrow(work))
+    )
   }
 
   /**

@@ -10,7 +10,7 @@ import { readReachSettings } from "./transport.ts"
 import type { Names } from "./placeholders.ts"
 import type { RedisConnection } from "./openRedis.ts"
 import { type AclRow, rowsOfHash } from "./rulesOfRows.ts"
-import { ConnectionPool } from "./ConnectionPool.ts"
+import { BackendPool } from "./ConnectionPool.ts"
 
 /** A command that is missing is never sent. */
 export type RedisCommands = { readonly [Setting in "auth_cmd" | "super_cmd" | "acl_cmd"]?: CommandTemplate }
@@ -18,11 +18,11 @@ export type RedisCommands = { readonly [Setting in "auth_cmd" | "super_cmd" | "a
 export class RedisBackend implements Backend {
   readonly name: string
   readonly checksPassword = false
-  private readonly pool: ConnectionPool<RedisConnection>
+  private readonly pool: BackendPool<RedisConnection>
   private readonly commands: RedisCommands
   private readonly maxRules: number
 
-  constructor(name: string, pool: ConnectionPool<RedisConnection>, commands: RedisCommands, maxRules: number) {
+  constructor(name: string, pool: BackendPool<RedisConnection>, commands: RedisCommands, maxRules: number) {
     this.name = name
     this.pool = pool
     this.commands = commands
@@ -101,7 +101,7 @@ export const makeRedisBackend: MakeBackend<AuthRedisSettings> = (settings, host)
       Effect.promise(() => import("./openRedis.ts")),
       ({ openRedis }) => openRedis("redis", reach)
     )
-    const pool = new ConnectionPool({ name: "redis", settings, open, host })
+    const pool = new BackendPool({ name: "redis", settings, open, host })
     yield* Effect.addFinalizer(() => pool.close)
     return new RedisBackend("redis", pool, templates, settings.maxRules)
   })

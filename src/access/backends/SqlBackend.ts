@@ -8,7 +8,7 @@ import { clientIdColumn, userNameColumn, withNameColumns } from "./withNameColum
 import { parseTemplates } from "./parseTemplates.ts"
 import type { Names } from "./placeholders.ts"
 import type { AclRow } from "./rulesOfRows.ts"
-import { ConnectionPool, type DatabaseConnection } from "./ConnectionPool.ts"
+import { BackendPool, type DatabaseConnection } from "./ConnectionPool.ts"
 import { parametersOf, parseSqlTemplate, type SqlDialect, type SqlTemplate } from "./parseSqlTemplate.ts"
 import { type ReachSettings, readReachSettings } from "./transport.ts"
 
@@ -27,11 +27,11 @@ export type SqlQueries = { readonly [Setting in "auth_query" | "super_query" | "
 
 export class SqlBackend implements Backend {
   readonly name: string
-  private readonly pool: ConnectionPool<SqlConnection>
+  private readonly pool: BackendPool<SqlConnection>
   private readonly queries: SqlQueries
   private readonly maxRules: number
 
-  constructor(name: string, pool: ConnectionPool<SqlConnection>, queries: SqlQueries, maxRules: number) {
+  constructor(name: string, pool: BackendPool<SqlConnection>, queries: SqlQueries, maxRules: number) {
     this.name = name
     this.pool = pool
     this.queries = queries
@@ -140,7 +140,7 @@ export const makeSqlBackend = (
     )
     if (errors.length > 0) return yield* Effect.fail(errors)
     const reach = yield* readReachSettings(table, settings)
-    const pool = new ConnectionPool({ name: dialect, settings, open: open(reach), host })
+    const pool = new BackendPool({ name: dialect, settings, open: open(reach), host })
     yield* Effect.addFinalizer(() => pool.close)
     return new SqlBackend(dialect, pool, templates, settings.maxRules)
   })

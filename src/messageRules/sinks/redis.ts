@@ -11,8 +11,8 @@ import { filledText, invalidTemplate, type Parsed, parseTemplate, type Template 
 import { type Classify, databaseFailure } from "./databaseFailure.ts"
 import { eachAlone, together } from "./eachResult.ts"
 import { filledRaw } from "./formats/filledRaw.ts"
-import { KeptConnections } from "./KeptConnections.ts"
 import { needsUrl, reach } from "./reach.ts"
+import { sinkPool } from "./sinkPool.ts"
 import { writeFitting } from "./writeFitting.ts"
 
 /** The first line that matches the error counts. ERR and NOPERM have no finer codes, and Redis has only one language. */
@@ -67,7 +67,7 @@ export const openSink: OpenSink = (settings) =>
   Effect.gen(function* () {
     yield* needsUrl(settings)
     const name = `sinks.${settings.name}`
-    const connections = yield* KeptConnections.make(
+    const connections = yield* sinkPool(
       settings,
       Effect.flatMap(
         reach(settings),

@@ -4,11 +4,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { backendFailure } from "../../../src/access/backends/Backend.ts"
-import {
-  ConnectionPool,
-  type DatabaseConnection,
-  type PoolSettings
-} from "../../../src/access/backends/ConnectionPool.ts"
+import { BackendPool, type DatabaseConnection, type PoolSettings } from "../../../src/access/backends/ConnectionPool.ts"
 import { defaultSettings } from "../../../src/config/Settings.ts"
 import { host, pooled } from "./backendLog.ts"
 
@@ -23,8 +19,8 @@ class Database {
   now = 0
   readonly host = host(() => this.now)
 
-  pool(settings: Partial<PoolSettings> = {}): ConnectionPool<DatabaseConnection & { readonly number: number }> {
-    return new ConnectionPool({
+  pool(settings: Partial<PoolSettings> = {}): BackendPool<DatabaseConnection & { readonly number: number }> {
+    return new BackendPool({
       name: "db",
       settings: { ...defaultSettings.auth_redis, ...pooled, ...settings },
       host: this.host,
@@ -43,7 +39,7 @@ class Database {
 const kindOf = <A>(effect: Effect.Effect<A, { readonly kind: string }>) =>
   Effect.match(effect, { onFailure: ({ kind }) => kind, onSuccess: () => "response" })
 
-describe("ConnectionPool", () => {
+describe("BackendPool", () => {
   it.effect("a connection is used again; at most poolSize of them, the rest wait, and more than maxWaiting are refused", () =>
     Effect.gen(function* () {
       const database = new Database()

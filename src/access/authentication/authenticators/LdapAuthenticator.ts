@@ -12,7 +12,7 @@ import { directoryText, directoryValue } from "../../backends/parseDirectoryTemp
 import type { LdapConnection, LdapEntry } from "../../backends/openLdap.ts"
 import { cutTemplate, type Template } from "../../backends/placeholders.ts"
 import { readReachSettings } from "../../backends/transport.ts"
-import { ConnectionPool } from "../../backends/ConnectionPool.ts"
+import { BackendPool } from "../../backends/ConnectionPool.ts"
 import { type Authenticator, type AuthResult, type Credentials, type Deny, ignore } from "../Authenticator.ts"
 import { denyWhenBusy, namesOf } from "./databaseAuthenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
@@ -35,11 +35,11 @@ class LdapAuthenticator implements Authenticator {
   readonly cacheable = true
   private readonly settings: AuthLdapSettings
   private readonly bindPassword: string
-  private readonly pool: ConnectionPool<LdapConnection>
+  private readonly pool: BackendPool<LdapConnection>
   private readonly dn: Template
   private readonly filter: Template
 
-  constructor(settings: AuthLdapSettings, bindPassword: string, pool: ConnectionPool<LdapConnection>) {
+  constructor(settings: AuthLdapSettings, bindPassword: string, pool: BackendPool<LdapConnection>) {
     this.settings = settings
     this.bindPassword = bindPassword
     this.pool = pool
@@ -204,7 +204,7 @@ export const makeLdapAuthenticator: AuthenticatorFactory = ({ auth_ldap: setting
       ),
       ({ openLdap }) => openLdap("ldap", reach)
     )
-    const pool = new ConnectionPool({ name: "ldap", settings, open, host })
+    const pool = new BackendPool({ name: "ldap", settings, open, host })
     yield* Effect.addFinalizer(() => pool.close)
     return new LdapAuthenticator(settings, reach.password, pool)
   })

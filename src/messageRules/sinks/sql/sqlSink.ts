@@ -1,13 +1,14 @@
 // The common part of the sinks for PostgreSQL and MySQL. Before each batch it asks for the types of the columns, so a
 // changed table needs no reload. Invariant: a value that its column would cut or round is refused, not sent.
 import { Effect, Result, type Scope } from "effect"
+import type { DatabaseConnection } from "../../../access/backends/ConnectionPool.ts"
 import type { ReachSettings } from "../../../access/backends/transport.ts"
 import type { SinkSettings } from "../../../config/Settings.ts"
 import { type Sink, SinkFailed } from "../../Sink.ts"
 import type { Value } from "../../sql/Value.ts"
 import { eachAlone } from "../eachResult.ts"
-import { type KeptConnection, KeptConnections } from "../KeptConnections.ts"
 import { needsUrl, reach } from "../reach.ts"
+import { sinkPool } from "../sinkPool.ts"
 import { Unfit, writeFitting } from "../writeFitting.ts"
 import { parseStatement, resultsAtOnce, sqlFor, type SqlStatement, valuesOf } from "./sqlStatement.ts"
 
@@ -60,14 +61,14 @@ const parametersOf = <Parameter>(slots: ReadonlyArray<Slot<Parameter>>, row: Rea
     }
   })
 
-export const openSqlSink = <Connection extends KeptConnection, Parameter>(
+export const openSqlSink = <Connection extends DatabaseConnection, Parameter>(
   settings: SinkSettings,
   { open, plan, sign }: SqlDialect<Connection, Parameter>
 ): Effect.Effect<Sink, SinkFailed, Scope.Scope> =>
   Effect.gen(function* () {
     yield* needsUrl(settings)
     const name = `sinks.${settings.name}`
-    const connections = yield* KeptConnections.make(settings, Effect.flatMap(reach(settings), open))
+    const connections = yield* sinkPool(settings, Effect.flatMap(reach(settings), open))
     return {
       probe: connections.use(() => Effect.succeed("the database accepts the user")),
       writer: (template) =>
