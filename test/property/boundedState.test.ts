@@ -3,7 +3,6 @@
 import { describe } from "vitest"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
 import { FairQueue } from "../../src/access/authentication/passwords/FairQueue.ts"
-import { RefusalMemory } from "../../src/access/authentication/RefusalMemory.ts"
 import { Flapping } from "../../src/access/bans/Flapping.ts"
 import { Breaker } from "../../src/access/http/Breaker.ts"
 import { linkMinutes, LoginLinks } from "../../src/access/keys/LoginLinks.ts"
@@ -18,6 +17,7 @@ import { MarkTrail } from "../../src/mqtt/bridgeMark.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { RestartLimit } from "../../src/otp/RestartLimit.ts"
 import { SeenMessages } from "../../src/publish/SeenMessages.ts"
+import { TtlCache } from "../../src/std/TtlCache.ts"
 import { TraceQueue } from "../../src/trace/TraceQueue.ts"
 import { rule, same, sum } from "../support/invariants/rule.ts"
 import { history } from "./histories.ts"
@@ -41,9 +41,9 @@ describe("access control", () => {
     }
   })
 
-  history("RefusalMemory keeps the latest refusals, and a repetition prolongs none", (random) => {
+  history("TtlCache keeps the latest refusals, and a repetition prolongs none", (random) => {
     const [capacity, ttl] = [1 + random.below(5), 1 + random.below(20)]
-    const memory = new RefusalMemory(capacity, ttl)
+    const memory = new TtlCache(capacity, ttl)
     let list = []
     return (now) => {
       const key = `client ${random.below(7)}`
@@ -52,7 +52,8 @@ describe("access control", () => {
       same(memory.get(key, now), known, "the remembered refusal")
       if (known !== undefined) return
       list = [...list, { key, at: now }].slice(-capacity)
-      memory.put(key, list.at(-1), now)
+      memory.expire(now)
+      memory.set(key, list.at(-1), now)
       same(memory.size, list.length, "the number of refusals")
     }
   })

@@ -9,6 +9,7 @@ import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Histogram } from "../../metrics/Histogram.ts"
 import { timed } from "../../metrics/timed.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { TtlCache } from "../../std/TtlCache.ts"
 import {
   type Authenticator,
   authenticatorFailure,
@@ -20,8 +21,6 @@ import {
 import type { AdmittedClient, AuthenticatorFailure, Verdict } from "./Authenticator.ts"
 import { credentialsKey } from "./credentialsKey.ts"
 import type { FailureGuard } from "./FailureGuard.ts"
-import { RefusalMemory } from "./RefusalMemory.ts"
-import { VerifiedCache } from "./VerifiedCache.ts"
 
 export type { Verdict } from "./Authenticator.ts"
 
@@ -69,6 +68,14 @@ interface Asked {
  */
 const waitingPerClientId = 2
 
+/** Remembers allowed clients by their `credentialsKey`, so one that soon connects again needs no hash or request. */
+export class VerifiedCache extends TtlCache<Verdict> {
+  /** `now` is a time of the broker's clock, but the expiry of a verdict is a time of the system clock. */
+  put(key: string, verdict: Verdict, now: number, systemTime = Date.now()): void {
+    if (verdict._tag === "Allow") this.set(key, verdict, now, (verdict.expiresAt ?? Infinity) - systemTime)
+  }
+}
+
 export class Authentication {
   private readonly authenticators: ReadonlyArray<Authenticator>
   private readonly options: AuthenticationOptions
@@ -80,7 +87,8 @@ export class Authentication {
   private whenIdle: (() => void) | undefined
   /** Undefined if no result of this chain is worth remembering. */
   private readonly cache: VerifiedCache | undefined
-  private readonly refusals: RefusalMemory
+  /** A repeated wrong password costs no hash or request. It prolongs no refusal, so corrected settings work soon. */
+  private readonly refusals: TtlCache<Verdict>
   private readonly cacheable: ReadonlySet<string>
   /** Counts the calls of `forget`. A result is not cached if `forget` was called while the chain waited for it. */
   private forgotten = 0
@@ -91,7 +99,7 @@ export class Authentication {
     this.load = options.load ?? { waiting: 0 }
     this.cacheable = new Set(authenticators.filter(({ cacheable }) => cacheable).map(({ name }) => name))
     const cache = new VerifiedCache(options.cacheSize, options.cacheTtlMillis)
-    this.refusals = new RefusalMemory(options.failuresRemembered, options.refusalTtlMillis)
+    this.refusals = new TtlCache(options.failuresRemembered, options.refusalTtlMillis)
     this.cache = this.cacheable.size === 0 || cache.isOff ? undefined : cache
   }
 
@@ -133,7 +141,9 @@ export class Authentication {
 
   private rememberRefusal(credentials: Credentials, verdict: Verdict): void {
     if (verdict._tag !== "Deny" || credentials.password === undefined || !isGuess.has(verdict.reasonCode)) return
-    this.refusals.put(credentialsKey(credentials), verdict, this.options.now())
+    const now = this.options.now()
+    this.refusals.expire(now)
+    this.refusals.set(credentialsKey(credentials), verdict, now)
   }
 
   private await(first: Asked, credentials: Credentials, done: (verdict: Verdict) => void): Verdict | Awaited {
