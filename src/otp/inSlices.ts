@@ -57,3 +57,21 @@ export const inSlices = <A>(scheduler: Pick<Scheduler, "enqueueLast">, work: () 
     return Effect.sync(() => task.cancel())
     // The result comes inside the turn of the scheduler. The caller must continue in its own turn.
   }).pipe(Effect.ensuring(Effect.yieldNow))
+
+/** Work that does not know its costs. One step takes microseconds. */
+export type Steps<A> = Generator<void, A>
+
+/** In ms. Other clients wait no longer than one slice and its last step. */
+const sliceMillis = 2
+
+/** Slices by the clock. It needs no scheduler, so commands use it too, and short work finishes at once. */
+export const inTimeSlices = <A>(steps: Steps<A>): Effect.Effect<A> =>
+  Effect.suspend(() => {
+    const end = performance.now() + sliceMillis
+    do {
+      const { done, value } = steps.next()
+      if (done === true) return Effect.succeed(value)
+    } while (performance.now() < end)
+    // A timer is needed, because the runtime reads its sockets before it runs timers.
+    return Effect.andThen(Effect.sleep(0), inTimeSlices(steps))
+  })

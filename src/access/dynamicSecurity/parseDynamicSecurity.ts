@@ -2,9 +2,9 @@
 // authenticator, the source of access rules and `emqttd import` use it. Pure.
 // Invariants: roles and their rules stand in the order in which Mosquitto asks them. No error quotes a password hash.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { Steps } from "../../otp/inSlices.ts"
 import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
-import type { Steps } from "../rules/steps.ts"
 import { JsonPart } from "./JsonPart.ts"
 
 const aclTypes = [

@@ -3,13 +3,12 @@
 // look-ups for any number of rules. An Authorization owns the set, and only RuleDatabase changes it. Invariant: a name
 // replaces %u or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins
 // with "$".
-import { atOnce } from "../../otp/inSlices.ts"
+import { atOnce, type Steps } from "../../otp/inSlices.ts"
 import { ClientMatcher } from "./ClientMatcher.ts"
 import { ClientRules } from "./ClientRules.ts"
 import { type Entry, everyPacket, packetsOf } from "./Entry.ts"
 import { NamedTables, tableNamesOf } from "./NamedTables.ts"
 import { type Decision, nobodyKnown, type Rule, type RuleFile, type Subject, type TopicSpec, type Who } from "./Rule.ts"
-import { type Steps } from "./steps.ts"
 import { isPersonal } from "./substitute.ts"
 import { TopicIndex } from "./TopicIndex.ts"
 import { type RuleTable, TopicList } from "./TopicList.ts"

@@ -4,6 +4,7 @@
 import { Data, Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
 import { isDatabaseType } from "../../config/sections/databases.ts"
+import { inTimeSlices, type Steps } from "../../otp/inSlices.ts"
 import { parseDynamicSecurity } from "../dynamicSecurity/parseDynamicSecurity.ts"
 import { RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { readText } from "../readText.ts"
@@ -17,7 +18,6 @@ import { parseTomlRules } from "./parseTomlRules.ts"
 import { builtIn } from "./RuleDatabase.ts"
 import { formatRuleError, type ParsedRules, type RuleFile } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
-import { inSlices, type Steps } from "./steps.ts"
 
 /** Each error is one line. */
 export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly errors: ReadonlyArray<string> }> {
@@ -85,13 +85,13 @@ export const loadRules = Effect.fn("loadRules")(function* (
       : rules?.join("\n") ?? (yield* Effect.catch(readText("authorization.sources", path), noted))
     if (text === undefined) continue
     if (type === "dynamic_security") {
-      const security = yield* inSlices(parseDynamicSecurity(file, text))
+      const security = yield* inTimeSlices(parseDynamicSecurity(file, text))
       files.push(new RoleSource(file, security, index === authorization.sources.length - 1))
       for (const error of security.errors) errors.push(error)
       continue
     }
-    const parsed = yield* inSlices(parsers[type](file, text))
-    files.push(yield* inSlices(RuleSet.inSteps(parsed.rules)))
+    const parsed = yield* inTimeSlices(parsers[type](file, text))
+    files.push(yield* inTimeSlices(RuleSet.inSteps(parsed.rules)))
     if (parsed.rules.rules.length === 0 && parsed.errors.length === 0) {
       const effect = parsed.rules.dialect === "mosquitto"
         ? { effect: "it denies everything" }

@@ -9,12 +9,12 @@
 // clientid, {re, "…"}, ipaddrs, the action all, {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
 // Invariant: the parser reports every error with its line, and returns no invalid rule.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { Steps } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { readTerms, type Term } from "./ErlangTerms.ts"
 import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, shortened, type TopicSpec, type Who } from "./Rule.ts"
-import type { Steps } from "./steps.ts"
 
 export function* parseAclConfig(file: string, text: string): Steps<ParsedRules> {
   const errors: Array<RuleError> = []

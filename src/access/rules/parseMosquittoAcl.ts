@@ -3,9 +3,9 @@
 // denied. Topics above the first `user` apply only to clients without a user name.
 // Invariant: every error is found, with its line.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { Steps } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, type Who } from "./Rule.ts"
-import type { Steps } from "./steps.ts"
 
 const words: ReadonlyMap<string, Pick<Rule, "effect" | "action">> = new Map([
   ["read", { effect: "allow", action: "subscribe" }],

@@ -6,11 +6,11 @@ import { Predicate, Result } from "effect"
 import { parseToml } from "../../config/parseToml.ts"
 import { nearest } from "../../config/suggest.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import type { Steps } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, showValue, type TopicSpec, type Who } from "./Rule.ts"
-import type { Steps } from "./steps.ts"
 
 type Table = { readonly [key: string]: unknown }
 

@@ -2,9 +2,9 @@
 // Invariant: only a client with the right password learns that its user is disabled or bound to another client id.
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { inTimeSlices } from "../../../otp/inSlices.ts"
 import { type Client, parseDynamicSecurity } from "../../dynamicSecurity/parseDynamicSecurity.ts"
 import { readText } from "../../readText.ts"
-import { inSlices } from "../../rules/steps.ts"
 import type { Authenticator, AuthResult } from "../Authenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
@@ -61,7 +61,7 @@ export const makeDynamicSecurityAuthenticator: AuthenticatorFactory = Effect.fnU
       (error) => new AuthenticationInvalid({ errors: [error] })
     )
     if (text === undefined) return yield* new AuthenticationInvalid({ errors: [`${setting}: not set`] })
-    const security = yield* inSlices(parseDynamicSecurity(path, text))
+    const security = yield* inTimeSlices(parseDynamicSecurity(path, text))
     const errors = [...security.errors]
     for (const [user, { hash }] of security.clients) {
       const error = hash === undefined ? undefined : unsupported(hash)
