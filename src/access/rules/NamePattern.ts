@@ -30,6 +30,8 @@ type Accepts = (code: number) => boolean
 /** The engine reads bytes. So each equivalence class of characters, which no set tells apart, becomes one byte. */
 export class NamePattern {
   private readonly regex: Regex
+  /** Each matching name begins with this. */
+  private readonly prefix: string
   /** The last code of each range of equivalent characters, and its byte. -1: no set accepts them. */
   private readonly ends: ReadonlyArray<number>
   private readonly bytes: ReadonlyArray<number>
@@ -37,6 +39,7 @@ export class NamePattern {
   private constructor(source: string) {
     const parser = new PatternParser(source)
     const tree = parser.whole()
+    this.prefix = source.includes("|") ? "" : /^\^?([\w:/-]*)(?![*?{])/.exec(source)?.[1] ?? ""
     const codes = (source + shorthandEdges).split("").map((character) => character.charCodeAt(0))
     this.ends = [...new Set([...codes, ...codes.map((code) => code - 1), 0xffff])].sort(ascending)
     const classes = new Map<string, number>()
@@ -64,6 +67,7 @@ export class NamePattern {
   matches(name: string): boolean | undefined {
     if (name.length > maxNameLength) return undefined
     // A client may meet thousands of expressions, and most of them fail at once.
+    if (!name.startsWith(this.prefix)) return false
     if (name !== "" && this.regex.firstBytes[this.byteOf(name.charCodeAt(0))] !== 1) return false
     const text = new Uint8Array(name.length)
     for (let i = 0; i < name.length; i++) {
