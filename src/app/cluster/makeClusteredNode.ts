@@ -1,7 +1,7 @@
 // Makes a node that can join its cluster. It starts the parts that move sessions and copy state between the nodes, and
 // reads their records from the store. The first link comes up only in `connect`.
 import { Effect } from "effect"
-import type { ClusterFailed } from "../../cluster/ClusterFailed.ts"
+import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { ackKind, DelayedHandOver, intentKind } from "../../cluster/DelayedHandOver.ts"
 import { discovering } from "../../cluster/discovery.ts"
 import type { Links } from "../../cluster/links/Links.ts"
