@@ -170,9 +170,12 @@ describe("the building", () => {
     assert.deepStrictEqual(modules, [])
   })
 
-  it("only config/ reads the environment", () => {
+  it("only config/ reads the environment, except three variables about the process", () => {
     const environment = /\bprocess\s*(?:\?\.|\.)\s*env\b/
-    assert.deepStrictEqual(linesWith(environment, (file) => !file.startsWith("config/")), [])
+    assert.deepStrictEqual(
+      linesWith(environment, (file) => !file.startsWith("config/")).map((line) => line.split(":")[0]),
+      Array(3).fill("src/platform/processInfo.ts")
+    )
   })
 
   it("mqtt/ and std/ are pure: no Effect, no sockets, no files, no clock", () => {
@@ -262,6 +265,42 @@ describe("management", () => {
 
   it("only endpoint.ts makes groups of endpoints, so each endpoint says how it combines", () => {
     assert.deepStrictEqual(linesWith(/\bHttpApiGroup\.make\b/, (file) => file !== "manage/endpoint.ts"), [])
+  })
+})
+
+describe("outbound connections", () => {
+  const outside = files.filter((file) => !/^(?:platform\/outbound|dashboard)\//.test(file))
+  const having = (pattern: RegExp) => outside.filter((file) => pattern.test(textOf(file)))
+
+  it("only platform/outbound/ opens sockets", () => {
+    const client =
+      /(?:^import (?!type )(?:[^"{]+|[^"]*\b(?:connect|createConnection|request|get|Agent)\b[^"]*)|import\()"node:(?:net|tls|https?|http2|dgram)"/m
+    assert.sameMembers(having(client), [
+      // The MQTT client of the commands, whose address is the user's own. It starts quickly, without Effect.
+      "bridge/client/BrokerAccess.ts",
+      // This program's own socket files and pipes.
+      "http/requestHttpSocket.ts",
+      "platform/unixSocket.ts",
+      "platform/windows/pipeFile.ts"
+    ])
+  })
+
+  it("HTTP requests use fetchTrusting, and nothing else asks the guard or the runtime for a connection", () => {
+    const direct =
+      /(?:[=>(,?:]|await|return|void)\s*(?:globalThis\.)?fetch\(|\bnew (?:Web)?Socket\(|\b(?:Bun|Deno)\.connect|\blimitedTo\b/
+    for (const line of ["await fetch(url)", "() => fetch(url)", "new WebSocket(url)"]) assert.match(line, direct)
+    assert.deepStrictEqual(linesWith(direct, (file) => outside.includes(file)), [])
+    const clients = having(/\b(?:Fetch|Node)HttpClient\.layer/)
+    assert.isNotEmpty(clients)
+    assert.includeMembers(having(/\bfetchTrusting\(/), clients)
+  })
+
+  it("the driver of a database gets its address from a dialer", () => {
+    const drivers = having(
+      /^import (?!type )[^"]*"(?:mysql2|ldapts|@redis\/client|@effect\/sql-pg(?:\/Pg(?:Connection|Client|Pool))?)"/m
+    )
+    assert.isNotEmpty(drivers)
+    assert.includeMembers(having(/\bbackendDialer\(/), drivers)
   })
 })
 

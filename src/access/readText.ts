@@ -1,7 +1,7 @@
 // Reads a file that a setting names. An error is one line with the file, the reason and the setting.
 import { Effect, type FileSystem } from "effect"
-import { decodePem, decodeText } from "../config/decodeText.ts"
 import { readTextFile } from "../config/readTextFile.ts"
+import { decodePem, decodeText } from "../platform/decodeText.ts"
 
 const reader = (decode: typeof decodeText) =>
 (

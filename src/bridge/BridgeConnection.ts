@@ -16,7 +16,8 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Timed, Timer } from "../otp/TimerWheel.ts"
-import { dial, type DialFailure } from "../platform/dial.ts"
+import { dial } from "../platform/outbound/dial.ts"
+import type { DialFailure } from "../platform/outbound/dialFailure.ts"
 import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
@@ -356,7 +357,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   private dial(access: RemoteAccess): () => void {
-    // Reusing the object also reuses its TLS context, which takes milliseconds to make (platform/dialTls.ts).
+    // Reusing the object also reuses its TLS context, which takes milliseconds to make (platform/outbound/dialTls.ts).
     const tls = this.tls = isDeepStrictEqual(this.tls, access.tls) && this.tls !== undefined ? this.tls : access.tls
     const { connectTimeoutMillis, dialLimits } = this.parts.settings
     return dial(

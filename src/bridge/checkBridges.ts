@@ -3,7 +3,7 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect } from "effect"
 import type { BridgeSettings } from "../config/Settings.ts"
-import { tlsError } from "../platform/dialTls.ts"
+import { tlsError } from "../platform/outbound/dialTls.ts"
 import { remoteAccess } from "./remoteAccess.ts"
 
 /** One line for each error. */

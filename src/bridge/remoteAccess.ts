@@ -3,7 +3,7 @@
 import { Data, Effect, type FileSystem } from "effect"
 import { readPem } from "../access/readText.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
-import type { DialTarget } from "../platform/dial.ts"
+import type { DialTarget } from "../platform/outbound/dial.ts"
 import { readPassword } from "./readPassword.ts"
 
 export interface RemoteAccess {

@@ -2,11 +2,11 @@
 // secret in the data directory. If one named file has an error, a reload takes none of them.
 import { Effect, Result } from "effect"
 import { readFileSync } from "node:fs"
-import { decodePem, decodeText } from "../config/decodeText.ts"
 import { hasSecret } from "../config/nodeAddresses.ts"
 import { isClustered } from "../config/sections/cluster.ts"
 import type { ClusterSettings } from "../config/Settings.ts"
-import type { ClientTls } from "../platform/connect.ts"
+import { decodePem, decodeText } from "../platform/decodeText.ts"
+import type { ClientTls } from "../platform/outbound/connect.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
 import { mostSecrets } from "./links/handshake.ts"
 import { type LocalSecret, localSecretIn } from "./links/localSecret.ts"

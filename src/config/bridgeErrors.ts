@@ -3,7 +3,8 @@
 // adds.
 import { Redacted } from "effect"
 import { hasWildcard, isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
-import { type DialAddress, dialAddress } from "../platform/dialAddress.ts"
+import { type DialAddress, dialAddress } from "../platform/outbound/dialAddress.ts"
+import { InputError } from "../std/InputError.ts"
 import { loopsBetween } from "./bridgeLoops.ts"
 import { azureDevice, azureTopics } from "./bridgePresets.ts"
 import type { CrossError } from "./listenerErrors.ts"
@@ -59,7 +60,7 @@ export const bridgeErrors = ({ bridges }: Settings): ReadonlyArray<CrossError> =
 
 const destinationOf = (address: string): string | undefined => {
   const read = dialAddress(address)
-  return typeof read === "string" ? undefined : `${read.host.toLowerCase()} ${read.port}`
+  return read instanceof InputError ? undefined : `${read.host.toLowerCase()} ${read.port}`
 }
 
 const checkConnection = (bridge: BridgeSettings, limits: RemoteLimits, report: Report): void => {
@@ -70,10 +71,10 @@ const checkConnection = (bridge: BridgeSettings, limits: RemoteLimits, report: R
   const read: Array<DialAddress> = []
   for (const address of addresses) {
     const one = dialAddress(address)
-    if (typeof one !== "string") read.push(one)
+    if (!(one instanceof InputError)) read.push(one)
     else {
       const advice = address.includes("@") ? "; user name and password have settings of their own" : ""
-      report("addresses", `${describeValue(shownAddress(address))}: ${one}${advice}`)
+      report("addresses", `${describeValue(shownAddress(address))}: ${one.reason}${advice}`)
     }
   }
   if (retryMinMillis > retryMaxMillis) report("retry_min", "is longer than retry_max", "retry_max")

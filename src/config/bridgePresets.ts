@@ -1,7 +1,8 @@
 // Completes the tables of bridges before they are decoded: reads topics that are a text, recognises cloud services by
 // their host names, and adds what these services need. Pure.
 // Invariant: it adds only keys that the user did not write.
-import { dialAddress } from "../platform/dialAddress.ts"
+import { dialAddress } from "../platform/outbound/dialAddress.ts"
+import { InputError } from "../std/InputError.ts"
 import { remoteLimits } from "./remoteLimits.ts"
 import { type BridgePreset, presetNames } from "./sections/bridges.ts"
 import { isTree, mergeTrees, type Tree } from "./SettingsSource.ts"
@@ -49,7 +50,7 @@ const textsOf = (list: unknown): ReadonlyArray<string> =>
 const completed = (given: Tree): Tree => {
   const bridge = mergeTrees(given, {})
   if ("topics" in given) bridge["topics"] = readTopics(given["topics"])
-  const addresses = textsOf(given["addresses"]).map(dialAddress).filter((one) => typeof one !== "string")
+  const addresses = textsOf(given["addresses"]).map(dialAddress).flatMap((one) => one instanceof InputError ? [] : one)
   const [first] = addresses
   if (first === undefined) return bridge
   const add = (key: string, value: unknown) => {

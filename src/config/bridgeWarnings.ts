@@ -1,7 +1,8 @@
 // Finds settings of bridges that cannot work, but with which the broker still starts. Pure, except for the names of
 // this machine.
 import { hostname, networkInterfaces } from "node:os"
-import { dialAddress } from "../platform/dialAddress.ts"
+import { dialAddress } from "../platform/outbound/dialAddress.ts"
+import { InputError } from "../std/InputError.ts"
 import { azureTopics } from "./bridgePresets.ts"
 import type { BridgeSettings, Settings } from "./Settings.ts"
 
@@ -17,7 +18,7 @@ const isThisMachine = (host: string): boolean =>
 
 const isOwnListener = ({ listeners }: Settings, address: string): boolean => {
   const read = dialAddress(address)
-  return typeof read !== "string" && listeners.some(({ address: bound, enabled, port }) => {
+  return !(read instanceof InputError) && listeners.some(({ address: bound, enabled, port }) => {
     if (!enabled || port !== read.port) return false
     if (["", "0.0.0.0", "::"].includes(bound)) return isThisMachine(read.host)
     return bound === read.host || (isLoopback(bound) && read.host.toLowerCase() === "localhost")

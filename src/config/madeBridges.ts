@@ -2,7 +2,8 @@
 // topic filter to one address, as those of the original emqttd did. The store keeps the request, and this file turns it
 // into the settings of a bridge. Pure.
 import { createHash } from "node:crypto"
-import { dialAddress } from "../platform/dialAddress.ts"
+import { dialAddress } from "../platform/outbound/dialAddress.ts"
+import { InputError } from "../std/InputError.ts"
 import { brokerLimitsOf } from "./guard/dialLimitsOf.ts"
 import { bridgeDefaults, type BridgeSettings, bridgeTopicDefaults } from "./sections/bridges.ts"
 import type { Settings } from "./Settings.ts"
@@ -25,7 +26,7 @@ export interface MadeBridge {
 export const addressOfNode = (node: string): string | undefined => {
   const destination = node.includes("://") ? node : `mqtt://${node.slice(node.indexOf("@") + 1)}`
   const isAddress = /[.:@]/.test(node) || node === "localhost"
-  return isAddress && typeof dialAddress(destination) !== "string" ? destination : undefined
+  return isAddress && !(dialAddress(destination) instanceof InputError) ? destination : undefined
 }
 
 /** The name says what the bridge is for. Its suffix distinguishes names that differ only in special characters. */
@@ -33,7 +34,7 @@ export const madeBridgeName = ({ address, topic }: Pick<MadeBridge, "address" | 
   const destination = dialAddress(address)
   const plain = (text: string) => text.replace(/[^A-Za-z0-9]+/g, "-").replace(/^-|-$/g, "").slice(0, 24)
   const sum = createHash("sha256").update(`${address} ${topic}`).digest("hex")
-  const host = typeof destination === "string" ? "" : `${destination.host} ${destination.port}`
+  const host = destination instanceof InputError ? "" : `${destination.host} ${destination.port}`
   return `${plain(topic) || "all"}-to-${plain(host)}-${sum.slice(0, 6)}`
 }
 

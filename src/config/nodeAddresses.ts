@@ -1,7 +1,7 @@
 // The addresses of a cluster node: where it listens, which address it gives to other nodes, and the name derived from
 // that address.
 // Invariant: without a secret the node only listens on addresses that other machines cannot reach.
-import { networkInterfaces } from "node:os"
+import { machineInterfaces } from "../platform/network.ts"
 import { clusterPort, isClustered, type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import { nodeDefaults } from "./sections/node.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
@@ -19,25 +19,11 @@ export const clusterListensOn = (settings: ClusterSettings): NodeAddress =>
   nodeAddressOf(settings.listen) ?? { host: hasSecret(settings) ? "0.0.0.0" : "127.0.0.1", port: clusterPort }
 
 /**
- * The network interfaces of this machine. None if the process may not ask for them, as in a sandbox without AF_NETLINK.
- */
-const interfaces = (): ReturnType<typeof networkInterfaces> => {
-  try {
-    return networkInterfaces()
-  } catch {
-    return {}
-  }
-}
-
-export const machineAddresses = (): ReadonlyArray<string> =>
-  Object.values(interfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))
-
-/**
  * The addresses at which other machines may reach a listener on `listenHost`. IPv6 addresses and those of local bridges
  * for containers count only if there are no others.
  */
 export const reachableAddresses = (listenHost: string): ReadonlyArray<string> => {
-  const all = Object.entries(interfaces()).flatMap(([name, addresses = []]) =>
+  const all = Object.entries(machineInterfaces()).flatMap(([name, addresses = []]) =>
     addresses
       .filter(({ address, family, internal }) =>
         !internal && (family === "IPv4" || (listenHost === "::" && !/^fe80:/i.test(address)))
@@ -51,7 +37,7 @@ export const reachableAddresses = (listenHost: string): ReadonlyArray<string> =>
 }
 
 const firstAddress = (): string => {
-  for (const addresses of Object.values(interfaces())) {
+  for (const addresses of Object.values(machineInterfaces())) {
     const found = addresses?.find(({ family, internal }) => !internal && family === "IPv4")
     if (found !== undefined) return found.address
   }

@@ -1,7 +1,7 @@
 // Reads a text file that a person wrote: settings, access rules, lists of users and clients.
 // Invariant: an error is one line with the file, the line number if there is one, and the cause.
 import { Data, Effect, FileSystem, type PlatformError, Result } from "effect"
-import { type CharsetError, decodeText } from "./decodeText.ts"
+import { type CharsetError, decodeText } from "../platform/decodeText.ts"
 
 export class TextFileUnreadable extends Data.TaggedError("TextFileUnreadable")<{
   readonly message: string

@@ -2,11 +2,11 @@
 // writes it as in a file. Used by the tables in `sections/`.
 // Invariant: the error of a codec names the expected value with its range, and the actual value unless it is a secret.
 import { Effect, Predicate, Redacted, Schema, SchemaIssue, SchemaTransformation } from "effect"
-import { networkOf } from "./network.ts"
+import { networkOf } from "../platform/network.ts"
 import { formatDuration, formatSize, parseDuration, parseSize } from "./Quantity.ts"
 import { type Secret, shownCommand, shownSecret } from "./Secret.ts"
-import { hidden, shownAddress } from "./shownAddress.ts"
 import { isTree } from "./SettingsSource.ts"
+import { hidden, shownAddress } from "./shownAddress.ts"
 import { backslashAdvice } from "./syntaxAdvice.ts"
 
 /** Describes the values of a setting for a form. */

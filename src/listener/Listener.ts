@@ -2,7 +2,6 @@
 // Invariant: there are never more connections than `maxConnections`. Further clients get the reason as a response to
 // their CONNECT.
 import { Effect } from "effect"
-import { isWithin, type Networks, networksOf } from "../config/network.ts"
 import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
 import { Connection } from "../connection/Connection.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
@@ -12,6 +11,7 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { Roster } from "../otp/Roster.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { collectYoung } from "../platform/collectGarbage.ts"
+import { isWithin, type Networks, networksOf } from "../platform/network.ts"
 import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { TokenBucket } from "../std/TokenBucket.ts"

@@ -3,9 +3,9 @@
 // text.
 import { Data, Effect } from "effect"
 import { readFileSync, statSync } from "node:fs"
-import { decodePem } from "../config/decodeText.ts"
 import { sniEntry } from "../config/sections/listener.ts"
 import type { ListenerSettings } from "../config/Settings.ts"
+import { decodePem } from "../platform/decodeText.ts"
 import type { TlsCertificates } from "../platform/TlsContext.ts"
 import { errorCode } from "../std/errors.ts"
 

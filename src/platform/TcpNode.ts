@@ -85,8 +85,8 @@ const guarded = (socket: Duplex, handle: () => void): void => {
 }
 
 /**
- * Connects a socket to the handlers. `seen` is the socket that the handlers get, and `reasonOf` makes the text for
- * `close`.
+ * Connects a socket to the handlers. `seen` is the socket that the handlers get, and `messageWithCauses` makes the text
+ * for `close`.
  */
 export const accept = <S>(
   socket: Duplex,

@@ -4,8 +4,8 @@
 // its files itself, after `checkDataFile`. SQLite follows no link for its log and its journal.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { processInfo } from "../config/processInfo.ts"
 import { errorCode } from "../std/errors.ts"
+import { processInfo } from "./processInfo.ts"
 
 /** O_NONBLOCK: a pipe must not block the process. O_NOFOLLOW: no link is followed. Windows has neither. */
 const { O_NOFOLLOW = 0, O_NONBLOCK = 0, O_RDONLY } = fs.constants

@@ -5,3 +5,17 @@ export const errorMessage = (error: unknown): string => error instanceof Error ?
 /** The code of the system or of TLS, such as ECONNREFUSED. "" if the error has none. */
 export const errorCode = (error: unknown): string =>
   error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : ""
+
+/** Joins the messages of an error and its causes into one line. */
+export const messageWithCauses = (error: unknown): string => {
+  const texts: Array<string> = []
+  for (let at = error; at instanceof Error && texts.length < 4; at = at.cause) {
+    // An AggregateError may have no message of its own, but one error for each address.
+    const said = at instanceof AggregateError && at.message === ""
+      ? at.errors.map(messageWithCauses).join(", ")
+      : at.message
+    if (said !== "" && !texts.includes(said)) texts.push(said)
+  }
+  const text = texts.length === 0 ? "failed" : texts.join(": ")
+  return text.replace(/\s+/g, " ").trim().slice(0, 300)
+}

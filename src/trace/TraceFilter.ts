@@ -1,8 +1,8 @@
 // Says which clients or messages a live trace follows. The filter compares bytes without decoding them, because a trace
 // of topics has to check the messages of all clients.
 import { Buffer } from "node:buffer"
-import { isWithin, networkOf, type Networks } from "../config/network.ts"
 import { matches, validateTopicFilter } from "../mqtt/Topic.ts"
+import { isWithin, networkOf, type Networks } from "../platform/network.ts"
 import type { FollowedClient } from "../session/PacketFollower.ts"
 
 export const traceSubjects = ["client", "topic", "address"] as const

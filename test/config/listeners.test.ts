@@ -3,10 +3,10 @@ import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { changedForRestart, withLiveTables } from "../../src/config/changedSettings.ts"
 import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
-import { isWithin, networkOf, networksOf } from "../../src/config/network.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { zonedSettings } from "../../src/config/zonedSettings.ts"
+import { isWithin, networkOf, networksOf } from "../../src/platform/network.ts"
 
 const decoded = (text: string): Settings | ReadonlyArray<string> =>
   Result.match(decodeSettings([Result.getOrThrow(parseSettings("e.toml", text))]), {

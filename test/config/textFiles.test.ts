@@ -11,9 +11,9 @@ import { readLineFile } from "../../src/access/authentication/authenticators/rea
 import { readText } from "../../src/access/readText.ts"
 import { type RuleTextType } from "../../src/access/rules/loadRules.ts"
 import { makeRulesReaderAlone } from "../../src/access/rules/makeRulesReader.ts"
-import { decodePem, decodeText } from "../../src/config/decodeText.ts"
 import { loadSettings } from "../../src/config/loadSettings.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
+import { decodePem, decodeText } from "../../src/platform/decodeText.ts"
 import { parseRules } from "../support/parseAccessFiles.ts"
 
 let directory = ""

@@ -1,5 +1,6 @@
 // One attempt of `dial`, with everything that its handlers and `failed` were told.
-import { dial, type DialFailure, type DialTarget } from "../../src/platform/dial.ts"
+import { dial, type DialTarget } from "../../src/platform/outbound/dial.ts"
+import type { DialFailure } from "../../src/platform/outbound/dialFailure.ts"
 import type { TcpHandlers, TcpSocket } from "../../src/platform/Tcp.ts"
 import { Happenings } from "./RawClient.ts"
 

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { createHash } from "node:crypto"
 import { afterAll } from "vitest"
-import type { DialTarget } from "../../src/platform/dial.ts"
+import type { DialTarget } from "../../src/platform/outbound/dial.ts"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { freePort } from "../support/freePort.ts"

@@ -3,7 +3,7 @@ import { once } from "node:events"
 import type { AddressInfo } from "node:net"
 import { createServer, type Server } from "node:tls"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { fetchTrusting, type Trusting } from "../../src/platform/fetchTrusting.ts"
+import { fetchTrusting, type Trusting } from "../../src/platform/outbound/fetchTrusting.ts"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 
@@ -32,11 +32,12 @@ describe.skipIf(opensslMissing !== undefined)(`fetchTrusting on ${runtimeName}`,
   }
 
   it("trusts the CA that it is given, and only then", async () => {
-    expect(await ask(fetchTrusting(pem("ca.crt")))).toBe("anonymous")
-    await expect(ask(fetchTrusting(undefined))).rejects.toThrow()
+    expect(await ask(fetchTrusting({ dialLimits: undefined, ca: pem("ca.crt") }))).toBe("anonymous")
+    await expect(ask(fetchTrusting({ dialLimits: undefined }))).rejects.toThrow()
   })
 
   it("shows its own certificate", async () => {
-    expect(await ask(fetchTrusting(pem("ca.crt"), { cert: pem("client.crt"), key: pem("client.key") }))).toBe("known")
+    const own = { cert: pem("client.crt"), key: pem("client.key") }
+    expect(await ask(fetchTrusting({ dialLimits: undefined, ca: pem("ca.crt"), own }))).toBe("known")
   })
 })

@@ -7,10 +7,11 @@ import { createServer as createHttpsServer } from "node:https"
 import { createServer, type Server, type Socket } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { type DialLimits, outbound } from "../../src/config/sections/outbound.ts"
+import { outbound } from "../../src/config/sections/outbound.ts"
 import { sections } from "../../src/config/Settings.ts"
 import { isFileOnly } from "../../src/config/table.ts"
-import { limitedFetch } from "../../src/platform/limitedFetch.ts"
+import type { DialLimits } from "../../src/platform/outbound/addressGuard.ts"
+import { fetchTrusting } from "../../src/platform/outbound/fetchTrusting.ts"
 import { results, verdictOf, withSink, writeOnce } from "../messageRules/sinks/withSink.ts"
 import { withService } from "../messageRules/withService.ts"
 import { adminCall } from "../support/adminCall.ts"
@@ -181,7 +182,8 @@ describe("HTTP with limits", () => {
     const server = createHttpsServer(options, (_, response) => response.end("x".repeat(200_000)))
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve))
     const ask = async (ca: string | undefined) => {
-      const client = limitedFetch(onlyLoopback, ca, { cert: text("client.crt"), key: text("client.key") })
+      const own = { cert: text("client.crt"), key: text("client.key") }
+      const client = fetchTrusting({ dialLimits: onlyLoopback, ca, own })
       const response = client.fetch(`https://localhost:${portOf(server)}/`)
       return response.then(async (whole) => (await whole.text()).length, () => "refused").finally(client.close)
     }

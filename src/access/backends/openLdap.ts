@@ -3,11 +3,13 @@
 // before it searches.
 import { Effect, type Scope } from "effect"
 import { Client, ResultCodeError } from "ldapts"
-import * as net from "node:net"
-import { connect as connectTls, type ConnectionOptions } from "node:tls"
+import type * as net from "node:net"
+import type { connect as connectTls, ConnectionOptions } from "node:tls"
+import { startTls } from "../../platform/outbound/Dialer.ts"
+import { messageWithCauses } from "../../std/errors.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { DatabaseConnection } from "./ConnectionPool.ts"
-import { connectFailure, type ReachSettings, readDatabase, reasonOf, socketOptions } from "./transport.ts"
+import { backendDialer, connectFailure, type ReachSettings, readDatabase } from "./transport.ts"
 
 export interface LdapEntry {
   readonly dn: string
@@ -43,7 +45,7 @@ export const openLdap = (
   Effect.gen(function* () {
     const { timeoutMillis } = settings
     const database = yield* readDatabase("ldap", name, settings)
-    const { limited, server, tls } = yield* socketOptions(name, database)
+    const { dialer, tls } = yield* backendDialer(name, database)
     const secure = new URL(settings.url).protocol === "ldaps:"
     // The library copies the whole response for each chunk, so a long response would block the event loop. The
     // connection is closed if a response gets too long.
@@ -67,12 +69,12 @@ export const openLdap = (
           connectTimeout: timeoutMillis,
           timeout: timeoutMillis,
           ...(secure && tls !== undefined ? { tlsOptions: { ...tls } } : {}),
-          createConnection: () => bounded(net.connect({ ...server, ...limited })),
+          createConnection: () => bounded(dialer.plain()),
           createSecureConnection: ((upgrade: number | ConnectionOptions) => {
-            if (typeof upgrade !== "object") return bounded(connectTls({ ...server, ...limited, ...tls }))
+            if (typeof upgrade !== "object" || upgrade.socket === undefined) return bounded(dialer.secure(tls))
             // After StartTLS, the response comes from the TLS socket, so the bytes of the plain socket no longer count.
-            upgrade.socket?.removeAllListeners("data")
-            return bounded(connectTls(upgrade))
+            upgrade.socket.removeAllListeners("data")
+            return bounded(startTls(upgrade.socket, upgrade))
           }) as typeof connectTls
         })
       ),
@@ -127,4 +129,4 @@ const isNobody = (error: unknown): boolean => error instanceof ResultCodeError &
  */
 const refusals: ReadonlySet<number> = new Set([19, 32, 34, 48, 49, 50, 53])
 
-const nameOf = (error: ResultCodeError): string => `${error.name.replace(/Error$/, "")}: ${reasonOf(error)}`
+const nameOf = (error: ResultCodeError): string => `${error.name.replace(/Error$/, "")}: ${messageWithCauses(error)}`

@@ -2,12 +2,13 @@
 // Invariant: after an error that the server reports, the connection is still usable. All other failures are "away".
 import { Effect, type Scope } from "effect"
 import { type Connection, createConnection, type QueryError } from "mysql2"
-import { connect, isIP } from "node:net"
-import type { TlsOptions } from "../../platform/database/tlsOptions.ts"
+import { isIP } from "node:net"
+import { keptAlive, type TlsOptions } from "../../platform/outbound/Database.ts"
 import { runtime } from "../../platform/runtimeName.ts"
+import { messageWithCauses } from "../../std/errors.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { SqlConnection, SqlRow } from "./SqlBackend.ts"
-import { connectFailure, type ReachSettings, readDatabase, reasonOf, socketOptions } from "./transport.ts"
+import { backendDialer, connectFailure, type ReachSettings, readDatabase } from "./transport.ts"
 
 /** If the library gives no server name, Deno and Node.js check the certificate against "localhost". */
 const onBun = runtime === "bun"
@@ -43,20 +44,20 @@ const demandsTls = 3159
 
 const logIn = Effect.fnUntraced(function* (name: string, settings: ReachSettings) {
   const database = yield* readDatabase("mysql", name, settings)
-  const { limited, server, tls } = yield* socketOptions(name, database)
+  const { dialer, tls } = yield* backendDialer(name, database)
+  const { target } = dialer
   const { use, verify } = database.tls
-  if (verify === "full" && "host" in server && isIP(server.host) !== 0 && !onBun) {
+  if (verify === "full" && "host" in target && isIP(target.host) !== 0 && !onBun) {
     const message = `${name}: tls_verify needs the server's name in url on Deno and Node.js, not its IP address`
     return yield* Effect.fail(backendFailure("away", message))
   }
-  const socket = { ...server, ...limited, noDelay: true, keepAlive: true, keepAliveInitialDelay: 10_000 }
   const attempt = Effect.fnUntraced(function* (ssl: TlsOptions | undefined) {
     let open = true
     const connection = yield* Effect.acquireRelease(
       Effect.sync((): Connection => {
         const made = createConnection({
-          ...("path" in server ? { socketPath: server.path } : server),
-          ...(database.dialLimits === undefined ? {} : { stream: () => connect(socket) }),
+          ...("path" in target ? { socketPath: target.path } : { host: target.host, port: target.port }),
+          ...(database.dialLimits === undefined ? {} : { stream: () => dialer.plain(keptAlive) }),
           user: database.user,
           password: settings.password,
           database: database.database,
@@ -97,7 +98,7 @@ const logIn = Effect.fnUntraced(function* (name: string, settings: ReachSettings
 })
 
 const failureOf = (name: string, error: QueryError): BackendFailure => {
-  const text = reasonOf(error)
+  const text = messageWithCauses(error)
   const failure = backendFailure(isFatal(error) ? "away" : "refused", `${name}: ${text}`)
   const { errno: number = 0, sqlState: code } = error
   return code === undefined ? failure : { ...failure, reported: { code, text, number } }

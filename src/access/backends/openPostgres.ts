@@ -3,12 +3,13 @@
 import type { ErrorFields } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, Exit, Scope } from "effect"
-import type { Server } from "../../config/database/splitUrl.ts"
-import { connectPostgres } from "../../platform/database/connectPostgres.ts"
+import { connectPostgres } from "../../platform/outbound/connectPostgres.ts"
 import type { SqlError } from "effect/sql/SqlError"
+import type { Server } from "../../platform/outbound/Database.ts"
+import { messageWithCauses } from "../../std/errors.ts"
 import { type BackendFailure, backendFailure, type ServerError } from "./Backend.ts"
 import type { SqlConnection } from "./SqlBackend.ts"
-import { type ReachSettings, readDatabase, reasonOf } from "./transport.ts"
+import { type ReachSettings, readDatabase } from "./transport.ts"
 
 /**
  * postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file. `maxMessageSize` is the highest number
@@ -83,7 +84,7 @@ const reportOf = (error: SqlError): { readonly reported?: ServerError } => {
   return { reported: { code, text: messageOf(error), source, routine } }
 }
 
-const messageOf = ({ reason }: SqlError): string => reasonOf(reason.cause ?? new Error(reason.message))
+const messageOf = ({ reason }: SqlError): string => messageWithCauses(reason.cause ?? new Error(reason.message))
 
 /**
  * Returns the server's SQLSTATE, or undefined if the error did not come from the server. The messages are in the

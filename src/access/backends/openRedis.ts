@@ -2,9 +2,10 @@
 // Invariant: after an error that Redis reports, the connection is still usable. All other failures count as "away".
 import { createClient, ErrorReply } from "@redis/client"
 import { Effect, type Scope } from "effect"
+import { messageWithCauses } from "../../std/errors.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 import type { DatabaseConnection } from "./ConnectionPool.ts"
-import { connectFailure, type ReachSettings, readDatabase, reasonOf, socketOptions } from "./transport.ts"
+import { backendDialer, connectFailure, type ReachSettings, readDatabase } from "./transport.ts"
 
 export interface RedisConnection extends DatabaseConnection {
   readonly command: (words: ReadonlyArray<string | Buffer>) => Effect.Effect<unknown, BackendFailure>
@@ -21,16 +22,16 @@ export const openRedis = (
   Effect.gen(function* () {
     const { password, timeoutMillis } = settings
     const database = yield* readDatabase("redis", name, settings)
-    const { limited, server, tls } = yield* socketOptions(name, database)
+    const { dialer: { target }, tls } = yield* backendDialer(name, database)
     const common = { connectTimeout: timeoutMillis, reconnectStrategy: false } as const
     const client = yield* Effect.acquireRelease(
       Effect.sync(() => {
         const made = createClient({
-          socket: "path" in server
-            ? { ...common, ...server, tls: false }
+          socket: "path" in target
+            ? { ...common, ...target, tls: false }
             : tls === undefined
-            ? { ...common, ...server, ...limited }
-            : { ...common, ...server, ...limited, ...tls, tls: true },
+            ? { ...common, ...target }
+            : { ...common, ...target, ...tls, tls: true },
           ...(database.user === "" ? {} : { username: database.user }),
           ...(password === "" ? {} : { password }),
           database: Number(database.database),
@@ -44,7 +45,7 @@ export const openRedis = (
       (made) => Effect.sync(() => made.isOpen && made.destroy())
     )
     const failed = (error: unknown): BackendFailure => {
-      const text = reasonOf(error)
+      const text = messageWithCauses(error)
       if (!(error instanceof ErrorReply)) return backendFailure("away", `${name}: ${text}`)
       // The first word of an error is its code.
       const [code = ""] = text.split(" ", 1)

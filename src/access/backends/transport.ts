@@ -1,12 +1,11 @@
-// Prepares the connection to any database: the URL, the password, the limits of a stored address, and TLS.
+// Reads the URL and the password of a database for platform/outbound/, and turns its errors into those of a back end.
 import { Effect, type FileSystem, Redacted } from "effect"
-import { type Database, databaseOf, type UrlSettings } from "../../config/database/databaseOf.ts"
+import { databaseOf, type UrlSettings } from "../../config/database/databaseOf.ts"
 import type { DatabaseKind } from "../../config/database/splitUrl.ts"
 import { readSecret, type SecretUnreadable } from "../../config/Secret.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
-import { handshakeAdvice, tlsOptions } from "../../platform/database/tlsOptions.ts"
-import { DialRefused, limitedTo } from "../../platform/limitedTo.ts"
-import { errorCode } from "../../std/errors.ts"
+import { type Database, databaseDialer, handshakeAdvice } from "../../platform/outbound/Database.ts"
+import { errorCode, messageWithCauses } from "../../std/errors.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
 
 /** The address of a database and how to reach it, with the password itself. */
@@ -39,30 +38,18 @@ export const readDatabase = (
     (message) => backendFailure("away", message)
   )
 
-/** Returns the options for the socket to the only server, and for TLS. Fails if `[outbound]` refuses the server. */
-export const socketOptions = (name: string, database: Database) =>
-  Effect.gen(function* () {
-    const [server = { path: "" }] = database.servers
-    const limited = limitedTo(database.dialLimits, server)
-    if (limited instanceof DialRefused) return yield* Effect.fail(limited)
-    const tls = database.tls.use === "disable" ? undefined : yield* tlsOptions(database, server)
-    return { server, limited, tls }
-  }).pipe(Effect.mapError(({ message }) => backendFailure("away", `${name}: ${message}`)))
+/** Prepares a connection to the only server. */
+export const backendDialer = (name: string, database: Database) =>
+  Effect.mapError(
+    databaseDialer(database, database.servers[0] ?? { path: "" }),
+    ({ message }) => backendFailure("away", `${name}: ${message}`)
+  )
 
 /** Adds advice if the server's certificate is the reason. mysql2 has one code for all errors of a handshake. */
 export const connectFailure = (name: string, database: Database, error: unknown): BackendFailure => {
   const isCertificate = /CERT|UNABLE_TO_VERIFY|HANDSHAKE_SSL_ERROR/.test(errorCode(error))
-  return backendFailure("away", `${name}: ${reasonOf(error)}${isCertificate ? `. ${handshakeAdvice(database)}` : ""}`)
-}
-
-/** Joins the messages of an error and its causes into one line. */
-export const reasonOf = (error: unknown): string => {
-  const texts: Array<string> = []
-  for (let at = error; at instanceof Error && texts.length < 4; at = at.cause) {
-    // An AggregateError may have no message of its own, but one error for each address.
-    const said = at instanceof AggregateError && at.message === "" ? at.errors.map(reasonOf).join(", ") : at.message
-    if (said !== "" && !texts.includes(said)) texts.push(said)
-  }
-  const text = texts.length === 0 ? "failed" : texts.join(": ")
-  return text.replace(/\s+/g, " ").trim().slice(0, 300)
+  return backendFailure(
+    "away",
+    `${name}: ${messageWithCauses(error)}${isCertificate ? `. ${handshakeAdvice(database)}` : ""}`
+  )
 }

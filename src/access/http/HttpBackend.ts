@@ -3,13 +3,11 @@
 // no response.
 import { Effect, Exit, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
-import type { Dialling } from "../../config/sections/outbound.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
 import { isNearby } from "../../platform/addresses.ts"
-import { fetchTrusting, type Trusting } from "../../platform/fetchTrusting.ts"
-import { limitedFetch } from "../../platform/limitedFetch.ts"
-import { DialRefused } from "../../platform/limitedTo.ts"
+import { type Dialling, DialRefused } from "../../platform/outbound/addressGuard.ts"
+import { fetchTrusting, type Trusting } from "../../platform/outbound/fetchTrusting.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
 
@@ -63,7 +61,7 @@ export class HttpBackend {
   static readonly make = Effect.fnUntraced(function* (options: HttpBackendOptions) {
     const { ca, dialLimits } = options
     const trusting = yield* Effect.try({
-      try: () => dialLimits === undefined ? fetchTrusting(ca) : limitedFetch(dialLimits, ca),
+      try: () => fetchTrusting({ dialLimits, ca }),
       catch: () => `${options.name}.ca: no certificate authority in it`
     })
     const client = yield* Effect.provide(HttpClient.HttpClient, FetchHttpClient.layer)

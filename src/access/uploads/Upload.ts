@@ -2,8 +2,8 @@
 // Invariant: the name ends with a digest of the content, so a name means the same content on every node and for ever.
 import { Result } from "effect"
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
-import { decodePem } from "../../config/decodeText.ts"
 import { isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"
+import { decodePem } from "../../platform/decodeText.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 
 export interface Upload {

@@ -12,7 +12,7 @@ import type { ClusterTransport } from "../../manage/cluster/ClusteredNode.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { networkKey } from "../../platform/addresses.ts"
-import type { ClientTls } from "../../platform/connect.ts"
+import type { ClientTls } from "../../platform/outbound/connect.ts"
 import { tcp } from "../../platform/runtimeTcp.ts"
 import { makeTls } from "../../platform/Tls.ts"
 

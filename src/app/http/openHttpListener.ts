@@ -2,16 +2,16 @@
 import { Effect, Scope } from "effect"
 import type { Bans } from "../../access/bans/Bans.ts"
 import { asMqttListener, httpConnections } from "../../config/httpListeners.ts"
-import { admitsBy } from "../../config/network.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
+import { admitsBy } from "../../platform/network.ts"
 
 import type { HttpError } from "../../http/HttpError.ts"
 import { HttpServer, type HttpServerOptions, type HttpServerRules } from "../../http/HttpServer.ts"
 import { bind } from "../../listener/bind.ts"
 import type { ListenerFailed, Transport } from "../../listener/transport.ts"
 import { encryptedTransport, plainTransport } from "../../listener/transport.ts"
-import { markManagementPort } from "../../platform/limitedTo.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
+import { markManagementPort } from "../../platform/outbound/addressGuard.ts"
 import type { TcpListener } from "../../platform/Tcp.ts"
 import type { Foundation } from "../makeFoundation.ts"
 

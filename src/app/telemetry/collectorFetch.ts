@@ -3,7 +3,7 @@
 // Invariant: no log line has a header, the address or the response, because each of them may contain a secret.
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { isNearby } from "../../platform/addresses.ts"
-import type { Trusting } from "../../platform/fetchTrusting.ts"
+import type { Trusting } from "../../platform/outbound/fetchTrusting.ts"
 
 export interface CollectorParts {
   readonly signal: "metrics" | "traces"

@@ -8,7 +8,7 @@ import { OtlpMetrics, OtlpSerialization, OtlpTracer } from "effect/observability
 import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
 import { processMetrics } from "../../manage/metrics/processMetrics.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { fetchTrusting } from "../../platform/fetchTrusting.ts"
+import { fetchTrusting } from "../../platform/outbound/fetchTrusting.ts"
 import { collectorFetch } from "./collectorFetch.ts"
 import { LiveRegistry } from "./LiveRegistry.ts"
 import { MessageTracer } from "./MessageTracer.ts"
@@ -26,7 +26,7 @@ export const exportTelemetry = Effect.fn("exportTelemetry")(function* (
     void metrics.read()
     return metrics.readNow().families
   })
-  const trusting = fetchTrusting(undefined)
+  const trusting = fetchTrusting({ dialLimits: undefined })
   yield* Effect.addFinalizer(() => Effect.sync(trusting.close))
   const onFailure = () => void counters.telemetry_exports_failed_total++
   const clientFor = (signal: "metrics" | "traces") => {

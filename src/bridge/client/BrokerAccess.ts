@@ -2,7 +2,7 @@
 import { connect as connectTcp, isIP, type Socket } from "node:net"
 import { connect as connectTls, type SecureVersion } from "node:tls"
 import { unixPath } from "../../platform/hostPort.ts"
-import { systemCas } from "../../platform/systemCas.ts"
+import { systemCas } from "../../platform/outbound/systemCas.ts"
 
 /** PEM texts. */
 export interface BrokerTls {

@@ -1,7 +1,7 @@
 // The steps by which `emqttd bridge test` connects to a remote broker, and what each of them found.
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
-import type { SeenCertificate } from "../../platform/dial.ts"
+import type { SeenCertificate } from "../../platform/outbound/dialTls.ts"
 
 export type Step =
   | { readonly step: "name"; readonly host: string; readonly found: ReadonlyArray<string> }

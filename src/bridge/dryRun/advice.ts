@@ -1,8 +1,8 @@
 // Says what to do about a step of `emqttd bridge test` that failed. Pure.
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { certificateRequired } from "../../platform/dialFailure.ts"
-import { unknownCaCodes } from "../../platform/dialTls.ts"
-import { dialRefusedCode } from "../../platform/limitedTo.ts"
+import { dialRefusedCode } from "../../platform/outbound/addressGuard.ts"
+import { certificateRequired } from "../../platform/outbound/dialFailure.ts"
+import { unknownCaCodes } from "../../platform/outbound/dialTls.ts"
 import type { DryRun, StepFailed } from "./tryRemote.ts"
 
 type Tried = Pick<DryRun, "clientId" | "isBridgesOwn" | "settings">

@@ -1,7 +1,7 @@
 // Describes the steps of `emqttd bridge test`, as a line for people or as JSON for programs. Pure.
 import type { ReceivedConnack } from "../../mqtt/decodeConnack.ts"
 import { noMaximumPacketSize } from "../../mqtt/Packet.ts"
-import { dayOf, listedNames, type SeenCertificate } from "../../platform/dialTls.ts"
+import { dayOf, listedNames, type SeenCertificate } from "../../platform/outbound/dialTls.ts"
 import { bytesText } from "../../std/text.ts"
 import type { Step } from "./Step.ts"
 

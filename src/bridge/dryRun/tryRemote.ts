@@ -13,10 +13,12 @@ import { Message } from "../../mqtt/Message.ts"
 import { PacketType, type QoS } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
-import { dial, type DialWatch, type SeenCertificate } from "../../platform/dial.ts"
-import { type DialAddress, dialAddress } from "../../platform/dialAddress.ts"
-import { dialFailure } from "../../platform/dialFailure.ts"
+import { dial, type DialWatch } from "../../platform/outbound/dial.ts"
+import { type DialAddress, dialAddress } from "../../platform/outbound/dialAddress.ts"
+import { dialFailure } from "../../platform/outbound/dialFailure.ts"
+import type { SeenCertificate } from "../../platform/outbound/dialTls.ts"
 import type { TcpHandlers } from "../../platform/Tcp.ts"
+import { InputError } from "../../std/InputError.ts"
 import { BrokerClient, type ClientWatch } from "../client/BrokerClient.ts"
 import { BrokerFailed } from "../client/BrokerFailed.ts"
 import type { RemoteAccess } from "../remoteAccess.ts"
@@ -50,7 +52,7 @@ export interface DryRun extends Pick<LoginParts, "brokerName" | "connection"> {
 
 export const tryRemote = Effect.fnUntraced(function* (dryRun: DryRun) {
   const address = dialAddress(dryRun.address)
-  if (typeof address === "string") return yield* new StepFailed({ step: "name", code: "", reason: address })
+  if (address instanceof InputError) return yield* new StepFailed({ step: "name", code: "", reason: address.reason })
   yield* findName(dryRun, address)
   const protocols = protocolsFor(dryRun.settings)
   const habits = new RemoteHabits()

@@ -2,10 +2,10 @@
 // Invariant: without --replace, this node keeps the retained messages that it already has, because they are newer.
 import { Console, Effect } from "effect"
 import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
-import { decodePem, decodeText } from "../../config/decodeText.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { decodePem, decodeText } from "../../platform/decodeText.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { plain } from "../../terminal/render.ts"

@@ -5,11 +5,11 @@ import { lookup } from "node:dns/promises"
 import { existsSync } from "node:fs"
 import { networkInterfaces } from "node:os"
 import { dirname } from "node:path"
-import { isWithin, networksOf } from "../../config/network.ts"
 import { unixPathOf } from "../../config/sections/listener.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { accessErrors, certificateErrors } from "../../manage/config/stored/fileErrors.ts"
 import { checkRules, lintRules } from "../../messageRules/checkRules.ts"
+import { isWithin, networksOf } from "../../platform/network.ts"
 import type { Conversion } from "./Conversion.ts"
 
 export const ensureStart = Effect.fnUntraced(function* (to: Conversion) {

@@ -4,44 +4,17 @@
 // URL stay in the folder `files`. An error begins with the key, and has no secret.
 import { Result } from "effect"
 import * as path from "node:path"
+import type { Dialling } from "../../platform/outbound/addressGuard.ts"
+import type { Database, DatabaseTls, TlsFile, TlsFiles } from "../../platform/outbound/Database.ts"
 import { pathError } from "../guard/filesFolder.ts"
-import type { Dialling } from "../sections/outbound.ts"
 import { schemaOf } from "../storeUrl.ts"
-import { readParameters, type Requested, type SslMode, stricter, type TlsFile, tlsFiles } from "./readParameters.ts"
-import { type DatabaseKind, type Server, splitUrl, type UrlParts } from "./splitUrl.ts"
-
-/** "" means no file. */
-type TlsFiles = { readonly [File in TlsFile]: string }
+import { readParameters, type Requested, type SslMode, stricter, tlsFiles } from "./readParameters.ts"
+import { type DatabaseKind, splitUrl, type UrlParts } from "./splitUrl.ts"
 
 export interface UrlSettings extends TlsFiles, Dialling {
   readonly url: string
   readonly tls: boolean
   readonly tlsVerify: boolean
-}
-
-export interface DatabaseTls extends TlsFiles {
-  /** "allow" uses TLS if the server demands it, and "prefer" if the server offers it. */
-  readonly use: "disable" | "allow" | "prefer" | "require"
-  /** The files that come from the URL, and not from a setting. */
-  readonly fromUrl: ReadonlyArray<TlsFile>
-  readonly verify: "nothing" | "ca" | "full"
-}
-
-export interface Database extends Dialling {
-  /** The table of the settings, such as "store" or "sinks.history". */
-  readonly table: string
-  /** Only PostgreSQL can have several. */
-  readonly servers: ReadonlyArray<Server>
-  readonly user: string
-  readonly password: string
-  readonly database: string
-  readonly tls: DatabaseTls
-  readonly methods: Requested["methods"]
-  /** True if a standby of PostgreSQL will not do. */
-  readonly needsPrimary: boolean
-  /** The parameters of a PostgreSQL URL. */
-  readonly parameters: UrlParts["parameters"]
-  readonly warnings: ReadonlyArray<string>
 }
 
 /** MySQL blocks a host that breaks off many handshakes, as "prefer" does with a server without TLS. */

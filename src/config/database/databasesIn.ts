@@ -2,10 +2,11 @@
 // An error stops a start or a change. But a URL that an earlier release has stored stays in the settings, and each of its
 // connections fails. So the other stored settings stay in force, and a message rule keeps its queue until the repair.
 import { Result } from "effect"
+import type { Database } from "../../platform/outbound/Database.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
 import { databaseTypes } from "../sections/databases.ts"
 import type { Settings } from "../Settings.ts"
-import { type Database, databaseOf, storeDatabaseOf, type UrlSettings } from "./databaseOf.ts"
+import { databaseOf, storeDatabaseOf, type UrlSettings } from "./databaseOf.ts"
 import type { DatabaseKind } from "./splitUrl.ts"
 
 type Found = readonly [key: string, Result.Result<Database, string>]

@@ -2,6 +2,7 @@
 // usual clients. Pure.
 // Invariants: a parameter that asks for protection, or looks like one, is honoured or refused. No text quotes a value.
 import { Result } from "effect"
+import type { Database, TlsFile } from "../../platform/outbound/Database.ts"
 import { nearest } from "../suggest.ts"
 import type { DatabaseKind, UrlParts } from "./splitUrl.ts"
 
@@ -13,13 +14,11 @@ export const stricter = (one: SslMode | undefined, other: SslMode): SslMode =>
   one !== undefined && sslModes.indexOf(one) > sslModes.indexOf(other) ? one : other
 
 export const tlsFiles = ["ca", "certificate", "key"] as const
-export type TlsFile = (typeof tlsFiles)[number]
 
 export interface Requested {
   mode?: SslMode
   readonly files: { [File in TlsFile]?: { readonly parameter: string; readonly path: string } }
-  /** The methods of authentication that a PostgreSQL server may ask for. */
-  methods?: ReadonlyArray<string>
+  methods?: Database["methods"]
   readonly warnings: Array<string>
 }
 

@@ -2,13 +2,9 @@
 // several hosts, and a user without a host. Pure.
 // Invariant: an error quotes no part of the URL.
 import { Record, Result } from "effect"
+import type { Server } from "../../platform/outbound/Database.ts"
 
 export type DatabaseKind = "postgres" | "mysql" | "redis" | "ldap" | "influx"
-
-/** `name` is the host for TLS, if `host` is only its IP address. */
-export type Server = { readonly host: string; readonly port: number; readonly name?: string } | {
-  readonly path: string
-}
 
 export interface UrlParts {
   readonly scheme: string

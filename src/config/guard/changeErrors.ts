@@ -2,11 +2,9 @@
 // Invariant: a secret goes only to an address that was set with it, or before it. The same holds for the settings that
 // decide which server the broker trusts at this address.
 import { Array as Arrays } from "effect"
-import { destinationOf } from "../../platform/destinationOf.ts"
-import { refusalOf } from "../../platform/limitedTo.ts"
+import { destinationOf, type DialLimits, refusalOf } from "../../platform/outbound/addressGuard.ts"
 import { databaseErrors } from "../database/databasesIn.ts"
 import { serversIn } from "../database/splitUrl.ts"
-import type { DialLimits } from "../sections/outbound.ts"
 import type { Settings } from "../Settings.ts"
 import { dialLimitsOf } from "./dialLimitsOf.ts"
 import { decidesTrust, type Entry, isAddress, type KeyError, secretsBehind, tablesOf, textsOf } from "./tablesOf.ts"

@@ -1,8 +1,8 @@
 // Makes the limits for addresses that came over the network, from `[outbound]` and the node's own ports. Pure.
+import type { DialLimits } from "../../platform/outbound/addressGuard.ts"
 import { enabledHttpListeners } from "../httpListeners.ts"
 import { clusterListensOn } from "../nodeAddresses.ts"
 import { isClustered, nodeAddressOf } from "../sections/cluster.ts"
-import type { DialLimits } from "../sections/outbound.ts"
 import type { Settings } from "../Settings.ts"
 
 /** In the settings of a worker, the other workers are among the peers. */

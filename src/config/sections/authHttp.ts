@@ -1,6 +1,7 @@
 // `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
 // requests are the original's auth_req, super_req and acl_req. Used by the authenticator and the source of access rules
 // "http".
+import type { Dialling } from "../../platform/outbound/addressGuard.ts"
 import {
   addressText,
   choice,
@@ -14,7 +15,6 @@ import {
 } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 import { shownParameter } from "../shownAddress.ts"
-import type { Dialling } from "./outbound.ts"
 
 const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/i.test(value))
 const method = choice(["post", "get", "json"])

@@ -1,4 +1,5 @@
 // `[auth_jwt]`: which tokens are accepted, who signs them, and what their claims mean.
+import type { Dialling } from "../../platform/outbound/addressGuard.ts"
 import {
   addressText,
   choice,
@@ -12,7 +13,6 @@ import {
   trueOrFalse
 } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
-import type { Dialling } from "./outbound.ts"
 
 export const secretAlgorithms = ["HS256", "HS384", "HS512"] as const
 export const keyAlgorithms = [

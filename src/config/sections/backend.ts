@@ -1,5 +1,6 @@
 // The settings that all databases have in common: address, TLS, number of connections, time limits and pauses. Used by
 // auth_postgres, auth_mysql, auth_redis and auth_ldap.
+import type { Dialling } from "../../platform/outbound/addressGuard.ts"
 import {
   addressWithoutPassword,
   choice,
@@ -11,7 +12,6 @@ import {
   trueOrFalse
 } from "../settingCodecs.ts"
 import { setting, type ValuesOf } from "../table.ts"
-import type { Dialling } from "./outbound.ts"
 
 /** The codec of `url`, which each database declares with its own explanation. */
 export const address = (schemes: ReadonlyArray<string>, example: string) =>

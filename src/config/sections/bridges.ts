@@ -1,4 +1,5 @@
 // `[bridges.<name>]`: a connection from this broker to another one, and the topics that it carries.
+import type { Dialling } from "../../platform/outbound/addressGuard.ts"
 import { mostBridgeConnections } from "../bridgeNames.ts"
 import {
   addressList,
@@ -19,7 +20,6 @@ import {
 import { defaultsOf, type Named, namedSection, setting, tableList, tableSchema, type ValuesOf } from "../table.ts"
 import { withShownQuery } from "../shownAddress.ts"
 import { whenFull } from "./queue.ts"
-import type { Dialling } from "./outbound.ts"
 
 export const bridgeDirections = ["out", "in", "both"] as const
 

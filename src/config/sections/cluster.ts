@@ -1,7 +1,7 @@
 // `[cluster]`: the other nodes of this broker. There is no cluster while `listen`, `peers` and `discovery` are empty.
+import type { Dialling } from "../../platform/outbound/addressGuard.ts"
 import { choice, duration, hiddenText, integer, size, text, textList, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
-import type { Dialling } from "./outbound.ts"
 
 export const clusterPort = 4370
 

@@ -1,4 +1,4 @@
-// `[outbound]`: where the broker may connect if the address comes over the network. platform/limitedTo.ts enforces it.
+// `[outbound]`: where the broker may connect if the address comes over the network. platform/outbound/ enforces it.
 import { cidrList, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
@@ -23,19 +23,3 @@ export const outbound = section({
       true: it may connect to its own ports for the HTTP API and for the cluster.`
   }
 })
-
-type OutboundSettings = typeof outbound.defaults
-
-export interface DialLimits extends OutboundSettings {
-  /** The ports that the settings give to the HTTP API and the cluster. */
-  readonly ownPorts: ReadonlyArray<number>
-  /** The folder in which the paths of a stored URL begin. Without it, the URL may name no file. */
-  readonly folder?: string
-  /** True if link-local addresses are allowed, except those of metadata services. */
-  readonly allowsNeighbours?: true
-}
-
-/** A table of the settings that has an address. Without limits, the address is the operator's own. */
-export interface Dialling {
-  readonly dialLimits?: DialLimits | undefined
-}

@@ -1,5 +1,6 @@
 // `[sinks.<name>]`: where message rules write their results, such as a database or a web service. Several rules can use
 // one sink.
+import type { Dialling } from "../../platform/outbound/addressGuard.ts"
 import {
   addressWithoutPassword,
   choice,
@@ -13,7 +14,6 @@ import {
   trueOrFalse
 } from "../settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../table.ts"
-import type { Dialling } from "./outbound.ts"
 
 export const sinkTypes = ["postgres", "mysql", "influx", "redis", "http", "file"] as const
 export type SinkType = (typeof sinkTypes)[number]

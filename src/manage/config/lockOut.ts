@@ -1,9 +1,9 @@
 // Finds changes after which an administrator could not reach the HTTP API any more. Pure. The local `emqttd ctl` may make
 // them, because its socket does not depend on stored settings.
 import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
-import { admitsBy, isWithin, networksOf } from "../../config/network.ts"
 import { http } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
+import { admitsBy, isWithin, networksOf } from "../../platform/network.ts"
 import { unknownAddress } from "../../platform/Tcp.ts"
 import type { KeyError } from "../errors.ts"
 

@@ -6,7 +6,7 @@ import { Console, Data, Effect, Predicate } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, HttpClientRequest, type HttpClientResponse } from "effect/http"
 import { remoteEnvironment } from "../../config/environment.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
-import { fetchTrusting } from "../../platform/fetchTrusting.ts"
+import { fetchTrusting } from "../../platform/outbound/fetchTrusting.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
 import { plain } from "../../terminal/render.ts"
 import type { Missing } from "../combining.ts"
@@ -73,7 +73,7 @@ export const overHttp = ({ ca, key, url }: RemoteNode): Effect.Effect<HttpClient
   Effect.gen(function* () {
     const client = yield* HttpClient.HttpClient
     // The process ends after the command, which closes the connections.
-    const init = fetchTrusting(ca).optionsFor(url)
+    const init = fetchTrusting({ dialLimits: undefined, ca }).optionsFor(url)
     return HttpClient.make((request) => {
       const failed = (cause: RemoteFailed) =>
         new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })

@@ -4,7 +4,7 @@ import { createHash, createPrivateKey, createPublicKey, type KeyObject, X509Cert
 import { blocksOf, readUpload, type Upload } from "../../access/uploads/Upload.ts"
 import { textsOf } from "../../config/guard/tablesOf.ts"
 import { settingAt } from "../../config/stored/keys.ts"
-import { describeCertificate } from "../../platform/dialTls.ts"
+import { describeCertificate } from "../../platform/outbound/dialTls.ts"
 import { hasPrivateKey } from "../../platform/pem.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"

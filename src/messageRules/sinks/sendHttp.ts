@@ -3,12 +3,11 @@
 // request.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, type Scope } from "effect"
-import { reasonOf } from "../../access/backends/transport.ts"
 import { readPem } from "../../access/readText.ts"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { hidden, shownAddress } from "../../config/shownAddress.ts"
-import { canSkipVerification, fetchTrusting } from "../../platform/fetchTrusting.ts"
-import { limitedFetch } from "../../platform/limitedFetch.ts"
+import { canSkipVerification, fetchTrusting } from "../../platform/outbound/fetchTrusting.ts"
+import { messageWithCauses } from "../../std/errors.ts"
 import { type FailureKind, SinkFailed, sinkFailed } from "../Sink.ts"
 import type { ClassifyResponse } from "./classifyResponse.ts"
 
@@ -73,8 +72,7 @@ export const openHttp = (
     const own = cert === undefined || key === undefined ? undefined : { cert, key }
     const trusting = yield* Effect.acquireRelease(
       Effect.try({
-        try: () =>
-          dialLimits === undefined ? fetchTrusting(ca, own, tlsVerify) : limitedFetch(dialLimits, ca, own, tlsVerify),
+        try: () => fetchTrusting({ dialLimits, ca, own, verify: tlsVerify }),
         catch: () => failed("setting", "ca, certificate or key has no valid certificate or key")
       }),
       (opened) => Effect.sync(() => opened.close())
@@ -104,7 +102,7 @@ export const openHttp = (
           try: (signal) => exchange(request, signal),
           // The address may have secrets and values.
           catch: (error) =>
-            failed("passing", reasonOf(error).replace(/(https?:\/\/)(?:[^\s/?]*@)?([^\s/?]*)\S*/gi, "$1$2"))
+            failed("passing", messageWithCauses(error).replace(/(https?:\/\/)(?:[^\s/?]*@)?([^\s/?]*)\S*/gi, "$1$2"))
         })
         const verdict = classify(response)
         if (verdict === undefined) return

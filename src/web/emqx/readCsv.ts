@@ -18,7 +18,7 @@ export interface CsvError {
 }
 
 /**
- * `text` comes from config/decodeText.ts, so its lines end in "\n". The first row must name the columns, because it shows
+ * `text` comes from platform/decodeText.ts, so its lines end in "\n". The first row must name the columns, because it shows
  * the separator. Rows without content are left out.
  */
 export const readCsv = (text: string): ReadonlyArray<CsvRow> | CsvError => {

@@ -1,8 +1,8 @@
 // Reads the users that EMQX's `import_users` gets: JSON or CSV, as the body or as a file that is uploaded in a form.
 import { Effect, Result, Schema } from "effect"
 import { Buffer } from "node:buffer"
-import { decodeText } from "../../config/decodeText.ts"
 import { isObject } from "../../manage/server/readJsonBody.ts"
+import { decodeText } from "../../platform/decodeText.ts"
 import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { csvUsers, type ImportedUser, onlyPasswords } from "./csvUsers.ts"
 import { badRequest, type EmqxError } from "./EmqxError.ts"

@@ -35,7 +35,7 @@ const replacements: Record<string, (source: string) => string> = {
     `${imports} export const tcp = { listen: ({ address, port }, handlers) =>
       Effect.acquireRelease(Effect.sync(() => simulated.network.listen(port, handlers)), ({ stop }) => Effect.sync(stop))
         .pipe(Effect.map(({ port, stop }) => ({ address, port, stop: Effect.sync(stop) }))) }`,
-  "platform/connect.ts": (source) =>
+  "platform/outbound/connect.ts": (source) =>
     `${imports} ${source.replace("export const connect =", "const realConnect =")}
     export const connect = (...given) => simulated.network.connect(...given)`,
   "cluster/routes/ClientPacer.ts": (source) =>

@@ -1,8 +1,9 @@
-// Networks as in the settings: `10.0.0.0/8`, `fd00::/8`, or a single address. Pure.
-// Invariant: an IPv4 address that arrives over an IPv6 socket is treated as IPv4.
+// Networks as in the settings: `10.0.0.0/8`, `fd00::/8`, or a single address. Also the addresses of this machine.
+// An IPv4 address that arrives over an IPv6 socket is treated as IPv4.
 import { Result } from "effect"
 import * as IpNetwork from "effect/net/IpNetwork"
 import * as NetAddress from "effect/net/NetAddress"
+import { networkInterfaces } from "node:os"
 
 /** Returns undefined if the text is not a network. */
 export const networkOf = (text: string): IpNetwork.IpNetwork | undefined => {
@@ -13,14 +14,7 @@ export const networkOf = (text: string): IpNetwork.IpNetwork | undefined => {
 export type Networks = ReadonlyArray<IpNetwork.IpNetwork>
 
 /** Ignores texts that are not networks. The settings have been checked before. */
-export const networksOf = (texts: ReadonlyArray<string>): Networks => {
-  const found: Array<IpNetwork.IpNetwork> = []
-  for (const text of texts) {
-    const network = networkOf(text)
-    if (network !== undefined) found.push(network)
-  }
-  return found
-}
+export const networksOf = (texts: ReadonlyArray<string>): Networks => texts.flatMap((text) => networkOf(text) ?? [])
 
 /** `address` comes from a socket. A text that is not an address is in no network. */
 export const isWithin = (networks: Networks, address: string): boolean => {
@@ -36,3 +30,17 @@ export const admitsBy = (listener: { readonly allow: ReadonlyArray<string>; read
   const [allow, deny] = [networksOf(listener.allow), networksOf(listener.deny)]
   return (address: string): boolean => !isWithin(deny, address) && (allow.length === 0 || isWithin(allow, address))
 }
+
+/**
+ * The network interfaces of this machine. None if the process may not ask for them, as in a sandbox without AF_NETLINK.
+ */
+export const machineInterfaces = (): ReturnType<typeof networkInterfaces> => {
+  try {
+    return networkInterfaces()
+  } catch {
+    return {}
+  }
+}
+
+export const machineAddresses = (): ReadonlyArray<string> =>
+  Object.values(machineInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))

@@ -1,15 +1,47 @@
-// Decides whether the broker may connect to an address that came over the network. Every part that connects for a
-// setting passes the options of `limitedTo` to its socket. config/guard/ attaches the limits to the tables.
-// Invariant: the socket gets only addresses that were checked. So a name cannot resolve to another one in between.
+// The SSRF guard: decides whether the broker may connect to an address that came over the network. Dialer.ts applies it
+// to sockets, and fetchTrusting.ts to HTTP. config/guard/ attaches the limits to the tables of the settings.
+// Invariant: a socket gets only addresses that were checked. So DNS rebinding cannot change one in between.
 import { Effect, type Scope } from "effect"
 import { lookup as systemLookup, type LookupAddress } from "node:dns"
 import { isIP, type LookupFunction } from "node:net"
-import { isWithin, networksOf } from "../config/network.ts"
-import { machineAddresses } from "../config/nodeAddresses.ts"
-import type { DialLimits } from "../config/sections/outbound.ts"
-import { hostPort } from "./hostPort.ts"
+import { InputError } from "../../std/InputError.ts"
+import { hostPort } from "../hostPort.ts"
+import { isWithin, machineAddresses, networksOf } from "../network.ts"
+import { dialAddress } from "./dialAddress.ts"
+
+/** The settings of `[outbound]`, and what follows from other settings. */
+export interface DialLimits {
+  readonly allow: ReadonlyArray<string>
+  readonly deny: ReadonlyArray<string>
+  readonly linkLocal: boolean
+  readonly unixSockets: boolean
+  readonly managementPorts: boolean
+  /** The ports that the settings give to the HTTP API and the cluster. */
+  readonly ownPorts: ReadonlyArray<number>
+  /** The folder in which the paths of a stored URL begin. Without it, the URL may name no file. */
+  readonly folder?: string
+  /** True if link-local addresses are allowed, except those of metadata services. */
+  readonly allowsNeighbours?: true
+}
+
+/** A table of the settings that has an address. Without limits, the address is the operator's own. */
+export interface Dialling {
+  readonly dialLimits?: DialLimits | undefined
+}
 
 export type Destination = { readonly host: string; readonly port: number } | { readonly path: string }
+
+const usualPorts: ReadonlyMap<string, number> = new Map([["http:", 80], ["https:", 443]])
+
+/** Says where the address of a broker or a web service leads. config/database/ reads the URLs of databases. */
+export const destinationOf = (address: string): Destination | undefined => {
+  const remote = dialAddress(address)
+  if (!(remote instanceof InputError)) return { host: remote.host, port: remote.port }
+  const url = URL.parse(address)
+  const usualPort = usualPorts.get(url?.protocol ?? "")
+  if (url === null || usualPort === undefined) return undefined
+  return { host: url.hostname.replace(/^\[(.*)\]$/, "$1"), port: Number(url.port || usualPort) }
+}
 
 export const dialRefusedCode = "ERR_OUTBOUND_REFUSED"
 

@@ -3,21 +3,19 @@
  * handlers of a listener. `emqttd bridge test` uses it too, and watches the steps.
  * Invariant: either `failed` is called once, or `open` once and `close` once. After cancellation no such call begins.
  */
-import { connect as connectPlain, type Socket } from "node:net"
+import type { Socket } from "node:net"
 import { TLSSocket } from "node:tls"
-import type { Dialling } from "../config/sections/outbound.ts"
+import { InputError } from "../../std/InputError.ts"
+import type { TcpHandlers } from "../Tcp.ts"
+import { NodeSocket } from "../TcpNode.ts"
+import { TlsNodeSocket } from "../Tls.ts"
+import { type Dialling, DialRefused } from "./addressGuard.ts"
 import { acceptOpened, whenOpen } from "./connect.ts"
 import { type DialAddress, dialAddress, hostHeader } from "./dialAddress.ts"
+import { dialerTo } from "./Dialer.ts"
 import { connectionReason, type DialFailure, dialFailure } from "./dialFailure.ts"
 import { connectTls, type DialTls, type SeenCertificate, seenCertificate, untrusted } from "./dialTls.ts"
-import { DialRefused, limitedTo } from "./limitedTo.ts"
-import type { TcpHandlers } from "./Tcp.ts"
-import { NodeSocket } from "./TcpNode.ts"
-import { TlsNodeSocket } from "./Tls.ts"
-import { openWebSocket } from "./websocket/openWebSocket.ts"
-
-export type { DialFailure } from "./dialFailure.ts"
-export type { SeenCertificate } from "./dialTls.ts"
+import { openWebSocket } from "./openWebSocket.ts"
 
 export interface DialTarget extends Dialling {
   /** mqtt://, mqtts://, ws:// or wss:// with host, optional port and, for WebSocket, path. */
@@ -47,7 +45,9 @@ export const dial = <S>(
   watch: DialWatch = {}
 ): () => void => {
   const address = dialAddress(target.address)
-  if (typeof address === "string") return failSoon({ step: "name", code: "ERR_INVALID_URL", reason: address }, failed)
+  if (address instanceof InputError) {
+    return failSoon({ step: "name", code: "ERR_INVALID_URL", reason: address.reason }, failed)
+  }
   if (address.path === undefined) return dialSocket(target, address, handlers, failed, watch)
   const wish = { host: hostHeader(address), path: address.path, timeoutMillis: target.timeoutMillis }
   const webSocket = openWebSocket(wish, handlers, failed)
@@ -65,12 +65,12 @@ const dialSocket = <S>(
   failed: (failure: DialFailure) => void,
   watch: DialWatch
 ): () => void => {
-  const limited = limitedTo(dialLimits, { host, port })
-  if (limited instanceof DialRefused) return failSoon(dialFailure(limited, false), failed)
-  const to = { host, port, ...limited }
-  const socket = isSecure ? connectTls(to, tls) : connectPlain({ ...to, noDelay: true })
-  if (typeof socket === "string") {
-    return failSoon({ step: "tls", code: "ERR_INVALID_CERTIFICATE", reason: socket }, failed)
+  const dialer = dialerTo(dialLimits, { host, port })
+  if (dialer instanceof DialRefused) return failSoon(dialFailure(dialer, false), failed)
+  const name = tls.serverName ?? host
+  const socket = isSecure ? connectTls(dialer, name, tls) : dialer.plain({ noDelay: true })
+  if (socket instanceof InputError) {
+    return failSoon({ step: "tls", code: "ERR_INVALID_CERTIFICATE", reason: socket.reason }, failed)
   }
   let isConnected = false
   socket.once("connect", () => {
@@ -80,7 +80,7 @@ const dialSocket = <S>(
     watch.onTcp?.(socket.remoteAddress ?? host, port)
   })
   const opened = () => {
-    const refused = socket instanceof TLSSocket ? verify(socket, tls.serverName ?? host, watch) : undefined
+    const refused = socket instanceof TLSSocket ? verify(socket, name, watch) : undefined
     if (refused === undefined) return give(socket, handlers)
     socket.destroy()
     failed(refused)

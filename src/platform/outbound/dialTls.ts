@@ -4,13 +4,15 @@
  */
 import { Effect, Result } from "effect"
 import type { X509Certificate } from "node:crypto"
-import { isIP, type TcpNetConnectOpts } from "node:net"
+import { isIP } from "node:net"
 import * as tls from "node:tls"
-import { errorCode, errorMessage } from "../std/errors.ts"
+import { errorCode, errorMessage } from "../../std/errors.ts"
+import { InputError } from "../../std/InputError.ts"
+import { pemBlocks } from "../pem.ts"
+import { checkedPair } from "../TlsContext.ts"
+import type { Dialer } from "./Dialer.ts"
 import { type DialFailure } from "./dialFailure.ts"
-import { pemBlocks } from "./pem.ts"
 import { systemCas } from "./systemCas.ts"
-import { checkedPair } from "./TlsContext.ts"
 
 /** PEM texts. */
 export interface DialTls {
@@ -37,20 +39,19 @@ export interface SeenCertificate {
 /** Reading a few hundred CAs takes several milliseconds, so each set of settings has one context. */
 const contexts = new WeakMap<DialTls, tls.SecureContext>()
 
-/** Returns a text instead if the certificates of the settings have an error. */
-const contextOf = (options: DialTls): tls.SecureContext | string => {
+const contextOf = (options: DialTls): tls.SecureContext | InputError => {
   const known = contexts.get(options)
   if (known !== undefined) return known
   const { ca, certificate, key } = options
   // The runtimes read only the first block of a PEM text.
   const cas = ca === undefined ? systemCas() : [...pemBlocks(ca, "CERTIFICATE")]
-  if (cas.length === 0) return "ca: there is no PEM certificate in it"
+  if (cas.length === 0) return new InputError("ca: there is no PEM certificate in it")
   if ((certificate === undefined) !== (key === undefined)) {
-    return "a client certificate needs its key, and a key its certificate"
+    return new InputError("a client certificate needs its key, and a key its certificate")
   }
   const own = certificate === undefined || key === undefined ? undefined : { certificate, key }
   const checked = own === undefined ? undefined : Effect.runSync(Effect.result(checkedPair("certificate", own)))
-  if (checked !== undefined && Result.isFailure(checked)) return checked.failure.message
+  if (checked !== undefined && Result.isFailure(checked)) return new InputError(checked.failure.message)
   try {
     const made = tls.createSecureContext({
       ca: cas,
@@ -60,26 +61,21 @@ const contextOf = (options: DialTls): tls.SecureContext | string => {
     contexts.set(options, made)
     return made
   } catch (error) {
-    return errorMessage(error)
+    return new InputError(errorMessage(error))
   }
 }
 
 /** Returns an error message if the certificates of the settings cannot be used. */
 export const tlsError = (options: DialTls): string | undefined => {
   const context = contextOf(options)
-  return typeof context === "string" ? context : undefined
+  return context instanceof InputError ? context.reason : undefined
 }
 
-/** Returns a socket that connects, or an error message about the settings. Await `secureConnect`, then `untrusted`. */
-export const connectTls = (
-  to: TcpNetConnectOpts & { readonly host: string },
-  options: DialTls
-): tls.TLSSocket | string => {
+/** Returns a socket that connects, or an error about the settings. Await `secureConnect`, then `untrusted`. */
+export const connectTls = (dialer: Dialer, name: string, options: DialTls): tls.TLSSocket | InputError => {
   const secureContext = contextOf(options)
-  if (typeof secureContext === "string") return secureContext
-  const name = options.serverName ?? to.host
-  return tls.connect({
-    ...to,
+  if (secureContext instanceof InputError) return secureContext
+  return dialer.secure({
     secureContext,
     // An IP address is not a server name (RFC 6066).
     ...(isIP(name) === 0 ? { servername: name } : {}),

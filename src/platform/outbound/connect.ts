@@ -1,15 +1,15 @@
 /**
- * Opens a connection from this node by node:net or node:tls, on both runtimes and also to a Unix socket. Handlers have
+ * Opens a connection from this node to another one, by TCP, TLS or a Unix socket, on every runtime. Handlers have
  * the interface of Tcp.ts. `open` is called after the connection is established, including TLS and its certificates.
  * Invariant: either `failed` is called once, or `open` once and `close` once. After cancellation no such call begins.
  */
-import { connect as connectPlain, isIP, type Socket } from "node:net"
-import { connect as connectTls, type ConnectionOptions } from "node:tls"
-import type { Dialling } from "../config/sections/outbound.ts"
-import { DialRefused, limitedTo } from "./limitedTo.ts"
-import { acceptOnBun } from "./TcpBun.ts"
-import { accept, NodeSocket, UnixNodeSocket } from "./TcpNode.ts"
-import { type TcpHandlers, type TcpSocket, unixPath } from "./Tcp.ts"
+import { isIP, type Socket } from "node:net"
+import type { ConnectionOptions } from "node:tls"
+import { type TcpHandlers, type TcpSocket, unixPath } from "../Tcp.ts"
+import { acceptOnBun } from "../TcpBun.ts"
+import { accept, NodeSocket, UnixNodeSocket } from "../TcpNode.ts"
+import { type Dialling, DialRefused } from "./addressGuard.ts"
+import { dialerTo } from "./Dialer.ts"
 
 /** PEM texts. Both sides send a certificate. */
 export interface ClientTls {
@@ -100,16 +100,13 @@ export const connect = <S>(
 /** Begins to connect. */
 export const socketTo = ({ dialLimits, host, port, tls }: ConnectOptions): Socket | DialRefused => {
   const path = unixPath(host)
-  const limited = limitedTo(dialLimits, path === undefined ? { host, port } : { path })
-  if (limited instanceof DialRefused) return limited
-  if (path !== undefined) return connectPlain({ path })
-  if (tls === undefined) return connectPlain({ host, port, ...limited, noDelay: true })
-  return connectTls({ ...secured(host, port, tls), ...limited })
+  const dialer = dialerTo(dialLimits, path === undefined ? { host, port } : { path })
+  if (dialer instanceof DialRefused) return dialer
+  if (path !== undefined) return dialer.plain()
+  return tls === undefined ? dialer.plain({ noDelay: true }) : dialer.secure(secured(host, tls))
 }
 
-const secured = (host: string, port: number, tls: ClientTls): ConnectionOptions => ({
-  host,
-  port,
+const secured = (host: string, tls: ClientTls): ConnectionOptions => ({
   ...(isIP(host) === 0 ? { servername: host } : {}),
   cert: tls.certificate,
   key: tls.key,

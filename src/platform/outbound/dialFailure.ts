@@ -1,6 +1,6 @@
 // Says in words why the connection to a remote broker failed or ended. Errors are recognised by their codes, which Bun
 // and Deno write differently for some alerts of TLS. Pure.
-import { errorCode } from "../std/errors.ts"
+import { errorCode } from "../../std/errors.ts"
 
 export interface DialFailure {
   readonly step: "name" | "tcp" | "tls" | "websocket"

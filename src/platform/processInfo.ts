@@ -1,16 +1,15 @@
 // Information about this process and its user from the environment, to validate a data directory and its links. The
 // threads of the store also load this file, so it has few imports.
 import { existsSync } from "node:fs"
-import type { ProcessInfo } from "../platform/directoryOwner.ts"
-import type { Environment } from "./environment.ts"
+import type { ProcessInfo } from "./directoryOwner.ts"
 
-/** Used by platform/directoryOwner.ts to decide whether a data directory is safe. */
-export const processInfo = (environment: Environment = process.env): ProcessInfo => {
-  const sudoUser = Number(environment["SUDO_UID"] || NaN)
+/** Used by directoryOwner.ts to decide whether a data directory is safe. */
+export const processInfo = (): ProcessInfo => {
+  const sudoUser = Number(process.env["SUDO_UID"] || NaN)
   const containerFiles = ["/.dockerenv", "/run/.containerenv"]
   return {
     sudoUser: Number.isInteger(sudoUser) ? sudoUser : undefined,
-    isContainer: process.pid === 1 || environment["KUBERNETES_SERVICE_HOST"] !== undefined ||
+    isContainer: process.pid === 1 || process.env["KUBERNETES_SERVICE_HOST"] !== undefined ||
       containerFiles.some(existsSync)
   }
 }

@@ -2,17 +2,16 @@
 // because it lacks most modes of TLS, `require_auth` and SASLprep.
 // Invariant: the password is sent only with a method that the URL allows.
 import * as PgConnection from "@effect/sql-pg/PgConnection"
-import { makeParser } from "@effect/sql-pg/PgProtocol"
+import { encodeSslRequest, makeParser } from "@effect/sql-pg/PgProtocol"
 import { Effect, Predicate, Redacted, Result, type Scope } from "effect"
 import { ConnectionError, SqlError } from "effect/sql/SqlError"
 import type { Socket } from "node:net"
 import { Duplex } from "node:stream"
 import { TLSSocket } from "node:tls"
-import type { Database } from "../../config/database/databaseOf.ts"
-import type { Server } from "../../config/database/splitUrl.ts"
+import { errorMessage } from "../../std/errors.ts"
 import { prepared } from "../saslprep.ts"
-import { ConnectFailed } from "./ConnectFailed.ts"
-import { HandshakeFailed, postgresSocket } from "./postgresSocket.ts"
+import { ConnectFailed, type Database, databaseDialer, handshakeAdvice, keptAlive, type Server } from "./Database.ts"
+import { startTls } from "./Dialer.ts"
 
 export interface PostgresOptions extends Pick<PgConnection.Config, "maxMessageSize" | "prepare"> {
   /** The time for the login, unless the URL has `connect_timeout`. */
@@ -68,6 +67,58 @@ export const connectPostgres = (database: Database, server: Server, options: Pos
 const isTurnedAway = (error: Failure): boolean =>
   error instanceof SqlError && Predicate.hasProperty(error.reason.cause, "code") &&
   (error.reason.cause.code === "28000" || error.reason.cause.code === "08P01")
+
+class HandshakeFailed extends ConnectFailed {
+  override readonly name = "HandshakeFailed"
+}
+
+/** For a name with several addresses, the runtime has an error for each, and no message of its own. */
+const asError = (error: unknown): ConnectFailed => {
+  const all: ReadonlyArray<unknown> = error instanceof AggregateError ? error.errors : [error]
+  return new ConnectFailed(all.map(errorMessage).join(", "))
+}
+
+/** Destroys the socket, unless the event comes. */
+const awaitEvent = <A>(socket: Socket, event: string): Effect.Effect<A, ConnectFailed> =>
+  Effect.callback<A, ConnectFailed>((resume) => {
+    // The listener for errors stays, because an error without one would end the process.
+    socket.on("error", (error) => resume(Effect.fail(asError(error))))
+    socket.once("close", () => resume(Effect.fail(new ConnectFailed("the server has closed the connection"))))
+    socket.once(event, (value: A) => resume(Effect.succeed(value)))
+  }).pipe(Effect.onError(() => Effect.sync(() => socket.destroy())))
+
+/** Opens a socket and negotiates TLS on it. If TLS is required, the caller gets an encrypted socket or none. */
+const postgresSocket = Effect.fnUntraced(function* (
+  database: Database,
+  server: Server,
+  use: "disable" | "prefer" | "require"
+): Effect.fn.Return<Socket, ConnectFailed> {
+  const { dialer, tls } = yield* databaseDialer(database, server, use)
+  const socket = yield* Effect.try({ try: () => dialer.plain("path" in server ? {} : keptAlive), catch: asError })
+  yield* awaitEvent(socket, "connect")
+  if (tls === undefined) return socket
+  socket.write(encodeSslRequest())
+  // Bytes behind the one of the response would not be encrypted.
+  const response = String(yield* awaitEvent<Buffer>(socket, "data"))
+  if (response === "N" && use === "prefer") return socket
+  if (response !== "S") {
+    socket.destroy()
+    const key = `${database.table}.url`
+    return yield* Effect.fail(
+      response === "N"
+        ? new ConnectFailed(
+          `the server does not support TLS, which the settings require. Turn it on there, or change ${key}`
+        )
+        : new HandshakeFailed(`the response to the request for TLS is invalid. Check the port in ${key}`)
+    )
+  }
+  const host = "path" in server ? {} : { host: server.name ?? server.host }
+  return yield* Effect.try({ try: () => startTls(socket, { ...tls, ...host }), catch: asError }).pipe(
+    Effect.tap((secure) => awaitEvent(secure, "secureConnect")),
+    Effect.onError(() => Effect.sync(() => socket.destroy())),
+    Effect.mapError(({ message }) => new HandshakeFailed(`${message.slice(0, 130)}. ${handshakeAdvice(database)}`))
+  )
+})
 
 interface Attempt {
   readonly socket: Socket

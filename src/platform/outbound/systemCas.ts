@@ -2,8 +2,8 @@
 // runtimes would use a list of their own, which lacks the CAs that the operator has installed.
 import { existsSync, readFileSync } from "node:fs"
 import tls from "node:tls"
-import { extraCaFile } from "../config/processInfo.ts"
-import { pemBlocks } from "./pem.ts"
+import { pemBlocks } from "../pem.ts"
+import { extraCaFile } from "../processInfo.ts"
 
 let known: ReadonlyArray<string> | undefined
 

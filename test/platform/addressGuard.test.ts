@@ -2,9 +2,16 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { isIP } from "node:net"
-import { machineAddresses } from "../../src/config/nodeAddresses.ts"
-import { type DialLimits, outbound } from "../../src/config/sections/outbound.ts"
-import { DialRefused, limitedTo, markManagementPort, refusalOf, type Resolver } from "../../src/platform/limitedTo.ts"
+import { outbound } from "../../src/config/sections/outbound.ts"
+import { machineAddresses } from "../../src/platform/network.ts"
+import {
+  type DialLimits,
+  DialRefused,
+  limitedTo,
+  markManagementPort,
+  refusalOf,
+  type Resolver
+} from "../../src/platform/outbound/addressGuard.ts"
 
 const usual: DialLimits = { ...outbound.defaults, ownPorts: [18083] }
 

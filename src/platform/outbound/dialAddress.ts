@@ -1,5 +1,6 @@
 // Reads the address of a remote broker, such as mqtts://broker.example.com:8883. Pure.
-import { hostPort } from "./hostPort.ts"
+import { InputError } from "../../std/InputError.ts"
+import { hostPort } from "../hostPort.ts"
 
 export interface DialAddress {
   readonly isSecure: boolean
@@ -26,18 +27,17 @@ const schemes: ReadonlyMap<string, Scheme> = new Map([
 /** The usual path of MQTT over WebSocket, for an address without one. */
 const usualPath = "/mqtt"
 
-/** Returns an error message if the address is invalid. */
-export const dialAddress = (address: string): DialAddress | string => {
+export const dialAddress = (address: string): DialAddress | InputError => {
   const parts = /^([a-z]+):\/\/(\[[\da-f:.]+\]|[^\s/:@?#[\]]+)(?::(\d{1,5}))?(\/[\x21-\x7e]*)?$/i.exec(address)
   const scheme = schemes.get(parts?.[1]?.toLowerCase() ?? "")
   if (parts === null || scheme === undefined) {
-    return "expected mqtt://, mqtts://, ws:// or wss://, a host and, if needed, a port"
+    return new InputError("expected mqtt://, mqtts://, ws:// or wss://, a host and, if needed, a port")
   }
   const [, , host = "", givenPort, path] = parts
   const port = givenPort === undefined ? scheme.port : Number(givenPort)
-  if (port < 1 || port > 65_535) return "the port must be from 1 to 65535"
+  if (port < 1 || port > 65_535) return new InputError("the port must be from 1 to 65535")
   if (!scheme.isWebSocket && path !== undefined && path !== "/") {
-    return "a path needs ws:// or wss://, because MQTT without WebSocket has no path"
+    return new InputError("a path needs ws:// or wss://, because MQTT without WebSocket has no path")
   }
   return {
     isSecure: scheme.isSecure,
