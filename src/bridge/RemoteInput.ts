@@ -1,8 +1,8 @@
 // The receiving side of a connection to a remote broker: it keeps the bytes that have arrived, and cuts them into
 // packets. Plain state of one RemoteConnection. Invariant: no packet above `connection.max_packet_size` is kept in
 // memory.
-import { ChunkMailbox } from "../connection/ChunkMailbox.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { ChunkMailbox } from "../connection/takeFrames.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { BridgeTally } from "./BridgeTally.ts"

@@ -12,35 +12,36 @@ import { type Connack, pingresp } from "../mqtt/encodeControl.ts"
 import { FrameReader } from "../mqtt/FrameReader.ts"
 import { type Auth, type Connect, type ControlPacket, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { RequestDecoder } from "../mqtt/RequestDecoder.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Timed } from "../otp/TimerWheel.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
-import type { Outlet } from "../session/outgoing/Outlet.ts"
-import type { FollowedClient } from "../session/PacketFollower.ts"
-import type { Translation } from "../session/Translation.ts"
+import type { FollowedClient, Outlet } from "../session/outgoing/Outlet.ts"
+import { BridgeClientTranslation, type Translation } from "../session/Translation.ts"
 import { invariant } from "../std/invariant.ts"
-import { BridgeClientTranslation } from "./BridgeClientTranslation.ts"
-import { ChunkMailbox } from "./ChunkMailbox.ts"
+import { type ConnectingClient, goOnConnecting, validateFirstByte } from "./connect/checks.ts"
 import { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 import { type EnhancedAuth, type EnhancedStep, onlyAuth, withoutMethod } from "./connect/EnhancedAuth.ts"
-import { type ConnectingClient, goOnConnecting } from "./connect/goOnConnecting.ts"
-import { validateFirstByte } from "./connect/validateFirstByte.ts"
 import { connectionLog } from "./connectionLog.ts"
-import { type ConnectionServices, outletFor } from "./ConnectionServices.ts"
-import { IdleTimer } from "./IdleTimer.ts"
-import type { ListenerHandle } from "./ListenerHandle.ts"
-import { crashedEnding, endedFor, type Ending, endingOf, Phase, secondConnect, withoutDisconnect } from "./Phase.ts"
+import { type ConnectionServices, type ListenerHandle, outletFor } from "./ConnectionServices.ts"
+import { autoSubscribe, FilterRequest } from "./FilterRequest.ts"
+import {
+  crashedEnding,
+  endedFor,
+  type Ending,
+  endingOf,
+  IdleTimer,
+  Phase,
+  secondConnect,
+  withoutDisconnect
+} from "./Phase.ts"
 import { Incoming, type Publisher } from "./publish/Incoming.ts"
-import type { Refusal } from "./Refusal.ts"
 import { acceptance, connackVersion, fittingConnack, fittingDisconnect, refusalConnack } from "./responses.ts"
 import { type OtherResult, RuleAsking } from "./RuleAsking.ts"
-import { autoSubscribe } from "./subscribe/autoSubscribe.ts"
-import { FilterRequest } from "./subscribe/FilterRequest.ts"
-import { takeFrames } from "./takeFrames.ts"
+import { ChunkMailbox, takeFrames } from "./takeFrames.ts"
 
 /** A client that does not read its last bytes is disconnected after this time, in ms. */
 const lingerMillis = 5_000

@@ -2,18 +2,20 @@
 // once, and each listener gets a copy with the settings of its zone.
 import type { AuthenticationInForce } from "../access/authentication/Authentication.ts"
 import type { Bans } from "../access/bans/Bans.ts"
+import type { Subject } from "../access/rules/Rule.ts"
 import type { Scram } from "../access/scram/Scram.ts"
-import type { Settings } from "../config/Settings.ts"
+import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
 import { zonedSettings } from "../config/zonedSettings.ts"
+import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import type { PublishLimits } from "../mqtt/PublishDecoder.ts"
+import type { Refusal } from "../mqtt/ReasonCode.ts"
 import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import type { TopicRewriter } from "../publish/TopicRewriter.ts"
 import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
-import type { Presence } from "../session/Presence.ts"
-import type { SessionServices } from "../session/SessionServices.ts"
+import type { Sessions } from "../session/Sessions.ts"
+import type { SessionServices, SubscribingHook } from "../session/SessionServices.ts"
 import type { SpaceBudget } from "../store/SpaceBudget.ts"
-import type { ClientHooks } from "./ClientHooks.ts"
-import type { OwnerRates } from "./publish/OwnerRates.ts"
+import type { OwnerRates } from "./publish/PublishRate.ts"
 
 export interface ConnectionServices extends SessionServices {
   readonly authentication: AuthenticationInForce
@@ -59,3 +61,56 @@ export const outletFor = (
   socket: OutletSocket,
   { arena, counters, memory, scheduler, settings }: ConnectionServices
 ): Outlet => new Outlet(socket, scheduler, arena, counters, settings.connection.writeHighWatermarkBytes, memory)
+
+/**
+ * A connection calls these hooks before it accepts a client or grants subscriptions. The plugins of this node implement
+ * them (plugin/useForClients.ts).
+ */
+export interface ClientHooks {
+  /** Calls `done` exactly once, now or later. Null: no plugin has this hook. */
+  connecting: ((client: Subject, done: (refusal: Refusal | undefined) => void) => void) | null
+  /** Null: no plugin has this hook. */
+  subscribing: SubscribingHook | null
+}
+
+/** A listener as its connections see it. */
+export interface ListenerHandle<Connection> {
+  readonly sessions: Sessions
+  readonly settings: ListenerSettings
+  readonly limits: LimitsSettings
+  /** The client has got its CONNACK. Its handshake is over. */
+  admitted(connection: Connection): void
+  /** The connection is over. Another client can have its slot, although its socket may still be open. */
+  left(connection: Connection): void
+  /** The socket is closed too. */
+  closed(connection: Connection): void
+}
+
+export interface PresentClient {
+  readonly clientId: string
+  /** "(a token)" if the client sends a token as its user name. */
+  readonly userName: string | undefined
+  /** "address:port" */
+  readonly remoteAddress: string
+  readonly version: ProtocolVersion
+}
+
+export interface PresentTerms {
+  readonly cleanStart: boolean
+  readonly keepAliveSeconds: number
+  readonly expiryMillis: number
+}
+
+/**
+ * Reports clients that connect and disconnect. `$SYS` implements it, and a connection calls it after CONNACK and when
+ * the connection has ended.
+ * Invariant: each client that was reported as connected is reported once as disconnected, and before its next
+ * connection is reported.
+ */
+export interface Presence {
+  /** False: nobody subscribes to these messages, so the caller need not make them. */
+  readonly isWanted: boolean
+  connected(client: PresentClient, terms: PresentTerms): void
+  /** `reason` is one word, as in EMQX: normal, closed, keepalive_timeout, conflict, kick and so on. */
+  disconnected(client: PresentClient, reason: string): void
+}

@@ -3,7 +3,8 @@ import type { Settings } from "../config/Settings.ts"
 import type { Disconnect } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
-import { expiryOfInterval } from "./sessionExpiry.ts"
+import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
+import { expiryOfInterval } from "./responses.ts"
 
 /**
  * AwaitingConnect: the client has sent no CONNECT. Authenticating: it responds in an exchange of AUTH packets. Opening:
@@ -22,7 +23,7 @@ export interface Ending {
   readonly publishWill: boolean
   /** The session expiry that DISCONNECT asks for. Undefined: the value from CONNECT applies. */
   readonly expiryMillis: number | undefined
-  /** The reason as one word, for `$SYS` (session/Presence.ts). */
+  /** The reason as one word, for `$SYS` (connection/ConnectionServices.ts). */
   readonly because: string
   /** For the log. Undefined: the client has sent DISCONNECT. */
   readonly reason: string | undefined
@@ -72,5 +73,53 @@ export const endingOf = (settings: Settings, packet: Disconnect, endsWithSession
     because: "normal",
     reason: undefined,
     reasonCode: packet.reasonCode
+  }
+}
+
+/**
+ * The deadlines of a connection: its client was silent for too long, or its authentication has expired. Each connection
+ * has one IdleTimer, and so at most one timer in the broker's wheel. The timer wakes the connection, which then checks
+ * which deadline has passed.
+ */
+export class IdleTimer {
+  /** In ms, as all times here. */
+  lastReceivedAt: number
+  /** How long the client may be silent. */
+  idleMillis: number
+  /** The connection ends at this time, even if the client sends packets. */
+  endsAt = Infinity
+  private readonly wheel: TimerWheel<Timed>
+  private readonly connection: Timed
+  private timer: Timer<Timed> | undefined
+
+  constructor(wheel: TimerWheel<Timed>, connection: Timed, now: number, idleMillis: number) {
+    this.wheel = wheel
+    this.connection = connection
+    this.lastReceivedAt = now
+    this.idleMillis = idleMillis
+    this.timer = wheel.schedule(now + idleMillis, connection)
+  }
+
+  get dueAt(): number {
+    return Math.min(this.lastReceivedAt + this.idleMillis, this.endsAt)
+  }
+
+  /** The timer has fired, and nobody has set it again. */
+  get hasFired(): boolean {
+    return this.timer !== undefined && !this.timer.active
+  }
+
+  /** Infinity stops the timer. */
+  set(deadline: number): void {
+    const { timer, wheel } = this
+    if (deadline === Infinity) {
+      if (timer !== undefined) wheel.cancel(timer)
+      this.timer = undefined
+    } else if (timer === undefined) this.timer = wheel.schedule(deadline, this.connection)
+    else wheel.reschedule(timer, deadline)
+  }
+
+  stop(): void {
+    this.set(Infinity)
   }
 }

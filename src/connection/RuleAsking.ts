@@ -2,10 +2,13 @@
 // class has the Permissions and the packet that waits for them. A Connection or a SessionClient owns it.
 // Invariants: only one packet waits, and the connection reads nothing while it waits, so packets stay in order. The
 // packet is handled in a turn of the connection, and never after the connection has ended.
-import type { Permissions } from "../access/rules/Permissions.ts"
-import type { Subject } from "../access/rules/Rule.ts"
+import { awaited } from "../access/rules/AskedRules.ts"
+import { LongCheck } from "../access/rules/LongCheck.ts"
+import { Permissions } from "../access/rules/Permissions.ts"
+import { afterRewrite, type Decision, type Subject } from "../access/rules/Rule.ts"
+import type { Subscribe, SubscriptionRequest } from "../mqtt/Packet.ts"
+import { mountSubscribe } from "../session/mountpoint.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
-import { permissionsOf } from "./subscribe/permitted.ts"
 
 interface Asker {
   readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
@@ -65,4 +68,99 @@ export class RuleAsking {
     this.stop?.()
     this.stop = null
   }
+}
+
+// --- SUBSCRIBE -------------------------------------------------------------------------------------------------------
+// Makes the permissions of a connection, and asks them about the filters of a SUBSCRIBE. The access rules see topics as
+// the client writes them, without the mount point, as in the original.
+// Invariant: a denied filter is marked and gets 0x87 (3.1.1: 0x80). The other filters are not changed.
+
+interface Asking {
+  readonly subject: Subject
+  readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
+  readonly sessionId: string
+  readonly mountpoint: string
+  /** The connection owns this object and uses it to wait for results of the rules. */
+  readonly asking: { readonly permissions: Permissions }
+}
+
+const permissionsOf = (
+  { services: { rules, settings }, subject }: Pick<Asking, "services" | "subject">
+): Permissions => new Permissions(rules, subject, settings.authorization.cacheSize)
+
+/** A SUBSCRIBE may have a hundred thousand filters. */
+const checks = new LongCheck<Subscribe, SubscriptionRequest, Decision>()
+
+/**
+ * Returns the packet with complete topics, and marks the filters that the rules deny. Undefined: call it again with the
+ * same packet, after `RuleAsking.wait`. `known` has the permissions if the rules were asked before.
+ */
+export const permitted = (
+  packet: Subscribe,
+  asking: Asking,
+  known: { readonly permissions: Permissions } | null
+): Subscribe | undefined => {
+  const { mountpoint, services: { rules: { authorization }, settings }, subject } = asking
+  const permissions = authorization.awaits ? asking.asking.permissions : known?.permissions ?? permissionsOf(asking)
+  const decisions = checks.goOn(
+    packet,
+    authorization,
+    () => packet.subscriptions,
+    (one) => decisionOn(one, permissions)
+  )
+  // All filters are checked first, so that their results are fetched together.
+  if (decisions === undefined || decisions.includes(awaited)) return undefined
+  const asked = subject.isBridge === true ? { ...packet, subscriptions: packet.subscriptions.map(ofBridge) } : packet
+  const isPlain = decisions.every(isPlainlyAllowed)
+  return mountSubscribe(settings, mountpoint, isPlain ? asked : marked(asked, decisions, asking))
+}
+
+const isPlainlyAllowed = ({ allowed, filtered }: Decision): boolean => allowed && filtered !== true
+
+/** Marks the filters that are denied, and the packet if the messages of a filter have to be checked. */
+const marked = (packet: Subscribe, decisions: ReadonlyArray<Decision>, asking: Asking): Subscribe => {
+  const { services: { counters, log }, subject } = asking
+  const subscriptions = packet.subscriptions.map((request, index) => {
+    const decision = decisions[index]
+    if (decision?.allowed === true) return request
+    counters.subscriptions_denied_total++
+    log.warning("subscription denied", {
+      client_id: subject.clientId,
+      user_name: subject.userName,
+      topic_filter: request.replaced ?? request.topicFilter,
+      by: decision?.by
+    })
+    log.history.record(asking.sessionId, {
+      event: "subscription_denied",
+      topic: request.replaced ?? request.topicFilter,
+      by: decision?.by
+    })
+    return { ...request, denied: true } as const
+  })
+  const isFiltered = decisions.some(({ filtered }) => filtered)
+  return isFiltered ? { ...packet, subscriptions, filtered: true } : { ...packet, subscriptions }
+}
+
+/**
+ * A message does not go back to the bridge that brought it, and RETAIN stays as it was published. MQTT 5 has options
+ * for that. Bridges of older versions ask for it with bit 7 of the protocol level, as Mosquitto does.
+ */
+const ofBridge = (request: SubscriptionRequest): SubscriptionRequest => ({
+  ...request,
+  noLocal: true,
+  retainAsPublished: true
+})
+
+/** The filter is refused for another reason, which has its own line in the log. */
+const notAsked: Decision = { allowed: true, file: undefined, line: 0, by: "no access rule" }
+
+const decisionOn = (request: SubscriptionRequest, permissions: Permissions): Decision => {
+  const { denied, qos, replaced, streamError, topicFilter } = request
+  if (denied === true || streamError !== undefined) return notAsked
+  if (replaced === undefined) return permissions.subscribe(topicFilter, qos)
+  // A rewrite gives no right, so both filters have to be allowed.
+  const before = permissions.subscribe(replaced, qos)
+  if (!before.allowed) return before
+  const after = permissions.subscribe(topicFilter, qos)
+  return after.allowed || after === awaited ? after : afterRewrite(after, topicFilter)
 }

@@ -1,15 +1,13 @@
 // The log lines and counters of one connection. A line's fields are made only when the line is written, because in a
 // flood most lines are only counted. Invariant: no password and no token gets into the log.
+import type { Subject } from "../access/rules/Rule.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
-import type { Subject } from "../access/rules/Rule.ts"
-import type { PresentClient } from "../session/Presence.ts"
-import type { ConnectionServices } from "./ConnectionServices.ts"
+import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { Refusal } from "./Refusal.ts"
+import type { ConnectionServices, PresentClient } from "./ConnectionServices.ts"
 import { endedFor, type Ending, Phase, withoutDisconnect } from "./Phase.ts"
 
 interface Logged {

@@ -1,16 +1,14 @@
 // The responses to a client: CONNACK, SUBACK, UNSUBACK and DISCONNECT. CONNACK and DISCONNECT lose their texts if they
 // would exceed the client's Maximum Packet Size. Plain functions.
 import type { Settings } from "../config/Settings.ts"
-import { connectVersion } from "../mqtt/decodeConnect.ts"
+import { connectVersion } from "../mqtt/decodeControl.ts"
 import { type Connack, encodeConnack, encodeDisconnect, encodeSuback, encodeUnsuback } from "../mqtt/encodeControl.ts"
 import type { FrameReader } from "../mqtt/FrameReader.ts"
 import { type Connect, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import type { ConnectionEvent } from "../session/ClientConnection.ts"
 import type { EnhancedAuth } from "./connect/EnhancedAuth.ts"
-import type { Refusal } from "./Refusal.ts"
-import { expiryAsked } from "./sessionExpiry.ts"
 
 /** The results of the checks of CONNECT (connect/checks.ts). */
 interface Accepted {
@@ -129,3 +127,21 @@ export const connackVersion = (reader: FrameReader, error: ProtocolError): Proto
   if (connectVersion(reader) === 5) return 5
   return error.reasonCode === ReasonCode.UnsupportedProtocolVersion ? 4 : undefined
 }
+
+// --- the session expiry ----------------------------------------------------------------------------------------------
+// The Session Expiry Interval of MQTT 5 in ms: how long a session outlives its connection. CONNECT and DISCONNECT ask
+// for it.
+
+const neverExpires = 0xffff_ffff
+
+const millisOf = (seconds: number): number => seconds === neverExpires ? Infinity : seconds * 1000
+
+/** Returns at most `session.max_expiry`. 0xFFFFFFFF seconds mean that the session never expires. */
+export const expiryOfInterval = (settings: Settings, seconds: number): number =>
+  Math.min(millisOf(seconds), settings.session.maxExpiryMillis)
+
+/**
+ * Returns the session expiry that an MQTT 5 client has asked for, in ms. CONNACK tells the client when it gets less.
+ */
+const expiryAsked = ({ protocolVersion, sessionExpiryInterval }: Connect): number =>
+  protocolVersion !== 5 || sessionExpiryInterval === undefined ? 0 : millisOf(sessionExpiryInterval)

@@ -1,6 +1,7 @@
 // Handles the packets that have arrived, in one turn of a client's connection or of a bridge's connection to its remote
 // broker.
 import type { Scheduler } from "../otp/Scheduler.ts"
+import type { TcpSocket } from "../platform/Tcp.ts"
 import type { OtherResult } from "./RuleAsking.ts"
 
 export interface FrameSource {
@@ -35,4 +36,72 @@ export const takeFrames = (source: FrameSource, scheduler: Scheduler): boolean =
     return false
   }
   return true
+}
+
+/**
+ * The bytes that the platform has read for one connection and that the connection has not handled yet.
+ * Invariant: a full mailbox stops reading from the socket until all bytes are handled. So it never holds more than its
+ * capacity and one read (512 KiB on Bun).
+ */
+export class ChunkMailbox {
+  /** The bytes of an incomplete packet, or the unsent ones after the end. The connection sets this. */
+  begunBytes = 0
+  private readonly socket: TcpSocket
+  private readonly capacity: number
+  /** The oldest chunk. It is usually the only one, and then no array is needed. */
+  private first: Buffer | undefined = undefined
+  private later: Array<Buffer> | undefined = undefined
+  private next = 0
+  /** Bytes that are not handled yet, including those that `take` has returned. */
+  private bytes = 0
+  private paused = false
+
+  /** `capacity` is in bytes. */
+  constructor(socket: TcpSocket, capacity: number) {
+    this.socket = socket
+    this.capacity = capacity
+  }
+
+  get isEmpty(): boolean {
+    return this.first === undefined
+  }
+
+  push(chunk: Buffer): void {
+    if (this.first === undefined) this.first = chunk
+    else (this.later ??= []).push(chunk)
+    this.bytes += chunk.length
+    if (this.bytes < this.capacity || this.paused) return
+    this.paused = true
+    this.socket.pause()
+  }
+
+  /** Returns the oldest chunk, or undefined if there is none. */
+  take(): Buffer | undefined {
+    const { first, later } = this
+    this.first = later?.[this.next++]
+    if (later !== undefined && this.next === later.length) {
+      this.later = undefined
+      this.next = 0
+    }
+    return first
+  }
+
+  /**
+   * Drops all chunks. The socket is still read, because otherwise the broker would not notice that the client has
+   * closed it.
+   */
+  discard(): void {
+    this.first = this.later = undefined
+    this.next = 0
+    this.workedOff()
+  }
+
+  /** The chunks that were taken are handled. If none is left, the socket is read again. */
+  workedOff(): void {
+    if (!this.isEmpty) return
+    this.bytes = 0
+    if (!this.paused) return
+    this.paused = false
+    this.socket.resume()
+  }
 }

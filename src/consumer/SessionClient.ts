@@ -4,8 +4,7 @@
 // Invariant: the session has exactly the wanted subscriptions before `ready` is called.
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import { RuleAsking } from "../connection/RuleAsking.ts"
-import { permitted } from "../connection/subscribe/permitted.ts"
+import { permitted, RuleAsking } from "../connection/RuleAsking.ts"
 import {
   type Connect,
   noMaximumPacketSize,

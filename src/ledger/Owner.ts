@@ -1,6 +1,6 @@
 // Decides who is charged for what a client makes the broker hold.
 // Invariant: a client cannot choose its owner. Client ids and unverified user names do not count.
-import type { Origin } from "../mqtt/Origin.ts"
+import type { Message, Origin } from "../mqtt/Message.ts"
 import { networkKey } from "../platform/addresses.ts"
 
 /** The store, other nodes, the log and the API have the same text. */
@@ -22,3 +22,28 @@ const isOwner = (text: string): text is Owner => /^(user|key|address) /.test(tex
 
 /** For a text from the store or from another node. */
 export const parseOwner = (text: string | undefined): Owner => text !== undefined && isOwner(text) ? text : noOwner
+
+const maxRecent = 4_096
+const recent = new Map<Owner, Owner>()
+let lastOrigin: Origin = ""
+let lastOwner: Owner = noOwner
+
+/**
+ * Finds the owner of a message that the broker keeps. Messages of one owner share one text, and a series from one
+ * publisher costs one comparison for each.
+ */
+export const messageOwner = ({ origin }: Message): Owner => {
+  if (origin === lastOrigin) return lastOwner
+  const owner = ownerOf(origin)
+  const known = recent.get(owner)
+  if (known === undefined) {
+    if (recent.size >= maxRecent) recent.clear()
+    recent.set(owner, owner)
+  }
+  lastOrigin = origin
+  return lastOwner = known ?? owner
+}
+
+/** For a message whose publisher is not connected here: it comes from the store, another node or a message rule. */
+export const originWithOwner = (clientId: string, owner: string | undefined): Origin =>
+  owner === undefined || owner === noOwner ? clientId : { clientId, userName: undefined, address: undefined, owner }

@@ -4,21 +4,19 @@
 // change leaves the listener as it was.
 import { Effect, Exit, Scope, Semaphore } from "effect"
 import { defaultListener, defaultWebSocketListener, type ListenerSettings, type Settings } from "../config/Settings.ts"
-import type { Refusal } from "../connection/Refusal.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { CrashReport } from "../otp/ChildSpec.ts"
-import { Supervisor } from "../otp/Supervisor.ts"
-import type { Tcp, TcpListener } from "../platform/Tcp.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
+import { type CrashReport, Supervisor } from "../otp/Supervisor.ts"
+import type { Tcp, TcpListener } from "../platform/Tcp.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { bind } from "./bind.ts"
+import { dropRevoked } from "./dropRevoked.ts"
 import type { TableExpiry } from "./expiring.ts"
 import { Listener } from "./Listener.ts"
-import { dropRevoked } from "./dropRevoked.ts"
 import { shareOpenFiles, withinShares } from "./openFiles.ts"
 import type { Overload } from "./Overload.ts"
-import { ListenerFailed, plainTransport, type Transport, transportOf } from "./transport.ts"
 import { sameAddress, sameSettings } from "./sameSettings.ts"
+import { ListenerFailed, plainTransport, type Transport, transportOf } from "./transport.ts"
 
 export interface ListenersOptions {
   readonly services: ConnectionServices

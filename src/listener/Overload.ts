@@ -3,12 +3,11 @@
 // Invariant: the log gets one line when a limit is reached and one when the overload ends, however many clients are
 // refused.
 import type { LimitsSettings, Settings } from "../config/Settings.ts"
-import type { Refusal } from "../connection/Refusal.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import { AddressRates } from "./AddressRates.ts"
+import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { networkKey } from "../platform/addresses.ts"
+import { AddressRates } from "./AddressRates.ts"
 import { Handshakes } from "./Handshakes.ts"
 import type { OpenFileShares } from "./openFiles.ts"
 

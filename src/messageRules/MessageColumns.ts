@@ -1,7 +1,7 @@
 // The fields of a message for the SQL of message rules, with the names that EMQX gives them. A field is computed when
 // a rule reads it, and all rules share the decoded payload.
 import { kindOf, shownId } from "../config/sessionIds.ts"
-import { messageOwner } from "../ledger/messageOwner.ts"
+import { messageOwner } from "../ledger/Owner.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect, UserProperties } from "../mqtt/Packet.ts"
 import type { MetricNames } from "../mqtt/sparkplug/MetricNames.ts"

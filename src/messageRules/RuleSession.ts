@@ -3,7 +3,7 @@
 import { ruleZone } from "../config/ruleNames.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { Route } from "../router/Route.ts"
-import type { Subscription } from "../router/Subscriber.ts"
+import type { Subscription } from "../router/Subscription.ts"
 import { ExchangeState, type InflightEntry } from "../session/outgoing/InflightWindow.ts"
 import { Session, type SessionRegistry } from "../session/Session.ts"
 import type { Sessions } from "../session/Sessions.ts"

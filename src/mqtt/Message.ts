@@ -1,8 +1,6 @@
 import { Buffer } from "node:buffer"
 import type { Mark } from "./bridgeMark.ts"
-import type { Origin } from "./Origin.ts"
-import type { ProtocolVersion, PublishProperties, QoS } from "./Packet.ts"
-import { noMaximumPacketSize } from "./Packet.ts"
+import { noMaximumPacketSize, type ProtocolVersion, type PublishProperties, type QoS } from "./Packet.ts"
 import { ProtocolError } from "./ProtocolError.ts"
 import {
   outgoingSize,
@@ -21,8 +19,30 @@ import {
 } from "./publishProperties.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { levelsOf, validateTopicName } from "./Topic.ts"
-import { TopicName } from "./TopicTable.ts"
+import { TopicName, type TopicTable } from "./TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
+
+/**
+ * The publisher of a message, as the entrance has checked it. All messages of a connection share one object.
+ * Invariant: nobody finds a publisher by its client id, because another client may have this id by now.
+ */
+export interface Identity {
+  /** In the form of a session id (config/sessionIds.ts). */
+  readonly clientId: string
+  /** Undefined if the broker has not accepted a name. */
+  readonly userName: string | undefined
+  readonly address: string | undefined
+  /** The authenticator that allowed the client. "anonymous" may accept a name without checking it. */
+  readonly by?: string | undefined
+  /** The owner, if the other fields do not show it (ledger/Owner.ts). */
+  readonly owner?: string | undefined
+}
+
+/**
+ * A text is a publisher of which only the client id is known: the broker itself (""), a message rule, a plugin, and the
+ * publisher of a message from the store or from another node.
+ */
+export type Origin = Identity | string
 
 /** A range of bytes that is exactly one packet. */
 export interface Frame {
@@ -313,4 +333,19 @@ const nameOf = (topic: string): TopicName => {
     throw new ProtocolError(ReasonCode.TopicNameInvalid, "MQTT-3.3.2-2", "a message with an invalid topic name")
   }
   return new TopicName(topic, levelsOf(topic))
+}
+
+/**
+ * Returns an independent message, which may be published. Throws ProtocolError if the topic is too long or not valid.
+ */
+export const renamedMessage = (
+  message: Message,
+  topic: string,
+  topics: TopicTable,
+  retain = message.retain
+): Message => {
+  const { mark, origin: publisher, payload, properties, qos, receivedAt: now } = message
+  const renamed = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher, properties, now })
+  renamed.mark = mark
+  return renamed
 }

@@ -2,8 +2,8 @@ import type { Buffer } from "node:buffer"
 import { fittingMark, type Mark, readMark } from "./bridgeMark.ts"
 import { controlCharacter, hasControl } from "./controlCharacters.ts"
 import type { FrameReader } from "./FrameReader.ts"
-import { Message } from "./Message.ts"
-import type { Origin } from "./Origin.ts"
+import { withoutProperty } from "./markApart.ts"
+import { Message, type Origin } from "./Message.ts"
 import type { ProtocolVersion } from "./Packet.ts"
 import { Property } from "./Properties.ts"
 import { malformed, ProtocolError, protocolError } from "./ProtocolError.ts"
@@ -11,7 +11,6 @@ import { Shape } from "./publishLayout.ts"
 import { ReasonCode } from "./ReasonCode.ts"
 import { illFormed, sawNull, sawWildcard, scanUtf8 } from "./scanUtf8.ts"
 import type { TopicName, TopicTable } from "./TopicTable.ts"
-import { withoutProperty } from "./withoutProperty.ts"
 
 export interface PublishLimits {
   /** The Topic Alias Maximum of CONNACK; 0 = the client may not use aliases. */

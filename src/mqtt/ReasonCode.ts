@@ -88,3 +88,11 @@ export const connackReturnCode = (reasonCode: number): 0 | 1 | 2 | 3 | 4 | 5 => 
       return 3
   }
 }
+
+/** The reason why the broker refuses a client. */
+export interface Refusal {
+  readonly reasonCode: number
+  /** For the log. MQTT 5 clients get the same text, unless `reasonForClient` is set. */
+  readonly reason: string
+  readonly reasonForClient?: string
+}

@@ -2,7 +2,6 @@
 // clock do not affect it. It continues from the last run of the broker (app/store/StoredClock.ts), so stored times stay
 // valid after a change of the system clock.
 // Invariant: it never goes back while the broker runs.
-import { buildDate, isCalendarSet } from "./calendar.ts"
 
 /** Smaller differences between the two clocks count as none, in ms. */
 export const sameMillis = 1_000
@@ -39,3 +38,15 @@ export class SteadyClock {
   /** Converts a time of the system clock, such as the end of a token, to this clock. */
   readonly fromSystemTime = (at: number): number => at - this.behind
 }
+
+/** A build defines it (scripts/release/buildDate.ts). */
+declare const EMQTTD_BUILD_DATE: number | undefined
+
+/** No correct clock shows an earlier time. In ms since 1970. The constant serves runs from source. */
+const buildDate = Math.max(Date.UTC(2025, 0, 1), typeof EMQTTD_BUILD_DATE === "number" ? EMQTTD_BUILD_DATE : 0)
+
+/**
+ * Tells a system clock that is set from one that is not, as on a board that boots without a clock. False for a system
+ * time before the build date.
+ */
+export const isCalendarSet = (systemTime: number): boolean => systemTime >= buildDate

@@ -1,18 +1,65 @@
-/**
- * A supervisor as in Erlang/OTP. It starts children, restarts or forgets those that end, and stops them in reverse
- * order (ChildSpec.ts has the exception).
- * A crashed child restarts alone (docs/adr/0002).
- * If children crash too often, the supervisor stops them all and fails. Its parent decides what happens next.
- * The supervisor's state is plain and changes synchronously. So plain code can start children, and a crash is handled
- * by the time the crashed fiber has ended.
- * Invariant: a child has at most one life at a time, and no life outlasts the supervisor, except abandoned children.
- */
-import { Cause, Clock, Context, Data, Effect, Exit, Fiber } from "effect"
-import type { Scope } from "effect"
+// A supervisor as in Erlang/OTP. It starts children, restarts or forgets those that end, and stops them in reverse
+// order (ChildSpec.ts has the exception).
+// A crashed child restarts alone (docs/adr/0002).
+// If children crash too often, the supervisor stops them all and fails. Its parent decides what happens next.
+// The supervisor's state is plain and changes synchronously. So plain code can start children, and a crash is handled
+// by the time the crashed fiber has ended.
+// Invariant: a child has at most one life at a time, and no life outlasts the supervisor, except abandoned children.
+import { Cause, Clock, Context, Data, Effect, Exit, Fiber, type Scope } from "effect"
 import { Actor, type Fork } from "./Actor.ts"
-import type { ChildSpec, CrashReport, TreeNode } from "./ChildSpec.ts"
-import { type Backoff, backoffDelay, defaultBackoff, type Intensity, RestartLimit } from "./RestartLimit.ts"
 import { Roster, type RosterMember } from "./Roster.ts"
+
+/**
+ * permanent: always restarted. transient: restarted after a crash. temporary: never restarted, and forgotten when it
+ * ends.
+ */
+export type Restart = "permanent" | "transient" | "temporary"
+
+export interface ChildSpec {
+  /**
+   * Unique under its supervisor. Use a number if there can be very many children. They need less memory, but they have
+   * no order among each other. The supervisor cannot find them by their id, and does not notice a repeated number.
+   */
+  readonly id: string | number
+  readonly kind: "worker" | "supervisor"
+  readonly restart: Restart
+  /**
+   * The program of one life: an actor (needs the least memory), or an effect whose scope closes at the end of each
+   * life.
+   */
+  readonly start: Actor | Effect.Effect<unknown, unknown, Scope.Scope>
+  /** Returns the children of this child for the tree, at most `limit`. */
+  readonly inspect?: (limit: number) => Pick<TreeNode, "children" | "omitted">
+}
+
+export interface TreeNode {
+  readonly name: string
+  readonly kind: "worker" | "supervisor"
+  readonly restart: Restart
+  readonly status: "running" | "restarting" | "stopping" | "ended"
+  readonly restarts: number
+  readonly children: ReadonlyArray<TreeNode>
+  /** Number of children that are not in the list. Absent if the list is complete. */
+  readonly omitted?: number
+}
+
+export interface CrashReport {
+  readonly supervisor: string
+  readonly child: string
+  /** Number of restarts of this child, this one included. */
+  readonly restarts: number
+  /** Formatted for people. */
+  readonly cause: string
+  /** The error or defect. Undefined if a permanent child ended without one. */
+  readonly defect: unknown
+  /**
+   * restarted: immediately. restart-later: after delayMillis. ended: it will not be restarted. gave-up: too many
+   * restarts, so the supervisor ends too. abandoned: the child did not end within its time limit, and nobody waits
+   * for it any longer.
+   */
+  readonly action: "restarted" | "restart-later" | "ended" | "gave-up" | "abandoned"
+  readonly delayMillis: number
+}
 
 export interface SupervisorOptions {
   readonly name: string
@@ -408,3 +455,52 @@ export class Supervisor {
 
 const prettyCause = (cause: Cause.Cause<unknown> | undefined): string =>
   cause === undefined ? "ended, although it is permanent" : Cause.pretty(cause)
+
+interface Intensity {
+  readonly times: number
+  readonly withinMillis: number
+}
+
+/**
+ * The first restart is immediate. The n-th after it waits firstMillis * 2^(n-1), at most maxMillis. `jitter` (0..1) is
+ * the largest share by which this time varies at random.
+ */
+interface Backoff {
+  readonly firstMillis: number
+  readonly maxMillis: number
+  readonly jitter: number
+}
+
+const defaultBackoff: Backoff = { firstMillis: 50, maxMillis: 5000, jitter: 0.2 }
+
+/**
+ * The restart limit of one supervisor and the back-off of its children.
+ * Invariant: within any `withinMillis`, at most `times` restarts are allowed.
+ */
+export class RestartLimit {
+  readonly intensity: Intensity
+  private restarts: Array<number> = []
+
+  constructor(intensity: Intensity) {
+    this.intensity = intensity
+  }
+
+  /** Counts a restart. Returns false if it exceeds the limit. */
+  allows(now: number): boolean {
+    const since = now - this.intensity.withinMillis
+    this.restarts = this.restarts.filter((at) => at >= since)
+    this.restarts.push(now)
+    return this.restarts.length <= this.intensity.times
+  }
+
+  reset(): void {
+    this.restarts = []
+  }
+}
+
+/** `failures` is the number of earlier lives in a row that ended too soon. `random` is in [0, 1). */
+export const backoffDelay = (backoff: Backoff, failures: number, random: number): number => {
+  if (failures === 0) return 0
+  const delay = Math.min(backoff.firstMillis * 2 ** (failures - 1), backoff.maxMillis)
+  return Math.round(delay * (1 + backoff.jitter * (2 * random - 1)))
+}

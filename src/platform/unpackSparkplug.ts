@@ -1,7 +1,6 @@
 // Unpacks a compressed payload of Sparkplug B, for the broker and its commands.
-import { bodyDamaged, bodyTooLarge, compressedBody } from "../mqtt/sparkplug/compressedBody.ts"
 import { ProtobufError } from "../mqtt/sparkplug/readProtobuf.ts"
-import { compressedUuid } from "../mqtt/sparkplug/wirePayload.ts"
+import { bodyDamaged, bodyTooLarge, compressedBody, compressedUuid } from "../mqtt/sparkplug/wirePayload.ts"
 
 /** Returns other payloads as they are. `onWork` gets the number of bytes that may have been unpacked. */
 export const unpackSparkplug = (payload: Uint8Array, onWork?: (bytes: number) => void): Uint8Array | ProtobufError => {

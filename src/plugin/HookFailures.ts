@@ -1,8 +1,8 @@
 // Counts the failures in a row of one hook, and switches the hook off for a while if it fails for everybody.
 // Invariant: only failures for several senders switch a hook off, so nobody can do it with input of their own.
 import { Effect } from "effect"
+import type { Origin } from "../mqtt/Message.ts"
 import { networkKey } from "../platform/addresses.ts"
-import type { Origin } from "../mqtt/Origin.ts"
 
 /** The time until a plugin is tried again. It doubles with each pause in a row, from a second to a minute. */
 export const pauseMillis = (pausesBefore: number): number => Math.min(60_000, 1_000 * 2 ** pausesBefore)

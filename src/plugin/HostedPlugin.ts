@@ -4,7 +4,7 @@
 import type { Effect } from "effect"
 import type { PluginPolicy, PluginsSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
-import type { Origin } from "../mqtt/Origin.ts"
+import type { Origin } from "../mqtt/Message.ts"
 import { type Hook, type Outcome, pass, type PluginInfo, type Question } from "./calls.ts"
 import { HookFailures, senderOf } from "./HookFailures.ts"
 import type { PluginHost } from "./PluginHost.ts"

@@ -1,7 +1,7 @@
 // Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (InProcessHost.ts). A host ends
 // with the scope that it was opened in. Its pending calls then fail.
 import type { Effect } from "effect"
-import type { Origin } from "../mqtt/Origin.ts"
+import type { Origin } from "../mqtt/Message.ts"
 import type { Deed, Hook, Outcome, PluginInfo, Question } from "./calls.ts"
 
 export interface PluginHost {

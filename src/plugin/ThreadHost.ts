@@ -4,7 +4,7 @@
 // Invariants: each call is completed once. If no thread can be started, the host tries again until its scope ends.
 import { Deferred, Effect, Latch } from "effect"
 import type { Worker } from "node:worker_threads"
-import type { Origin } from "../mqtt/Origin.ts"
+import type { Origin } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { canInterruptThreads } from "../platform/busyThreads.ts"
 import { threads } from "../platform/threads.ts"

@@ -1,10 +1,9 @@
 // Asks the plugins about clients that connect or subscribe. Invariant: after one plugin has refused, the remaining
 // plugins are not asked.
 import type { Subject } from "../access/rules/Rule.ts"
-import type { ClientHooks } from "../connection/ClientHooks.ts"
-import type { Refusal } from "../connection/Refusal.ts"
+import type { ClientHooks } from "../connection/ConnectionServices.ts"
 import type { SubscriptionRequest } from "../mqtt/Packet.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import type { Question } from "./calls.ts"
 import type { HostedPlugin, Verdict } from "./HostedPlugin.ts"
 import type { Client } from "./PluginApi.ts"

@@ -3,8 +3,8 @@
 // Invariant: without plugins the step is one comparison with null.
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
+import type { Birth } from "./Births.ts"
 import type { Source } from "./Source.ts"
-import type { Birth } from "./sparkplug/Births.ts"
 
 /**
  * The message to deliver, which a plugin may have changed. A number means that the message is dropped, and is the

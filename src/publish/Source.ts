@@ -2,6 +2,8 @@
 // It has the attributes of the publisher that the steps need. Invariant: a source has all fields, so no message can get
 // a value of another publisher.
 import type { Permissions } from "../access/rules/Permissions.ts"
+import type { Subject } from "../access/rules/Rule.ts"
+import type { Identity } from "../mqtt/Message.ts"
 
 /** The ways to tell a publisher that its message was refused. */
 export const AckMode = {
@@ -46,3 +48,12 @@ export const brokerSource: Source = {
   isDurable: false,
   isLocal: false
 }
+
+/**
+ * Returns the identity for the messages of a publisher. This is usually the subject itself, which costs no memory. But a
+ * retained message outlives its publisher, and must not keep the publisher's own access rules in memory.
+ */
+export const originOf = (subject: Subject, sessionId: string): Identity =>
+  subject.rules === undefined && subject.clientId === sessionId
+    ? subject
+    : Object.assign({}, subject, { clientId: sessionId, rules: undefined })

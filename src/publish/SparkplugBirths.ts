@@ -3,7 +3,7 @@
 // that of the last birth.
 import type { SparkplugSettings } from "../config/sections/sparkplug.ts"
 import type { Ledger } from "../ledger/Ledger.ts"
-import { messageOwner, originWithOwner } from "../ledger/messageOwner.ts"
+import { messageOwner, originWithOwner } from "../ledger/Owner.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { Message } from "../mqtt/Message.ts"
@@ -12,12 +12,13 @@ import { validateTopicName } from "../mqtt/Topic.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
+import type { Subscriber } from "../router/Route.ts"
 import type { Router } from "../router/Router.ts"
-import type { Subscriber, Subscription } from "../router/Subscriber.ts"
+import type { Subscription } from "../router/Subscription.ts"
+import { type Birth, Births } from "./Births.ts"
 import type { BirthKeeper } from "./MessageHooks.ts"
 import { PublishQueue, type PublishQueueParts } from "./PublishQueue.ts"
 import { brokerSource } from "./Source.ts"
-import { type Birth, Births } from "./sparkplug/Births.ts"
 
 export interface SparkplugBirthsParts extends PublishQueueParts {
   readonly counters: Counters

@@ -2,27 +2,30 @@
 // `$delayed/SECONDS/` lets it wait. Every entrance passes here, in the publisher's turn.
 // Invariants: all steps of `publish` see the real topic. The access rules also check the topic before a rewrite, so a
 // rewrite gives no client a right. Without rewrite rules, other messages cost two comparisons.
+import { Buffer, isUtf8 } from "node:buffer"
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import { afterRewrite, unmountedTopic } from "../access/rules/Rule.ts"
+import type { RewriteRule } from "../config/sections/rewrite.ts"
 import { shownId } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
-import type { ClientNames, TopicError } from "../config/TopicTemplate.ts"
+import { regexOf } from "../config/topicErrors.ts"
+import { type ClientNames, type TopicError, TopicTemplate } from "../config/TopicTemplate.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { controlCharacter, hasControl } from "../mqtt/controlCharacters.ts"
-import type { Message } from "../mqtt/Message.ts"
+import { type Message, renamedMessage } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { levelsOf, validateTopicName } from "../mqtt/Topic.ts"
+import { matchesName } from "../mqtt/topicRelations.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import type { SteadyClock } from "../otp/SteadyClock.ts"
+import type { Regex } from "../platform/regex/compileRegex.ts"
+import { RegexSearch } from "../platform/regex/RegexSearch.ts"
 import type { DelayedMessages } from "./delayed/DelayedMessages.ts"
-import { delayedPrefix, type DelayedTopic, splitDelay } from "./delayed/splitDelay.ts"
 import type { HookResult } from "./MessageHooks.ts"
 import { type MessageLimits, messageLimitsOf } from "./messageLimits.ts"
 import { later, type Publish, type PublishResult, refusedWith } from "./publish.ts"
-import { renamedMessage } from "./renamedMessage.ts"
-import { RewriteRules } from "./RewriteRules.ts"
 import type { Source } from "./Source.ts"
 
 export interface TopicRewriterParts {
@@ -179,4 +182,119 @@ export class TopicRewriter {
     log.history.droppedFrom(publisher, topic, error)
     return refusedWith(ReasonCode.TopicNameInvalid)
   }
+}
+
+// --- rewrite rules ---------------------------------------------------------------------------------------------------
+// The rules of `[rewrite]`, either for messages or for subscriptions. They see a topic as its client writes it, without
+// the mount point.
+// Invariants: a topic is rewritten once. Its rules take a limited number of steps, however long it is.
+
+/** The rules that have the same filter. */
+interface Section {
+  readonly filter: string
+  readonly rules: ReadonlyArray<{ readonly regex: Regex; readonly to: TopicTemplate }>
+}
+
+/** These steps take less than 1 ms. A usual pattern needs up to 20 for each byte of the topic. */
+const mostSteps = 200_000
+
+class OutOfSteps extends Error {}
+
+class Budget {
+  left = mostSteps
+
+  spend(steps: number): void {
+    if ((this.left -= steps) < 0) throw new OutOfSteps()
+  }
+}
+
+export class RewriteRules {
+  readonly isEmpty: boolean
+  private readonly sections: ReadonlyArray<Section>
+
+  /** The rules must have passed the checks of the settings. */
+  constructor(all: ReadonlyArray<RewriteRule>, action: "publish" | "subscribe") {
+    const own = all.filter((rule) => rule.action === action || rule.action === "all")
+    this.isEmpty = own.length === 0
+    this.sections = Array.from(Map.groupBy(own, ({ filter }) => filter), ([filter, rules]) => ({
+      filter,
+      rules: rules.map((rule) => ({ regex: regexOf(rule), to: new TopicTemplate(rule.to) }))
+    }))
+  }
+
+  /** True if the filter of some rule matches. This runs no pattern. */
+  cover(topic: string): boolean {
+    return this.sectionOf(topic) !== undefined
+  }
+
+  /** Returns the same topic if no rule applies. The caller checks that the result is a valid name or filter. */
+  apply(topic: string, client: ClientNames): string | TopicError {
+    const section = this.sectionOf(topic)
+    if (section === undefined) return topic
+    const bytes = Buffer.from(topic)
+    const budget = new Budget()
+    try {
+      for (const { regex, to } of section.rules) {
+        const search = new RegexSearch(regex, bytes, budget)
+        if (!search.next()) continue
+        const groups = groupsOf(bytes, search.edges)
+        return groups === undefined
+          ? { error: "a group of the pattern ends within a character" }
+          : to.fill(client, groups)
+      }
+    } catch (error) {
+      if (error instanceof OutOfSteps) return { error: "the topic is too long for the pattern" }
+      throw error
+    }
+    return topic
+  }
+
+  /** The wildcards of a subscription count as ordinary levels, as in the original. */
+  private sectionOf(topic: string): Section | undefined {
+    for (const section of this.sections) if (matchesName(section.filter, topic)) return section
+    return undefined
+  }
+}
+
+/** A group that took no part in the match is empty. Returns undefined if a group is not UTF-8. */
+const groupsOf = (bytes: Buffer, edges: Int32Array): ReadonlyArray<string> | undefined => {
+  const groups: Array<string> = []
+  for (let edge = 2; edge < edges.length; edge += 2) {
+    const group = bytes.subarray(edges[edge], edges[edge + 1])
+    if (!isUtf8(group)) return undefined
+    groups.push(group.toString())
+  }
+  return groups
+}
+
+// --- the delay -------------------------------------------------------------------------------------------------------
+// Reads the prefix `$delayed/SECONDS/` of a topic.
+
+const delayedPrefix = "$delayed/"
+
+/** About 497 days. As in EMQX, this number and greater ones are a Unix time. */
+const unixTimeFrom = 42_949_670
+
+interface DelayedTopic {
+  readonly topic: string
+  /** Undefined: the topic has no prefix, and the message is published at once. */
+  readonly delayMillis: number | undefined
+}
+
+/** Removes the prefixes of the topic and adds up their delays. `now` is the time of the system clock in ms. */
+export const splitDelay = (given: DelayedTopic, now: number): DelayedTopic | TopicError => {
+  let { delayMillis, topic } = given
+  while (topic.startsWith(delayedPrefix)) {
+    const [prefix, digits] = /^\$delayed\/(\d+)\/(?!$)/.exec(topic) ?? []
+    if (prefix === undefined) return { error: "expected $delayed/SECONDS/TOPIC with a whole number of seconds" }
+    const seconds = Number(digits)
+    const millis = seconds < unixTimeFrom ? seconds * 1_000 : seconds * 1_000 - now
+    // A time that has just passed is due at once. A time long ago is a delay that is too long.
+    delayMillis = (delayMillis ?? 0) + Math.max(0, millis)
+    if (Math.max(delayMillis, -millis) > unixTimeFrom * 1_000) {
+      return { error: `expected fewer than ${unixTimeFrom} seconds, or a Unix time in seconds within 497 days` }
+    }
+    topic = topic.slice(prefix.length)
+  }
+  return { topic, delayMillis }
 }

@@ -2,13 +2,9 @@
 // can match. Pure. The Retainer owns it; other code only reads.
 // Invariant: each node has a message, or one of the nodes below it has one. `size`, `payloadBytes`, `expiring` and
 // the tallies are the sums over all messages in the tree.
-import { messageOwner } from "../ledger/messageOwner.ts"
-import { noOwner, type Owner } from "../ledger/Owner.ts"
+import { messageOwner, noOwner, type Owner } from "../ledger/Owner.ts"
 import type { Message } from "../mqtt/Message.ts"
-import { RetainedCursor } from "./RetainedCursor.ts"
-import { RetainedNode } from "./RetainedNode.ts"
 import { overheadOf, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
-import { RetainedWalk } from "./RetainedWalk.ts"
 
 export class RetainedTree {
   /** Number of messages, including expired ones that `sweep` has not removed yet. */
@@ -190,5 +186,233 @@ export class RetainedTree {
       node = child
       start = slash + 1
     }
+  }
+}
+
+/**
+ * One level of the retained topics, with its message and the levels below it. Only RetainedTree changes it. A node
+ * keeps a single child in a field, and several children in a Map. A Map is never turned back into a field, so its
+ * iterators stay valid.
+ */
+export class RetainedNode {
+  readonly level: string
+  message: Message | undefined = undefined
+  /** The ledger charges the message to this owner. */
+  owner: Owner = noOwner
+  /** When the message expires, in milliseconds since the epoch; 0 = never. */
+  expiresAt = 0
+  only: RetainedNode | undefined = undefined
+  children: Map<string, RetainedNode> | undefined = undefined
+
+  constructor(level: string) {
+    this.level = level
+  }
+
+  child(level: string): RetainedNode | undefined {
+    const children = this.children
+    if (children !== undefined) return children.get(level)
+    const only = this.only
+    return only !== undefined && only.level === level ? only : undefined
+  }
+
+  get childCount(): number {
+    return this.children?.size ?? (this.only === undefined ? 0 : 1)
+  }
+
+  /** The names of the children. */
+  levels(): Iterable<string> {
+    return this.children?.keys() ?? (this.only === undefined ? [] : [this.only.level])
+  }
+
+  /** The level must not exist yet. */
+  add(node: RetainedNode): void {
+    if (this.children !== undefined) {
+      this.children.set(node.level, node)
+    } else if (this.only === undefined) {
+      this.only = node
+    } else {
+      this.children = new Map([[this.only.level, this.only], [node.level, node]])
+      this.only = undefined
+    }
+  }
+
+  remove(node: RetainedNode): void {
+    if (this.children !== undefined) this.children.delete(node.level)
+    else this.only = undefined
+  }
+
+  get isEmpty(): boolean {
+    return this.message === undefined && this.only === undefined &&
+      (this.children === undefined || this.children.size === 0)
+  }
+}
+
+/** The part of a cursor that a session uses. */
+export type RetainedReading = Pick<RetainedCursor, "done" | "next">
+
+export const nothingRetained: RetainedReading = { done: true, next: () => undefined }
+
+/**
+ * Returns the retained messages that match a filter, one at a time, for a new subscription.
+ * Invariant: a message that stays retained while the cursor is in use is returned exactly once. A message stored after
+ * the cursor was created is never returned, because the subscription delivers it. Expired messages are not returned.
+ */
+export class RetainedCursor {
+  private readonly walk: RetainedWalk
+  private readonly newest: number
+  private readonly clock: () => number
+
+  /** Use RetainedTree.cursor to create one. */
+  constructor(root: RetainedNode, filter: string, newest: number, clock: () => number) {
+    this.walk = new RetainedWalk(root, filter)
+    this.newest = newest
+    this.clock = clock
+  }
+
+  /** True when no message is left. */
+  get done(): boolean {
+    return this.walk.done
+  }
+
+  /**
+   * Returns the next message. Undefined means that none is left (`done`), or that `maximumSteps` nodes had no message:
+   * then continue in another turn. A filter such as "+/+/x" may visit many nodes before it finds a message, about 50 ns
+   * each.
+   */
+  next(maximumSteps = Infinity): Message | undefined {
+    const walk = this.walk
+    for (let step = 0; step < maximumSteps; step++) {
+      const node = walk.step()
+      if (node === undefined) {
+        if (walk.done) return undefined
+        continue
+      }
+      const message = node.message
+      if (message === undefined || message.sequence > this.newest) continue
+      // [MQTT5-3.3.2-5]
+      if (node.expiresAt !== 0 && node.expiresAt <= this.clock()) continue
+      return message
+    }
+    return undefined
+  }
+}
+
+/** Stands in for a position in the filter. It means that all nodes below match. */
+const everything = -1
+/** For the first levels under the filter "#": all nodes below match, except "$" topics. */
+const allButDollar = -2
+const dollar = 36
+
+/**
+ * Visits the nodes of a RetainedTree that match a filter, one node a step, depth first. It never enters branches that
+ * cannot match, and needs memory for one iterator per level.
+ * Invariant: the tree may change between two steps. Nodes that exist the whole time are visited once, removed nodes are
+ * not visited, and new nodes may or may not be visited.
+ */
+class RetainedWalk {
+  /** True when no node is left. */
+  done = false
+  private readonly levels: ReadonlyArray<string>
+  /**
+   * The remaining work: single nodes, or iterators over siblings. `positions` has the position in the filter for each
+   * of them.
+   */
+  private readonly rest: Array<RetainedNode | MapIterator<RetainedNode>> = []
+  private readonly positions: Array<number> = []
+  /** The position in the filter for the first levels, if the filter begins with a wildcard. */
+  private readonly underWildcard: number
+
+  /** If `filter` is undefined, all nodes match, including "$" topics. */
+  constructor(root: RetainedNode, filter: string | undefined) {
+    this.levels = filter === undefined ? [] : filter.split("/")
+    const first = filter === undefined ? undefined : this.levels[0]
+    this.underWildcard = first === "#" ? allButDollar : first === "+" ? 1 : 0
+    if (filter === undefined) this.push(root, everything)
+    else if (this.underWildcard === 0) this.descend(root)
+    else this.pushChildren(root, this.underWildcard)
+  }
+
+  /**
+   * Returns a matching node, with or without a message. Undefined if this step found none, or none is left (`done`).
+   */
+  step(): RetainedNode | undefined {
+    const top = this.rest.length - 1
+    const entry = this.rest[top]
+    const position = this.positions[top]
+    if (entry === undefined || position === undefined) {
+      this.done = true
+      return undefined
+    }
+    if (entry instanceof RetainedNode) {
+      this.pop()
+      return this.enter(entry, position)
+    }
+    const next = entry.next()
+    if (next.done === true) {
+      this.pop()
+      return undefined
+    }
+    return this.enter(next.value, position)
+  }
+
+  /** Follows the levels before the first wildcard. Most filters match no retained topic, and their walk ends here. */
+  private descend(root: RetainedNode): void {
+    let node: RetainedNode | undefined = root
+    let position = 0
+    for (const level of this.levels) {
+      if (node === undefined || level === "+" || level === "#") break
+      node = node.child(level)
+      position++
+    }
+    if (node === undefined) this.done = true
+    else this.push(node, position)
+  }
+
+  private enter(from: RetainedNode, start: number): RetainedNode | undefined {
+    let node = from
+    let position = start
+    if (position === this.underWildcard && position !== 0) {
+      // [MQTT-4.7.2-1] A leading wildcard does not match "$" topics.
+      if (node.level.charCodeAt(0) === dollar) return undefined
+    }
+    for (;;) {
+      if (position < 0) {
+        this.pushChildren(node, everything)
+        return node
+      }
+      const level = this.levels[position]
+      if (level === undefined) return node
+      if (level === "#") { // [MQTT-4.7.1-2] matches this level and all below it
+        position = everything
+        continue
+      }
+      if (level === "+") {
+        this.pushChildren(node, position + 1)
+        return undefined
+      }
+      const child = node.child(level)
+      if (child === undefined) return undefined
+      node = child
+      position++
+    }
+  }
+
+  private pushChildren(node: RetainedNode, position: number): void {
+    if (node.children !== undefined) {
+      this.rest.push(node.children.values())
+      this.positions.push(position)
+    } else if (node.only !== undefined) {
+      this.push(node.only, position)
+    }
+  }
+
+  private push(entry: RetainedNode, position: number): void {
+    this.rest.push(entry)
+    this.positions.push(position)
+  }
+
+  private pop(): void {
+    this.rest.pop()
+    this.positions.pop()
   }
 }

@@ -4,19 +4,30 @@
 // a limit is counted and logged. A crash loses only the message that caused it.
 import type { RetainSettings } from "../config/Settings.ts"
 import { Ledger } from "../ledger/Ledger.ts"
-import { messageOwner } from "../ledger/messageOwner.ts"
-import { noOwner } from "../ledger/Owner.ts"
+import { messageOwner, noOwner } from "../ledger/Owner.ts"
 import type { Tally } from "../ledger/Tally.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { isSystemTopic } from "../mqtt/Topic.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Journal } from "../store/Journal.ts"
-import { nothingRetained, type RetainedReading } from "./RetainedCursor.ts"
-import type { RetainedReplicas } from "./RetainedReplicas.ts"
-import type { RetainedNode } from "./RetainedNode.ts"
 import { retainedMemory, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
-import { RetainedTree } from "./RetainedTree.ts"
+import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree } from "./RetainedTree.ts"
+
+/**
+ * Tells other nodes about changes of retained messages. Declared here and implemented by the cluster (floor 3). A node
+ * without a cluster has none.
+ * Invariant: the retainer reports each accepted change in the publisher's turn, before the journal records it.
+ */
+export interface RetainedReplicas {
+  /**
+   * The retainer has accepted a message. An empty payload deletes the retained message. Messages from other nodes are
+   * reported too. The cluster recognises those by object identity.
+   */
+  taken(message: Message): void
+  /** The message expired on this node. It expires on the other nodes as well. */
+  expired(topic: string): void
+}
 
 export interface RetainLimits extends RetainSettings {
   /** The part of the memory below the watermark that retained messages may take. */

@@ -1,6 +1,6 @@
 // One subscription of one session, as plain data. The session keeps it. The router makes its routes from it, and makes
 // them again after a crash.
-import type { QoS } from "../mqtt/Packet.ts"
+import type { QoS, SubscriptionRequest } from "../mqtt/Packet.ts"
 
 /** Immutable: if the client subscribes again, that makes a new object. */
 export interface Subscription {
@@ -38,3 +38,11 @@ export interface StreamBookmark {
 /** The filter that access rules and plugins check. */
 export const aclFilter = ({ filter, stream, topicFilter }: Subscription): string =>
   stream === undefined ? topicFilter : filter
+
+/** Bridges subscribe with No Local and Retain As Published, and hardly any other client does. */
+export const isForBridge = (
+  { noLocal, retainAsPublished }: Pick<SubscriptionRequest, "noLocal" | "retainAsPublished">
+): boolean => noLocal && retainAsPublished
+
+/** Returns true if the topic filter is that of a shared subscription. */
+export const isShared = (topicFilter: string): boolean => /^(\$local\/)?\$(share|queue)\//.test(topicFilter)

@@ -3,12 +3,36 @@
 // Invariant: limits and quotas are checked before the claim, because a claim ends or moves the session on another node.
 import { isOfClient } from "../config/sessionIds.ts"
 import { noOwner, type Owner, ownerOf } from "../ledger/Owner.ts"
+import type { Connect } from "../mqtt/Packet.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { Found, OpenRequest, OwnPart } from "./OpenRequest.ts"
-import { isByUser, mayTakeOver, refuseOtherUser } from "./sameUser.ts"
+import type { ClientConnection } from "./ClientConnection.ts"
 import type { Session } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
 import type { SessionUsage } from "./SessionTallies.ts"
+
+/** Says whether the connection and the session of a client id already belong to an owner. */
+export interface OwnPart {
+  readonly connections: boolean
+  readonly sessions: boolean
+}
+
+export interface Found extends OwnPart {
+  /** The peers that have not responded in time. */
+  readonly silent: ReadonlyArray<string>
+}
+
+/** A connection asks the registry for a session with this request, after its CONNECT has passed all checks. */
+export interface OpenRequest {
+  readonly _tag: "Open"
+  readonly clientId: string
+  readonly connection: ClientConnection
+  readonly connect: Connect
+  readonly expiryMillis: number
+  /** The request comes again, and has passed the limits and quotas before. */
+  readonly isAdmitted?: boolean
+  /** The owner is at its quota, so the peers were asked about this client id. */
+  readonly found?: Found
+}
 
 export type ClusterResource = "connections" | "sessions"
 
@@ -119,4 +143,28 @@ const refuse = ({ connection }: OpenRequest, reason: string): true => {
   connection.services.counters.sessions_refused_total++
   connection.post({ _tag: "Refused", reasonCode: ReasonCode.QuotaExceeded, reason })
   return true
+}
+
+// --- the user of a session -------------------------------------------------------------------------------------------
+// With `authentication.takeover = "same_user"`, only the user of a session may take it over. Plain functions of the
+// registry.
+
+export const isByUser = (connection: ClientConnection): boolean =>
+  connection.services.settings.authentication.takeover === "same_user"
+
+export const userOf = (connection: ClientConnection): string | null => connection.subject.userName ?? null
+
+/** `userName` is that of the session. Undefined: an earlier version has stored the session without it. */
+const mayTakeOver = (connection: ClientConnection, userName: string | null | undefined): boolean =>
+  !isByUser(connection) || userName === undefined || userName === userOf(connection)
+
+export const refuseOtherUser = (connection: ClientConnection): void => {
+  const { counters } = connection.services
+  counters.sessions_refused_total++
+  counters.takeovers_refused_total++
+  connection.post({
+    _tag: "Refused",
+    reasonCode: ReasonCode.ClientIdentifierNotValid,
+    reason: "another user has the session of this client id (authentication.takeover)"
+  })
 }

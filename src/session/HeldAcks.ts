@@ -2,7 +2,7 @@
 // confirm. Plain state of one Session. Invariant: acks leave in the order in which they came. While the store
 // accepts no changes, they leave as refusals.
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { Subscription } from "../router/Subscriber.ts"
+import type { Subscription } from "../router/Subscription.ts"
 import type { Journal, Waiter } from "../store/Journal.ts"
 import { AdministratorRequest, type ConnectionEvent, type Requester, type SessionCommand } from "./ClientConnection.ts"
 

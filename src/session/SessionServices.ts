@@ -7,6 +7,7 @@ import type { Settings } from "../config/Settings.ts"
 import type { Ledger } from "../ledger/Ledger.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
+import type { SubscriptionRequest } from "../mqtt/Packet.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Timed, TimerWheel } from "../otp/TimerWheel.ts"
@@ -17,10 +18,9 @@ import type { Journal } from "../store/Journal.ts"
 import type { StoreReads } from "../store/StoreReads.ts"
 import type { Streams } from "../stream/Streams.ts"
 import type { Groups } from "./groups/Groups.ts"
+import type { Reconciler } from "./move/RemoteSessions.ts"
 import type { QueuedMemory } from "./outgoing/QueuedMemory.ts"
 import type { DropCounts, ZoneDrops } from "./outgoing/ZoneDrops.ts"
-import type { SubscribingHook } from "./access/SubscribingHook.ts"
-import type { Reconciler } from "./move/Reconciler.ts"
 import type { PendingEnds } from "./PendingEnds.ts"
 import type { NodeLimits, SessionTallies } from "./SessionTallies.ts"
 
@@ -62,3 +62,10 @@ export interface SessionServices {
   /** The part of `zoneDrops` for this zone. Undefined in a zone of clients. */
   readonly drops: DropCounts | undefined
 }
+
+/** Asks the plugins about subscriptions. `done` gets the positions of those that are refused, now or later. */
+export type SubscribingHook = (
+  client: Subject,
+  subscriptions: ReadonlyArray<Pick<SubscriptionRequest, "denied" | "qos" | "topicFilter">>,
+  done: (refused: ReadonlySet<number>) => void
+) => void

@@ -3,11 +3,10 @@
 // costs one comparison. Plain functions. Invariant: within the broker every topic is complete; the prefix is removed
 // only on the way to the client.
 import type { Settings } from "../config/Settings.ts"
-import type { Message } from "../mqtt/Message.ts"
+import { type Message, renamedMessage } from "../mqtt/Message.ts"
 import type { Connect, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter } from "../mqtt/Topic.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
-import { renamedMessage } from "../publish/renamedMessage.ts"
 import type { Translation } from "./Translation.ts"
 
 /**

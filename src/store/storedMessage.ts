@@ -2,12 +2,10 @@
 // replaces a topic alias, because an alias ends with its connection. A bridge mark is written into the properties.
 // Plain functions.
 import { Buffer } from "node:buffer"
-import { messageOwner, originWithOwner } from "../ledger/messageOwner.ts"
-import { noOwner, parseOwner } from "../ledger/Owner.ts"
+import { messageOwner, noOwner, originWithOwner, parseOwner } from "../ledger/Owner.ts"
 import { headerLength } from "../mqtt/FrameReader.ts"
 import { markApart } from "../mqtt/markApart.ts"
-import { Message } from "../mqtt/Message.ts"
-import type { Origin } from "../mqtt/Origin.ts"
+import { Message, type Origin } from "../mqtt/Message.ts"
 import { outgoingSize, type PublishHop, Shape, writeOutgoing } from "../mqtt/publishLayout.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import { errorMessage } from "../std/errors.ts"

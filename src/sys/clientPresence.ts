@@ -3,6 +3,7 @@
 // connection only queues a task, so a defect here does not affect the connection. Invariant: without a subscription
 // or a plugin for `$SYS` this does nothing.
 import { Buffer } from "node:buffer"
+import type { Presence, PresentClient, PresentTerms } from "../connection/ConnectionServices.ts"
 import { Message } from "../mqtt/Message.ts"
 import type { QoS } from "../mqtt/Packet.ts"
 import { levelsOf, validateTopicName } from "../mqtt/Topic.ts"
@@ -11,7 +12,6 @@ import type { Scheduler } from "../otp/Scheduler.ts"
 import { PublishQueue, type PublishQueueParts } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
 import type { Router } from "../router/Router.ts"
-import type { Presence, PresentClient, PresentTerms } from "../session/Presence.ts"
 
 export interface ClientPresenceOptions extends PublishQueueParts {
   readonly router: Router

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer"
 import { matches, validateTopicFilter } from "../mqtt/Topic.ts"
 import { isWithin, networkOf, type Networks } from "../platform/network.ts"
-import type { FollowedClient } from "../session/PacketFollower.ts"
+import type { FollowedClient } from "../session/outgoing/Outlet.ts"
 
 export const traceSubjects = ["client", "topic", "address"] as const
 export type TraceSubject = typeof traceSubjects[number]

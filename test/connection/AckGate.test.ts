@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { AckGate, type WaitingAck } from "../../src/connection/publish/AckGate.ts"
 import { PacketType } from "../../src/mqtt/Packet.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
-import { Forward } from "../../src/router/Forward.ts"
+import { Forward } from "../../src/router/RemoteRoutes.ts"
 import { FakeJournal } from "../publish/fakes.ts"
 
 const { Puback, Pubcomp, Pubrec } = PacketType

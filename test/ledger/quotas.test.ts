@@ -1,7 +1,7 @@
 // Quotas and the node's limits for connections, sessions, subscriptions and messages, on one node.
 import { describe, expect, it, onTestFinished } from "vitest"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { OwnerRates } from "../../src/connection/publish/OwnerRates.ts"
+import { OwnerRates } from "../../src/connection/publish/PublishRate.ts"
 import { Ledger } from "../../src/ledger/Ledger.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { until } from "../cluster/BrokerCluster.ts"

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { connectVersion } from "../../src/mqtt/decodeConnect.ts"
+import { connectVersion } from "../../src/mqtt/decodeControl.ts"
 import { type Connect, noMaximumPacketSize, type ProtocolVersion } from "../../src/mqtt/Packet.ts"
 import { bytes, frame, properties } from "../support/bytes.ts"
 import { decodePacket, readerOf, refuses, versions } from "./codec.ts"

@@ -1,7 +1,12 @@
 // Children for the supervisor tests: each writes down when a life of it begins and ends, and can be told to end.
 import { Deferred, Effect, type Scope } from "effect"
-import type { ChildSpec, CrashReport, Restart } from "../../src/otp/ChildSpec.ts"
-import { Supervisor, type SupervisorOptions } from "../../src/otp/Supervisor.ts"
+import {
+  type ChildSpec,
+  type CrashReport,
+  type Restart,
+  Supervisor,
+  type SupervisorOptions
+} from "../../src/otp/Supervisor.ts"
 
 export class Journal {
   entries: Array<string> = []

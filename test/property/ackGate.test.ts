@@ -2,7 +2,7 @@
 import { describe, it } from "@effect/vitest"
 import { AckGate } from "../../src/connection/publish/AckGate.ts"
 import { PacketType } from "../../src/mqtt/Packet.ts"
-import { Forward } from "../../src/router/Forward.ts"
+import { Forward } from "../../src/router/RemoteRoutes.ts"
 import { Random } from "../mqtt/generators.ts"
 import { FakeJournal } from "../publish/fakes.ts"
 import { assert } from "../support/quickAssert.ts"

@@ -3,9 +3,8 @@ import { assert, describe, it } from "@effect/vitest"
 import { Message } from "../../src/mqtt/Message.ts"
 import { ReasonCode } from "../../src/mqtt/ReasonCode.ts"
 import type { Task } from "../../src/otp/Scheduler.ts"
-import { type Acknowledgement, publishAcknowledged } from "../../src/publish/publishAcknowledged.ts"
-import { PublishQueue } from "../../src/publish/PublishQueue.ts"
-import { Forward } from "../../src/router/Forward.ts"
+import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../src/publish/PublishQueue.ts"
+import { Forward } from "../../src/router/RemoteRoutes.ts"
 import { fakePublish, sourceOf } from "./fakes.ts"
 
 const setUp = (forward: Forward | null = null) => {

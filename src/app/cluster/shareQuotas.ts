@@ -7,7 +7,7 @@ import { shownId } from "../../config/sessionIds.ts"
 import type { Owner } from "../../ledger/Owner.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { readJson } from "../../platform/json/readJson.ts"
-import type { Found, OwnPart } from "../../session/OpenRequest.ts"
+import type { Found, OwnPart } from "../../session/Admission.ts"
 import type { Core } from "../startCore.ts"
 
 const lookupMillis = 2_000

@@ -3,8 +3,7 @@
 // Invariant: the time of a commit minus the stored `behind` is the broker's time. Both change in the same commit.
 import { Context, Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { isCalendarSet } from "../../otp/calendar.ts"
-import { sameMillis, type SteadyClock } from "../../otp/SteadyClock.ts"
+import { isCalendarSet, sameMillis, type SteadyClock } from "../../otp/SteadyClock.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Changes, Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import { beatMillis, type Journal } from "../../store/Journal.ts"

@@ -8,7 +8,7 @@ import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { covers } from "../../mqtt/topicRelations.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
-import { Births } from "../../publish/sparkplug/Births.ts"
+import { Births } from "../../publish/Births.ts"
 import type { Warn } from "./printError.ts"
 
 const birthsMemory = 256 * 1024 * 1024

@@ -3,8 +3,7 @@
 // publishing, so nothing changes its order; a message leaves the disk only when the peer has it, or when it is dropped
 // and counted.
 import type { Message } from "../../mqtt/Message.ts"
-import { Forward } from "../../router/Forward.ts"
-import { RouteLevel } from "../../router/RemoteRoutes.ts"
+import { Forward, RouteLevel } from "../../router/RemoteRoutes.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { BodyWriter } from "../BodyWriter.ts"

@@ -1,7 +1,7 @@
 // How far the stream of one peer has arrived here, and up to which position this node may acknowledge it. Plain state
 // of the Forwarder. Invariants: each message is taken once; it is acknowledged only after the batch with its deliveries
 // and its position is committed. While the store stalls, runs that need no commit are acknowledged one by one.
-import type { Forward } from "../../router/Forward.ts"
+import type { Forward } from "../../router/RemoteRoutes.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { isAfter, nowhere, type Position } from "./Entry.ts"

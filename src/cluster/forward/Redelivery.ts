@@ -5,8 +5,7 @@
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import { Forward } from "../../router/Forward.ts"
-import { type MessageId, RouteLevel } from "../../router/RemoteRoutes.ts"
+import { Forward, type MessageId, RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { Bus, BusPart, Peer } from "../Bus.ts"
 import {

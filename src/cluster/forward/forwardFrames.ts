@@ -3,11 +3,9 @@
 // Invariant: a message arrives with the bytes of the PUBLISH that its client has sent. Between nodes, a bridge mark
 // (mqtt/bridgeMark.ts) travels in the properties.
 import { Buffer } from "node:buffer"
-import { originWithOwner } from "../../ledger/messageOwner.ts"
-import { noOwner } from "../../ledger/Owner.ts"
+import { noOwner, originWithOwner } from "../../ledger/Owner.ts"
 import { markApart } from "../../mqtt/markApart.ts"
-import { Message } from "../../mqtt/Message.ts"
-import type { Origin } from "../../mqtt/Origin.ts"
+import { Message, type Origin } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { BodyReader } from "../BodyReader.ts"

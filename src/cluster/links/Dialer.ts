@@ -2,8 +2,8 @@
 // except for `dial`, which its owner provides.
 // Invariant: each target has at most one attempt at a time, and none while its link is up. Two attempts are never
 // closer together than the back-off.
-import { backoffDelay } from "../../otp/RestartLimit.ts"
 import type { NodeAddress } from "../../config/sections/cluster.ts"
+import { backoffDelay } from "../../otp/Supervisor.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 
 export interface Target {

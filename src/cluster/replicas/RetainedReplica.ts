@@ -3,7 +3,7 @@
 // Invariant: a change from another node does not count as a change of this one.
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import type { RetainedReplicas } from "../../retain/RetainedReplicas.ts"
+import type { RetainedReplicas } from "../../retain/Retainer.ts"
 import { contentOf, messageOf, publisherWithOwner } from "../../store/storedMessage.ts"
 import { FrameKind, reconciles } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"

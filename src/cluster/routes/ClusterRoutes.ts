@@ -6,11 +6,15 @@
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import type { Forward } from "../../router/Forward.ts"
-import { hasDurableSubscriber } from "../../router/hasDurableSubscriber.ts"
-import type { Matches } from "../../router/Matches.ts"
+import { hasDurableSubscriber, type Matches } from "../../router/Matches.ts"
 import { noQueues, type Queues } from "../../router/Queues.ts"
-import { type ForwardResult, type MessageId, type RemoteRoutes, RouteLevel } from "../../router/RemoteRoutes.ts"
+import {
+  type Forward,
+  type ForwardResult,
+  type MessageId,
+  type RemoteRoutes,
+  RouteLevel
+} from "../../router/RemoteRoutes.ts"
 import type { Subscriber } from "../../router/Route.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import { setMessageId } from "../../store/messageId.ts"

@@ -4,8 +4,14 @@
 // Invariant: a queue sends no more than it was granted, unless its node leaves. A node of an earlier release grants
 // nothing, so it gets a few messages each second.
 import { Message } from "../../mqtt/Message.ts"
-import { type MemberCounts, noMembers, type OtherMembers, type Taker } from "../../router/GroupElsewhere.ts"
-import type { Offer, Queues } from "../../router/Queues.ts"
+import {
+  type MemberCounts,
+  noMembers,
+  type Offer,
+  type OtherMembers,
+  type Queues,
+  type Taker
+} from "../../router/Queues.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"

@@ -55,7 +55,7 @@ export interface OwnerOrder {
   readonly clientId: string
   readonly token: number
   readonly wanted: Wanted
-  /** The user who must own the session (session/userDigest.ts). Null: any user. */
+  /** The user who must own the session (session/move/WaitingConnects.ts). Null: any user. */
   readonly mark: string | null
 }
 

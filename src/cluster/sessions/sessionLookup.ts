@@ -1,7 +1,7 @@
 // Asks a peer whose session it has for a client id. A CONNECT that may be refused does this before its claim.
 // Invariant: a lookup changes nothing on either node.
 import { type Owner, parseOwner } from "../../ledger/Owner.ts"
-import type { OwnPart } from "../../session/OpenRequest.ts"
+import type { OwnPart } from "../../session/Admission.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
@@ -10,7 +10,7 @@ import { requestKind } from "../requests/RequestKind.ts"
 interface Lookup {
   readonly clientId: string
   readonly owner?: Owner
-  /** Names a user (session/userDigest.ts). */
+  /** Names a user (session/move/WaitingConnects.ts). */
   readonly mark?: string
 }
 

@@ -11,10 +11,9 @@ import { checkedUserName, type Credentials } from "../../access/authentication/A
 import type { Subject } from "../../access/rules/Rule.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
 import type { Auth, Connect } from "../../mqtt/Packet.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
-import type { Refusal } from "../Refusal.ts"
 import { EnhancedAuth, type EnhancedStep } from "./EnhancedAuth.ts"
 
 /** The connection that has sent the CONNECT. */

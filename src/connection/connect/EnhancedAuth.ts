@@ -10,9 +10,8 @@ import type { ScramExchange } from "../../access/scram/ScramExchange.ts"
 import { encodeAuth } from "../../mqtt/encodeControl.ts"
 import type { Auth, Connect, ControlPacket } from "../../mqtt/Packet.ts"
 import { ProtocolError, protocolError } from "../../mqtt/ProtocolError.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
-import type { Refusal } from "../Refusal.ts"
 
 /** The client gets this AUTH packet, and has to respond to it unless the exchange is over. */
 export interface AuthToSend {

@@ -1,18 +1,27 @@
 // Every CONNECT passes these checks, from top to bottom. A check returns the refusal that the client gets, or nothing.
 // It may also store results in the attempt, for later checks and for the session. The decoder has refused wrong
-// protocol names, levels and flags before (mqtt/decodeConnect.ts).
+// protocol names, levels and flags before (mqtt/decodeControl.ts).
 import { randomUUID } from "node:crypto"
 import type { Awaited } from "../../access/authentication/Authentication.ts"
 import { checkedUserName } from "../../access/authentication/Authenticator.ts"
+import type { Subject } from "../../access/rules/Rule.ts"
+import { ownBridgeAdvice } from "../../config/bridgeWarnings.ts"
 import { isReservedClientId } from "../../config/sessionIds.ts"
+import { markName } from "../../mqtt/bridgeMark.ts"
 import { controlCharacter, hasControl, haveControl } from "../../mqtt/controlCharacters.ts"
-import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import { PacketType } from "../../mqtt/Packet.ts"
+import { ProtocolError } from "../../mqtt/ProtocolError.ts"
+import { ReasonCode, reasonName, type Refusal } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels } from "../../mqtt/Topic.ts"
-import { mountedConnect, mountpointFor } from "../../session/mountpoint.ts"
-import type { Refusal } from "../Refusal.ts"
-import { acceptance, fittingConnack } from "../responses.ts"
-import { expiryOfInterval } from "../sessionExpiry.ts"
-import { checkOwnBridge } from "./checkOwnBridge.ts"
+import type { ClientConnection } from "../../session/ClientConnection.ts"
+import { mountedConnect, mountpointFor, MountTranslation } from "../../session/mountpoint.ts"
+import { OutgoingAliases } from "../../session/outgoing/OutgoingAliases.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import type { Translation } from "../../session/Translation.ts"
+import { connectionLog } from "../connectionLog.ts"
+import type { ConnectionServices } from "../ConnectionServices.ts"
+import { Phase } from "../Phase.ts"
+import { acceptance, expiryOfInterval, fittingConnack } from "../responses.ts"
 import type { ConnectAttempt } from "./ConnectAttempt.ts"
 import type { AuthToSend } from "./EnhancedAuth.ts"
 
@@ -262,4 +271,103 @@ const roomForAnyConnack = 128 * 1024
 
 function refuse(reasonCode: number, reason: string): Refusal {
   return { reasonCode, reason }
+}
+
+/**
+ * Refuses a bridge of this broker or cluster that has connected to it with MQTT 5. Each of its messages would carry the
+ * mark of this broker and be dropped, while the bridge looked connected. A client that only claims to be such a bridge
+ * is refused too, and gains nothing.
+ */
+function checkOwnBridge({ connect, connection }: ConnectAttempt): CheckResult {
+  const claimed = connect.userProperties.find(([name]) => name === markName)?.[1]
+  if (claimed === undefined || !connection.services.router.marks.isOwnName(claimed)) return undefined
+  const reason = `the bridge has reached its own broker or cluster, and ${ownBridgeAdvice}`
+  return { reasonCode: ReasonCode.UseAnotherServer, reason }
+}
+
+// --- from the checks to the session ----------------------------------------------------------------------------------
+// Leads a client from its CONNECT to the request for its session. It runs the checks, and sends AUTH packets if the
+// client has to prove its identity. The connection calls this with the CONNECT, and again when a result is there.
+// Invariant: the session is requested once, and only after all checks have passed.
+
+/** The connection of the client. It holds these fields itself, because its session reads them for each message. */
+export interface ConnectingClient extends ClientConnection {
+  readonly services: ConnectionServices
+  readonly clientId: string
+  phase: Phase
+  subject: Subject
+  mountpoint: string
+  translation: Translation | undefined
+  receiveMaximum: number
+  aliases: OutgoingAliases | undefined
+  refuse(refusal: Refusal): void
+  sendAuth(bytes: Uint8Array): void
+}
+
+/** Runs the checks until one refuses the client, one has to wait, or all have passed. */
+export const goOnConnecting = (
+  connection: ConnectingClient,
+  attempt: ConnectAttempt,
+  sessions: Pick<Sessions, "request">
+): void => {
+  const result = checkConnect(attempt)
+  if (result === undefined) return requestSession(connection, attempt, sessions)
+  if ("reasonCode" in result) return connection.refuse(result)
+  if (result._tag === "Awaited") {
+    // The exchange of AUTH packets is over if a plugin is asked.
+    connection.phase = Phase.Opening
+    return
+  }
+  connection.phase = Phase.Authenticating
+  connection.sendAuth(result.bytes)
+}
+
+const requestSession = (
+  connection: ConnectingClient,
+  attempt: ConnectAttempt,
+  sessions: Pick<Sessions, "request">
+): void => {
+  const { connect, expiryMillis, mountpoint, names, subject } = attempt
+  const { services } = connection
+  connection.phase = Phase.Opening
+  connection.mountpoint = mountpoint
+  if (mountpoint !== "") connection.translation = new MountTranslation(mountpoint, services.topics)
+  connection.subject = subject
+  connection.receiveMaximum = connect.receiveMaximum
+  connection.aliases = OutgoingAliases.within(connect.topicAliasMaximum, services.settings.connection)
+  connectionLog.authenticated(connection, names.userName)
+  attempt.names = subject
+  if (sessions.request({ _tag: "Open", clientId: connection.sessionId, connection, connect, expiryMillis })) return
+  connection.refuse({ reasonCode: ReasonCode.ServerBusy, reason: "the registry of sessions is overloaded" })
+}
+
+/**
+ * Closes a connection whose first byte cannot begin a CONNECT. Otherwise an HTTP request, a TLS handshake or a port
+ * scanner would keep its slot until connection.connect_timeout. Throws ProtocolError [MQTT-3.1.0-1] [MQTT5-3.1.0-1].
+ */
+export const validateFirstByte = (chunk: Buffer): void => {
+  const first = chunk[0]
+  if (first === connectHeader || first === undefined) return
+  const spoken = otherProtocol(chunk)
+  // The decoder validates the flags of a CONNECT, as it does for every packet [MQTT-2.2.2-2]. The first byte of a TLS
+  // record also has the packet type CONNECT, but its flags are invalid for a CONNECT.
+  if (first >> 4 === PacketType.Connect && spoken === undefined) return
+  const what = spoken === undefined
+    ? "the first packet is not a CONNECT"
+    : `the first packet is not a CONNECT: ${spoken}`
+  throw new ProtocolError(ReasonCode.ProtocolError, "MQTT-3.1.0-1", what)
+}
+
+const connectHeader = PacketType.Connect << 4
+const httpRequest = /^(?:GET|POST|HEAD|PUT|OPTIONS) /
+
+/** Names the two protocols whose clients most often use the wrong port, as a hint in the operator's log. */
+const otherProtocol = (chunk: Buffer): string | undefined => {
+  if (chunk[0] === 0x16 && (chunk[1] === undefined || chunk[1] === 3)) {
+    return "a TLS handshake; this listener has no TLS, so use one of type tls or wss"
+  }
+  if (httpRequest.test(chunk.toString("latin1", 0, 8))) {
+    return "an HTTP request; WebSocket needs a listener of type ws or wss"
+  }
+  return undefined
 }

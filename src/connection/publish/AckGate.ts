@@ -4,7 +4,7 @@
 // batch is committed.
 import type { Recorded } from "../../mqtt/Message.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
-import type { Forward } from "../../router/Forward.ts"
+import type { Forward } from "../../router/RemoteRoutes.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 
 /** PUBACK, PUBREC or PUBCOMP. */

@@ -2,11 +2,11 @@
 // Invariant: responses are taken in their order, and a value keeps the names that it was first read with.
 import { useMemo, useState } from "preact/hooks"
 import type { KnownBirth, TopicValue, TopicValues } from "../../manage/topicTree/api.ts"
-import { bodyDamaged, bodyTooLarge, type CompressedBody, compressedBody } from "../../mqtt/sparkplug/compressedBody.ts"
 import { decodeSparkplug, valuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufError } from "../../mqtt/sparkplug/readProtobuf.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
+import { bodyDamaged, bodyTooLarge, type CompressedBody, compressedBody } from "../../mqtt/sparkplug/wirePayload.ts"
 import { type Content, contentOf, fromBase64, jsonText } from "../format/payload.ts"
 import { ask, messageOf, request, withQuery } from "../state/api.ts"
 import { type Fetched, useResponses } from "../state/live.ts"

@@ -5,9 +5,9 @@
 // is sent. A message of a shared group that the reader does not get goes back to the group.
 import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { RetainedReading } from "../../retain/RetainedCursor.ts"
-import type { Route } from "../../router/Route.ts"
-import type { Subscriber, Subscription } from "../../router/Subscriber.ts"
+import type { RetainedReading } from "../../retain/RetainedTree.ts"
+import type { Route, Subscriber } from "../../router/Route.ts"
+import type { Subscription } from "../../router/Subscription.ts"
 import type { Groups } from "../../session/groups/Groups.ts"
 import {
   costOf,

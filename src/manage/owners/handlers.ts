@@ -1,8 +1,9 @@
 // Finds the largest owners of this node, in slices. It reads the sessions themselves, because the ledger has their owners
 // only under a quota or at a limit.
 import type { Owner } from "../../ledger/Owner.ts"
+import { Tally } from "../../ledger/Tally.ts"
 import type { Work } from "../../otp/inSlices.ts"
-import { memoryByOwner } from "../../session/outgoing/memoryByOwner.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
 import { sessionResources } from "../../session/SessionTallies.ts"
 import { withinLimit } from "../pages.ts"
 import type { Handlers } from "../server/Handlers.ts"
@@ -57,4 +58,19 @@ function* eachAmount(
       yield costOfEntry
     }
   }
+}
+
+/** Lists how many bytes of memory the messages of each owner take, for the management API. It visits each message. */
+export const memoryByOwner = (
+  { memory, streams }: Pick<SessionServices, "memory" | "streams">
+): ReadonlyMap<Owner, number> => {
+  const tally = new Tally()
+  for (const holder of memory.holders) {
+    const usage = holder.measure()
+    if (usage !== null) tally.add(holder.owner, Math.round(usage.spillable + usage.droppable + usage.pinned))
+  }
+  for (const { owner, unreadBytes } of memory.senders()) tally.add(owner, unreadBytes)
+  for (const { bytes, owner } of memory.unfinished.claims()) tally.add(owner, bytes)
+  for (const [owner, bytes] of streams.sources.heldBytes.byOwner) tally.add(owner, bytes)
+  return tally.byOwner
 }

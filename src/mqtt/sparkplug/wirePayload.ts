@@ -1,6 +1,14 @@
 // The payload of Sparkplug B as it is on the wire, with the field names of the specification's schema.
 // decodeSparkplug.ts gives its values their types.
-import { type Fields, type Float, type Integer, ProtobufError, readProtobuf, type ValueCount } from "./readProtobuf.ts"
+import {
+  type Fields,
+  type Float,
+  type Integer,
+  orError,
+  ProtobufError,
+  readProtobuf,
+  ValueCount
+} from "./readProtobuf.ts"
 
 /** A value has one of these fields. A signed integer stands in an unsigned field. */
 export type WireValue = {
@@ -157,3 +165,37 @@ const birth: Fields = { ...members, 4: ["uuid", "string"] }
 /** Reads only the names, aliases and types of the metrics. Throws ProtobufError. */
 export const readWireNames = (bytes: Uint8Array, values: ValueCount): ReadonlyArray<WireMetric> =>
   uncompressed(readProtobuf(bytes, birth, values)).metrics
+
+// --- compression -----------------------------------------------------------------------------------------------------
+// Recognises a compressed payload of Sparkplug B. Its `body` has the real payload, and its one metric names the
+// algorithm. The broker and the page each unpack the body with the means of their runtime, and then decode the result.
+
+export interface CompressedBody {
+  readonly body: Uint8Array
+  readonly format: "gzip" | "deflate"
+  /** The limit of the unpacked payload. It grows with the body, so that a few bytes cannot cause much work. */
+  readonly maxBytes: number
+}
+
+/** A payload with more values is no envelope, so the search ends early. */
+const mostValues = 32
+const unpackedBytes = { least: 256 * 1024, factor: 100, most: 4 * 1024 * 1024 }
+
+/** Returns undefined for all other payloads. */
+export const compressedBody = (payload: Uint8Array): CompressedBody | ProtobufError | undefined => {
+  const envelope = orError(() => readWireEnvelope(payload, new ValueCount(mostValues)))
+  if (envelope instanceof ProtobufError || envelope.uuid !== compressedUuid) return undefined
+  const { body = new Uint8Array(), metrics } = envelope
+  const algorithm = metrics.find(({ name }) => name === "algorithm")?.string_value ?? "deflate"
+  const format = typeof algorithm === "string" && algorithm.toLowerCase()
+  if (format !== "gzip" && format !== "deflate") {
+    return new ProtobufError("it is compressed, but not with GZIP or DEFLATE")
+  }
+  const { factor, least, most } = unpackedBytes
+  return { body, format, maxBytes: Math.min(most, Math.max(least, factor * body.length)) }
+}
+
+export const bodyTooLarge = ({ maxBytes }: CompressedBody): ProtobufError =>
+  new ProtobufError(`it decompresses to more than ${maxBytes} bytes`, true)
+
+export const bodyDamaged = (): ProtobufError => new ProtobufError("its compressed body is damaged")

@@ -1,7 +1,6 @@
 // One message that waits for its time, and its record in the store. The record also carries it to another node.
 import { shownId } from "../../config/sessionIds.ts"
-import { messageOwner } from "../../ledger/messageOwner.ts"
-import type { Owner } from "../../ledger/Owner.ts"
+import { messageOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"

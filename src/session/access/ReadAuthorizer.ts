@@ -4,7 +4,8 @@
 // as the connection lasts. Other sessions have no authorizer. Invariant: a message is delivered if the client may
 // subscribe to exactly its topic, or if the access rules allow the whole filter of a matching subscription.
 import type { Authorization } from "../../access/rules/Authorization.ts"
-import type { Permissions } from "../../access/rules/Permissions.ts"
+import { Permissions } from "../../access/rules/Permissions.ts"
+import type { Subject } from "../../access/rules/Rule.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
@@ -138,3 +139,28 @@ export class ReadAuthorizer {
     return this.permissions.delivers(own, unmountedFilter(this.connection.mountpoint, topic) ?? "", qos)
   }
 }
+
+const permissionsByConnection = new WeakMap<ClientConnection, Permissions>()
+
+/** Returns the permissions of the connection's client. All checks of its session share one object. */
+export const awaitedPermissions = (connection: ClientConnection): Permissions => {
+  const { services: { rules }, subject } = connection
+  // The first read of `asking` creates the object, which most connections never need.
+  if (rules.authorization.awaits) return connection.asking.permissions
+  const permissions = permissionsByConnection.get(connection) ?? new Permissions(rules, subject, 0)
+  permissionsByConnection.set(connection, permissions)
+  return permissions
+}
+
+/** The client of a session as the access rules know it, with the mount point of its topics. */
+export interface ClientIdentity {
+  readonly subject: Subject
+  readonly mountpoint: string
+}
+
+/** Returns true if the access rules cannot distinguish the two clients. */
+export const isSameClient = (a: ClientIdentity, b: ClientIdentity): boolean =>
+  a.mountpoint === b.mountpoint && a.subject.clientId === b.subject.clientId &&
+  a.subject.userName === b.subject.userName && a.subject.address === b.subject.address &&
+  a.subject.listener === b.subject.listener && a.subject.certificateName === b.subject.certificateName &&
+  a.subject.superuser === b.subject.superuser && a.subject.rules === b.subject.rules

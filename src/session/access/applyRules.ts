@@ -1,20 +1,22 @@
 // Applies the access rules to a session that exists already: when a client resumes it, and when the rules change while
 // a client is connected. The session calls this in its turn. Invariant: a subscription that is denied to the client is
 // removed, and its waiting messages are checked before they are sent.
+import { awaited } from "../../access/rules/AskedRules.ts"
+import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
+import type { Decision } from "../../access/rules/Rule.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { Subscriber } from "../../router/Subscriber.ts"
+import type { Subscriber } from "../../router/Route.ts"
+import { aclFilter, type Subscription } from "../../router/Subscription.ts"
 import type { ClientConnection, SessionCommand } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
 import type { Inbox } from "../Inbox.ts"
+import { unmountedFilter } from "../mountpoint.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { removeSubscriptions } from "../subscriptions/subscriptionRequests.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
-import { type ClientIdentity, isSameClient } from "./ClientIdentity.ts"
-import { awaitedPermissions, deniedSubscriptions } from "./deniedSubscriptions.ts"
-import { ReadAuthorizer } from "./ReadAuthorizer.ts"
-import { refusedByPlugins } from "./refusedByPlugins.ts"
+import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "./ReadAuthorizer.ts"
 
 /** The session, as the access rules see it. */
 export interface CheckedSession extends Subscriber {
@@ -101,4 +103,116 @@ export const applyChangedRules = (
   applyRules(session, client, denied, asked)
   if (denied.length === 0 || whenRevoked === "unsubscribe") return
   client.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: "a subscription is denied now" })
+}
+
+// --- denied subscriptions --------------------------------------------------------------------------------------------
+// Finds the subscriptions of a session that the access rules deny to its client now. The session calls this in its turn
+// when a client resumes it, and when the access rules have changed while a client is connected. It then removes the
+// subscriptions.
+// Invariant: if the access rules give no result about a subscription, a resuming client loses it.
+
+/** A client must not reach clients of another listener through a session that began there. */
+const outside: Decision = { allowed: false, file: undefined, line: 0, by: "the mount point of the listener" }
+
+/** The reason for the check, for the log. */
+type Occasion = "the session was resumed" | "the rules have changed"
+
+/** Undefined: the subscription stays. */
+type Denied = readonly [topicFilter: string, decision: Decision] | undefined
+
+/** The key is the connection, because a session has two connections while it is being resumed. */
+const checks = new LongCheck<ClientConnection, Subscription, Denied>()
+
+/**
+ * Returns undefined if the check is not finished. Then `goOn` is called when it is time to call this again. If a rule
+ * source does not respond, a resuming client loses the subscription, but a connected client keeps it. Otherwise a
+ * reload during an outage of the service would remove the subscriptions of all clients.
+ */
+export const deniedSubscriptions = (
+  connection: ClientConnection,
+  subscriptions: Subscriptions | null,
+  permissions: Permissions,
+  why: Occasion,
+  goOn: () => void
+): ReadonlyArray<string> | undefined => {
+  if (subscriptions === null) return []
+  const { services, subject } = connection
+  const { authorization } = services.rules
+  const authorize = (subscription: Subscription) => reauthorize(connection, subscription, permissions, why)
+  const denied = checks.goOn(connection, authorization, () => [...subscriptions.values()], authorize)
+    ?.filter((one) => one !== undefined)
+  if (denied === undefined) {
+    goOn()
+    return undefined
+  }
+  if (authorization.awaits && denied.some(([, decision]) => decision === awaited)) {
+    services.counters.rule_answers_awaited_total++
+    permissions.fetch(goOn)
+    return undefined
+  }
+  if (authorization.awaits) permissions.settle()
+  return denied.map(([topicFilter, { by }]) => {
+    services.counters.subscriptions_denied_total++
+    services.log.warning("subscription removed: denied now", {
+      client_id: subject.clientId,
+      user_name: subject.userName,
+      topic_filter: topicFilter,
+      by,
+      why
+    })
+    const topic = unmountedFilter(connection.mountpoint, topicFilter) ?? topicFilter
+    services.log.history.record(connection.sessionId, { event: "subscription_denied", topic, by, reason: why })
+    return topicFilter
+  })
+}
+
+const reauthorize = (
+  { mountpoint }: ClientConnection,
+  subscription: Subscription,
+  permissions: Permissions,
+  why: Occasion
+): Denied => {
+  const filter = unmountedFilter(mountpoint, aclFilter(subscription))
+  const decision = filter === undefined ? outside : permissions.subscribe(filter, subscription.qos)
+  const stays = decision.allowed || (why === "the rules have changed" && decision.sourceFailed === true)
+  return stays ? undefined : [subscription.topicFilter, decision]
+}
+
+// --- plugins ---------------------------------------------------------------------------------------------------------
+// Asks `onSubscribe` of the plugins about the subscriptions of a session that another client resumes. Otherwise a
+// client could read what a plugin refuses it, by taking the client id of somebody who may read it.
+// Invariant: the plugins get a few filters at a time, so a large session does not hold up other clients.
+
+const filtersAtOnce = 128
+const none: ReadonlyArray<string> = []
+
+interface PluginCheck {
+  readonly left: Iterator<Subscription>
+  readonly refused: Array<string>
+}
+
+const pluginChecks = new WeakMap<ClientConnection, PluginCheck>()
+
+/** Returns the refused filters, or undefined if results are missing. Then `goOn` says when to call this again. */
+const refusedByPlugins = (
+  { checkedFor, subscriptions }: CheckedSession,
+  connection: ClientConnection,
+  goOn: () => void
+): ReadonlyArray<string> | undefined => {
+  if (subscriptions === null || (checkedFor !== null && isSameClient(checkedFor, connection))) return none
+  const { subscribing } = connection.services.clientHooks
+  if (subscribing === null) return none
+  const check = pluginChecks.get(connection) ?? { left: subscriptions.values()[Symbol.iterator](), refused: [] }
+  pluginChecks.set(connection, check)
+  const asked: Array<Subscription> = []
+  for (let next = check.left.next(); next.done !== true; next = check.left.next()) {
+    if (asked.push(next.value) === filtersAtOnce) break
+  }
+  if (asked.length === 0) return check.refused
+  const requests = asked.map((one) => ({ qos: one.qos, topicFilter: aclFilter(one) }))
+  subscribing(connection.subject, requests, (refused) => {
+    check.refused.push(...asked.filter((_, index) => refused.has(index)).map(({ topicFilter }) => topicFilter))
+    goOn()
+  })
+  return undefined
 }

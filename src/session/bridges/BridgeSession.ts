@@ -1,7 +1,7 @@
 // The session of one connection of a bridge. Its client is the remote broker. It takes only the messages that its
 // bridge gives to this connection (BridgeSpread.ts).
 import type { Message } from "../../mqtt/Message.ts"
-import type { RetainedReading } from "../../retain/RetainedCursor.ts"
+import type { RetainedReading } from "../../retain/RetainedTree.ts"
 import { Route } from "../../router/Route.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import { Session, type SessionRegistry } from "../Session.ts"

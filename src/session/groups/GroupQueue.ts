@@ -6,23 +6,39 @@
 import type { Message } from "../../mqtt/Message.ts"
 import type { Task } from "../../otp/Scheduler.ts"
 import type { Timed, Timer } from "../../otp/TimerWheel.ts"
-import { type MemberCounts, noOtherMembers, type OtherMembers, type Search } from "../../router/GroupElsewhere.ts"
-import { isLocalGroup } from "../../router/groupKey.ts"
-import type { Offer, Queue } from "../../router/Queues.ts"
+import {
+  isLocalGroup,
+  type MemberCounts,
+  noOtherMembers,
+  type Offer,
+  type OtherMembers,
+  type Queue,
+  type Search
+} from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
 import type { StoredSession } from "../../store/Engine.ts"
-import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
+import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { QueueStatus } from "./Groups.ts"
-import { type Connected, Keepers } from "./Keepers.ts"
 import { type Line, routeTo } from "./Line.ts"
 import { Lines, type Return } from "./Lines.ts"
-import { accepts, hasRoom, isSession, memberForNew, memberForWaiting, type MemberSession, qosFor } from "./Member.ts"
-import { Members } from "./Members.ts"
-import { Payer } from "./Payer.ts"
-import { Refusals } from "./Refusals.ts"
+import {
+  accepts,
+  type Connected,
+  hasRoom,
+  isSession,
+  type Keeper,
+  Keepers,
+  mayRead,
+  memberForNew,
+  memberForWaiting,
+  Members,
+  type MemberSession,
+  Payer,
+  qosFor
+} from "./Members.ts"
 
 /** The list of all queues, as one of them sees it. */
 export interface QueueList {
@@ -442,4 +458,71 @@ const takeFirst = (line: Line, { message }: Delivery): Message => {
   line.removeFirst(false)
   line.settle()
   return message
+}
+
+// Access rules change, and the counts of other nodes do not show each new member. So parked messages are offered
+// again, with a back-off. Each time they are stored anew.
+const firstPauseMillis = 2_000
+const longestPauseMillis = 60_000
+const pauseMillisPerMessage = 10
+
+/**
+ * Handles the messages of a shared group that no connected member on this node accepts. Such a message visits each
+ * other node with a connected member. If nobody accepts it, it is parked until another member connects. A part of one
+ * GroupQueue.
+ * Invariant: a message is dropped here only if all members are connected and none accepts it.
+ */
+class Refusals implements Keeper {
+  readonly connected = false
+  readonly isFinished = false
+  /** True if a message was refused since the last `tick`. */
+  areRecent = false
+  private readonly queue: GroupQueue
+  private parkedAt = Infinity
+  private pauseMillis = firstPauseMillis
+
+  constructor(queue: GroupQueue) {
+    this.queue = queue
+  }
+
+  add(message: Message, search: Search): void {
+    const { key, members, others, services: { counters, log } } = this.queue
+    if (search === "over") return this.park(message)
+    this.areRecent = true
+    const connected = members.list.filter(({ subscriber }) => subscriber.connected)
+    // If a member may read the message, it is too large for this member.
+    const reader = connected.find(({ route }) => mayRead(route, message))
+    if (reader === undefined && connected.length > 0) counters.deliveries_filtered_total++
+    const { hasAbsent } = members
+    const isAwaited = hasAbsent || search === "awaited"
+    if (others.search(key, message, search === "new", isAwaited)) return
+    if (!hasAbsent && others.passOn(key, message)) return
+    if (isAwaited || others.mayHaveAbsent(key)) return this.park(message)
+    // The session drops it and reports why [MQTT5-3.1.2-25].
+    if (reader !== undefined) return reader.subscriber.deliver(message, reader.route)
+    const fields = { topic_filter: key, topic: message.topic }
+    log.about(key, "info", "message dropped: no member of the shared group may read it", fields)
+  }
+
+  private park(message: Message): void {
+    const { isStored, keepers, key, lines, others, services } = this.queue
+    lines.putAside("parked", message, isStored || others.count(key).all > 0)
+    keepers.add(this)
+    this.parkedAt = Math.min(this.parkedAt, services.scheduler.now)
+  }
+
+  /** The parked messages go to the front of the queue. */
+  giveBack(): void {
+    this.parkedAt = Infinity
+    this.queue.keepers.delete(this)
+    this.queue.lines.unpark()
+  }
+
+  tick(): void {
+    const { lines, services: { scheduler } } = this.queue
+    this.areRecent = false
+    if (scheduler.now < this.parkedAt + Math.max(this.pauseMillis, lines.size * pauseMillisPerMessage)) return
+    this.pauseMillis = Math.min(longestPauseMillis, this.pauseMillis * 2)
+    this.giveBack()
+  }
 }

@@ -2,20 +2,18 @@
 // what concerns them. Plain code, called in the turns of all these parts.
 // Invariant: `ofMember` lists a queue for a subscriber exactly while the queue has it among its members.
 import type { Message } from "../../mqtt/Message.ts"
-import { groupKeyOf, isLocalGroup } from "../../router/groupKey.ts"
-import type { Queues } from "../../router/Queues.ts"
+import { groupKeyOf, isLocalGroup, type Queues } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
+import { isShared } from "../../router/Subscription.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { DropLog } from "../outgoing/DropLog.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { isShared } from "../subscriptions/isShared.ts"
-import { hasCapacityLeft } from "./Allowance.ts"
 import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueList } from "./GroupQueue.ts"
 import type { Groups } from "./Groups.ts"
-import { routeTo } from "./Line.ts"
-import { isMember, isSession, memberForNew, type MemberSession, ownerOfMember, servicesOf } from "./Member.ts"
+import { hasCapacityLeft, routeTo } from "./Line.ts"
+import { isMember, isSession, memberForNew, type MemberSession, ownerOfMember, servicesOf } from "./Members.ts"
 
 export class GroupQueues implements Groups, QueueList, Queues {
   isStarted = true

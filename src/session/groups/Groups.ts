@@ -1,7 +1,7 @@
 // The queues of all shared groups, as sessions and the management API see them. GroupQueues.ts implements this
 // interface. It stands apart because the queues use the services of sessions, which include them.
 import type { Message } from "../../mqtt/Message.ts"
-import type { MemberCounts } from "../../router/GroupElsewhere.ts"
+import type { MemberCounts } from "../../router/Queues.ts"
 import type { Subscriber } from "../../router/Route.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import type { StoredQueue } from "../../store/StoredState.ts"

@@ -8,7 +8,7 @@ import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { Line, type LineQueue } from "./Line.ts"
-import { accepts } from "./Member.ts"
+import { accepts } from "./Members.ts"
 
 /** The messages that one member gives back, oldest first. */
 export interface Return {

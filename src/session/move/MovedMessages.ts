@@ -4,10 +4,11 @@
 // and ends deduplication windows in its turn.
 // Invariants: the session gets no message twice, although a message can arrive in two ways. While deliveries of the
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
+import { headerLength } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
-import { Route } from "../../router/Route.ts"
-import type { Subscriber } from "../../router/Subscriber.ts"
+import { Route, type Subscriber } from "../../router/Route.ts"
+import { isShared } from "../../router/Subscription.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
 import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../store/messageId.ts"
 import { messageOf } from "../../store/storedMessage.ts"
@@ -15,11 +16,9 @@ import type { DurableState } from "../DurableState.ts"
 import type { Inbox } from "../Inbox.ts"
 import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import { isShared } from "../subscriptions/isShared.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 import { type DedupState, DedupWindow } from "./DedupWindow.ts"
 import type { SessionState } from "./RemoteSessions.ts"
-import { SameMessages } from "./SameMessages.ts"
 import { TakenDeliveries, type TakenFrom, takenKind, type TakenRange } from "./TakenDeliveries.ts"
 
 /** The session, as its moved messages see it. */
@@ -452,4 +451,50 @@ const nameOfExchange = ({ state, stored }: StoredDelivery): MessageId | undefine
 const renamed = (row: StoredDelivery, name: MessageId | undefined): StoredDelivery => {
   const publisher = withoutId(row.stored.publisher)
   return { ...row, stored: { ...row.stored, publisher: name === undefined ? publisher : withId(publisher, name) } }
+}
+
+// --- messages without an id ------------------------------------------------------------------------------------------
+// Finds messages that reach a session twice: once from the router, and once with the session from another node.
+// Invariant: each message that was added is found once.
+
+/** A message that arrives in two ways may have two times of receipt. They differ by at most this time, in ms. */
+const apartMillis = 2_000
+
+/**
+ * Messages that may arrive a second time. Two messages are the same only if their client sent the same bytes (with the
+ * packet identifier, without DUP) at about the same time. Equal payloads are not enough, because a sensor says "on"
+ * again and again.
+ */
+export class SameMessages {
+  private readonly times = new Map<string, Array<number>>()
+
+  add(message: Message): void {
+    const key = bytesOf(message)
+    const times = this.times.get(key)
+    if (times === undefined) this.times.set(key, [message.receivedAt])
+    else times.push(message.receivedAt)
+  }
+
+  /** Returns true if the message was found, and removes one entry for it. */
+  take(message: Message): boolean {
+    const times = this.times.get(bytesOf(message)) ?? []
+    const apart = times.map((time) => Math.abs(time - message.receivedAt))
+    const nearest = apart.indexOf(Math.min(...apart))
+    if (nearest < 0 || (apart[nearest] ?? 0) > apartMillis) return false
+    times.splice(nearest, 1)
+    return true
+  }
+}
+
+const bytesOf = (message: Message): string => {
+  const { payload, properties, publisher, qos, topic } = message
+  const sent = [publisher, qos, identifierOf(message), topic, properties]
+  return `${JSON.stringify(sent)}${payload.toString("latin1")}`
+}
+
+/** The packet identifier that the publisher chose; 0 for QoS 0. */
+const identifierOf = ({ buffer, end, qos, start }: Message): number => {
+  if (qos === 0) return 0
+  const topic = start + headerLength(end - start)
+  return buffer.readUInt16BE(topic + 2 + buffer.readUInt16BE(topic))
 }

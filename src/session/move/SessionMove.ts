@@ -6,11 +6,16 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { SessionRow } from "../../store/Engine.ts"
 import type { SessionCommand } from "../ClientConnection.ts"
+import type { LastWill } from "../LastWill.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import type { LastWill } from "../will/LastWill.ts"
 import { MovedMessages, type ReceivingSession } from "./MovedMessages.ts"
-import type { ConnectionRecord, Reconciler, WillCopy, WillOrigin } from "./Reconciler.ts"
-import { takenOverElsewhere } from "./RemoteSessions.ts"
+import {
+  type ConnectionRecord,
+  type Reconciler,
+  takenOverElsewhere,
+  type WillCopy,
+  type WillOrigin
+} from "./RemoteSessions.ts"
 
 /** The session, as its move sees it. */
 export interface MovingSession extends ReceivingSession {

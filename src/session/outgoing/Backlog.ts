@@ -3,18 +3,18 @@
 // Outgoing. Invariants: the backlog returns each of its deliveries once, in the order of their sequences, and no other
 // delivery. Only the last few are in memory.
 import type { Message } from "../../mqtt/Message.ts"
-import { type DeliveryPage, hasMore, type StoredDelivery } from "../../store/Engine.ts"
+import { isShared } from "../../router/Subscription.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
+import { type DeliveryPage, hasMore, type StoredDelivery } from "../../store/Engine.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
-import type { StoreReads } from "../../store/StoreReads.ts"
-import type { DurableState } from "../DurableState.ts"
 import { deliveryBytes } from "../../store/records/rows.ts"
 import { readableMessage, storedSize } from "../../store/storedMessage.ts"
-import { isShared } from "../subscriptions/isShared.ts"
+import type { StoreReads } from "../../store/StoreReads.ts"
+import type { DurableState } from "../DurableState.ts"
+import type { SessionServices } from "../SessionServices.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import type { Delivery, OutgoingQueue } from "./OutgoingQueue.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
-import type { SessionServices } from "../SessionServices.ts"
 
 export interface RecordedDelivery extends Delivery {
   readonly record: DurableDelivery

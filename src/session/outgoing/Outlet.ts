@@ -1,10 +1,10 @@
 // The way out to one client: ranges of bytes that are written to the socket once a turn. The connection and its session
 // append to it. The scheduler flushes it when no actor has anything left to do. Invariant: bytes leave in the order in
 // which they were appended, and nothing leaves after `close`.
-import type { Output } from "../../mqtt/Output.ts"
-import type { Scheduler, Task } from "../../otp/Scheduler.ts"
 import type { Counters } from "../../metrics/Counters.ts"
-import type { FollowedClient, PacketFollower } from "../PacketFollower.ts"
+import type { Output } from "../../mqtt/Output.ts"
+import type { ProtocolVersion } from "../../mqtt/Packet.ts"
+import type { Scheduler, Task } from "../../otp/Scheduler.ts"
 import { largePacket } from "./MemoryHolder.ts"
 import { QueuedMemory } from "./QueuedMemory.ts"
 
@@ -197,4 +197,29 @@ export class Outlet implements Task {
     this.earlier = null
     return this.socket.write(joined, from, position)
   }
+}
+
+/** A connected client as a trace sees it. */
+export interface FollowedClient {
+  /** "" until CONNECT was read. */
+  readonly clientId: string
+  readonly remoteAddress: string
+  readonly version: ProtocolVersion
+  readonly mountpoint: string
+  /** False until CONNACK has been written. Until then the client id may change. */
+  readonly accepting: boolean
+  /** If no trace follows this client, this is the serial number of the traces that were checked. 0: not checked yet. */
+  unfollowed: number
+  /** Returns the topic of an alias. `isSent` selects the broker's aliases instead of the client's. */
+  topicOfAlias(alias: number, isSent: boolean): string | undefined
+}
+
+/**
+ * The interface through which a live trace (trace/) sees the packets of clients. `Arena.follower` has the trace. It is
+ * null while nobody traces, so packets cost one comparison then. Both functions get one whole packet,
+ * buffer[start..end), and read it at once.
+ */
+export interface PacketFollower {
+  received(client: FollowedClient, buffer: Buffer, start: number, end: number): void
+  sent(client: FollowedClient, buffer: Buffer, start: number, end: number): void
 }

@@ -4,11 +4,19 @@
 // memory does not grow with the store.
 // Invariant: a message counts once, however many sessions hold it. Each session that holds it adds the cost of one
 // delivery.
+import type { Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { Backpressure, type Sender } from "./Backpressure.ts"
-import { deliveryOverhead, largePacket, type MemoryHolder, messageOverhead, sizeOf } from "./MemoryHolder.ts"
-import { keptShare, planReclaim } from "./planReclaim.ts"
-import { UnfinishedPackets } from "./UnfinishedPackets.ts"
+import { FairShares, sumOf } from "./FairShares.ts"
+import {
+  deliveryOverhead,
+  largePacket,
+  littleBytes,
+  type MemoryHolder,
+  type MemoryUsage,
+  messageOverhead,
+  sizeOf
+} from "./MemoryHolder.ts"
 
 /** A pass over all holders is repeated when the memory has changed by this share of the limit. */
 const stepShare = 1 / 16
@@ -159,5 +167,136 @@ export class QueuedMemory {
     const plan = planReclaim(this.holders, this.limit, this.unsent)
     for (const holder of plan.keys()) this.asked.add(holder)
     for (const [holder, keptBytes] of plan) holder.giveBack(keptBytes)
+  }
+}
+
+// --- reclaiming memory -----------------------------------------------------------------------------------------------
+// Decides who gives memory back when the memory for messages is full.
+// Invariant: no message is dropped if it is enough to leave stored messages on disk.
+
+/** Holders give memory back until this share of the limit is in use. */
+const keptShare = 0.75
+
+interface Measured {
+  readonly holder: MemoryHolder
+  readonly usage: MemoryUsage
+}
+
+/** Returns the holders that have to pay, each with the argument for its `giveBack`. `unsent` bytes cause only spills. */
+const planReclaim = (
+  holders: Iterable<MemoryHolder>,
+  limit: number,
+  unsent: number
+): ReadonlyMap<MemoryHolder, number> => {
+  const all: Array<Measured> = []
+  for (const holder of holders) {
+    const usage = holder.measure()
+    if (usage !== null) all.push({ holder, usage })
+  }
+  const rest = sumOf(all, ({ usage }) => usage.droppable + usage.pinned)
+  return new Map([
+    ...spills(all, Math.max(limit / 16, limit * keptShare - rest - unsent)),
+    ...rest > limit ? drops(all, limit) : []
+  ])
+}
+
+function* spills(all: ReadonlyArray<Measured>, budget: number): Iterable<[MemoryHolder, number]> {
+  const claims = all.map(({ holder, usage }) => ({ holder, owner: holder.owner, bytes: usage.spillable }))
+  const shares = new FairShares(claims, budget)
+  for (const claim of claims) if (shares.isExceededBy(claim)) yield [claim.holder, Infinity]
+}
+
+function* drops(all: ReadonlyArray<Measured>, limit: number): Iterable<[MemoryHolder, number]> {
+  const claims = all.map(({ holder, usage }) => ({
+    holder,
+    usage,
+    owner: holder.owner,
+    bytes: usage.droppable + usage.pinned,
+    size: usage.droppableCost + usage.pinned
+  }))
+  const shares = new FairShares(claims, limit * keptShare)
+  const payers = claims.filter((claim) => claim.usage.droppable > 0 && shares.isExceededBy(claim))
+  const spared = modestAmong(payers.map(({ usage }) => usage), limit)
+  for (const { holder, usage, owner } of payers) {
+    if (!spared.has(usage)) yield [holder, Math.max(0, shares.of(owner) - usage.pinned)]
+  }
+}
+
+/**
+ * Among many small holders, one message can make a modest client the largest. So a holder with one message and little
+ * beside it is spared, unless many have its size.
+ */
+const modestAmong = (payers: ReadonlyArray<MemoryUsage>, limit: number): ReadonlySet<MemoryUsage> => {
+  const candidates = payers.filter((one) => one.droppableCost - one.largestCost <= littleBytes)
+  const bySize = Map.groupBy(candidates, ({ droppableCost }) => 2 ** Math.ceil(Math.log2(droppableCost)))
+  let reserve = limit / 2
+  return new Set(
+    [...bySize].sort(([one], [other]) => one - other).flatMap(([size, alike]) => {
+      const bytes = sumOf(alike, ({ droppable }) => droppable)
+      if (bytes > Math.min(reserve, Math.max(size, limit / 16))) return []
+      reserve -= bytes
+      return alike
+    })
+  )
+}
+
+interface PacketHolder {
+  readonly owner: Owner
+  /** Closes the connection. */
+  evict(): void
+}
+
+/** Less than this belongs to the cost of a connection. So ordinary traffic needs no entry. */
+const countedFrom = 16 * 1024
+
+/**
+ * Counts the packets that clients have begun to send, and those that wait in the sockets of ended connections. Only the
+ * end of a socket frees them. Plain state of the QueuedMemory.
+ * Invariant: at the limit the largest owners lose connections, whoever has sent the last bytes.
+ */
+class UnfinishedPackets {
+  private readonly memory: { readonly limit: number; readonly collector: { check(): void } | undefined }
+  /** The holder that has made no progress for the longest time comes first. */
+  private readonly held = new Map<PacketHolder, number>()
+  total = 0
+
+  constructor(memory: UnfinishedPackets["memory"]) {
+    this.memory = memory
+  }
+
+  change(holder: PacketHolder, before: number, bytes: number): void {
+    if (before >= countedFrom) this.remove(holder)
+    if (bytes < countedFrom) return
+    this.memory.collector?.check()
+    this.held.set(holder, bytes)
+    this.total += bytes
+    const limit = Math.max(this.memory.limit / 2, 4 * countedFrom)
+    if (this.total > limit) this.reclaim(limit * keptShare)
+  }
+
+  claims() {
+    return Array.from(this.held, ([holder, bytes]) => ({ holder, owner: holder.owner, bytes }))
+  }
+
+  private remove(holder: PacketHolder): void {
+    this.total -= this.held.get(holder) ?? 0
+    this.held.delete(holder)
+  }
+
+  /** An owner loses its silent connections first, so that many small packets do not displace one that is arriving. */
+  private reclaim(budget: number): void {
+    const claims = this.claims()
+    const shares = new FairShares(claims, budget)
+    for (const own of Map.groupBy(claims, ({ owner }) => owner).values()) {
+      let excess = sumOf(own, (claim) => shares.isExceededBy(claim) ? claim.bytes - shares.of(claim.owner) : 0)
+      const average = sumOf(own, ({ bytes }) => bytes) / own.length
+      for (const { bytes, holder } of own) {
+        if (excess <= 0) break
+        if (bytes < average / 2) continue
+        excess -= bytes
+        this.remove(holder)
+        holder.evict()
+      }
+    }
   }
 }

@@ -2,7 +2,7 @@
 // Plain state of one Outgoing.
 // Invariant: there is at most one replay for each topic filter.
 import type { Message } from "../../mqtt/Message.ts"
-import type { RetainedReading } from "../../retain/RetainedCursor.ts"
+import type { RetainedReading } from "../../retain/RetainedTree.ts"
 import type { Retainer } from "../../retain/Retainer.ts"
 import type { Route } from "../../router/Route.ts"
 

@@ -2,10 +2,9 @@
 // in a short array, which takes a fifth of a Map's memory. Invariant: a topic filter is in here at most once.
 import type { Owner } from "../../ledger/Owner.ts"
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
-import type { Subscription } from "../../router/Subscriber.ts"
+import type { Subscription } from "../../router/Subscription.ts"
 import type { SubscriptionRow } from "../../store/Engine.ts"
-import { readBookmark, writeBookmark } from "../streams/streamBookmarks.ts"
-import { subscriptionCost } from "./subscriptionCost.ts"
+import { readBookmark, writeBookmark } from "../streams/streamRequests.ts"
 
 /** Up to this number, subscriptions are searched one by one. */
 const few = 8
@@ -130,3 +129,19 @@ export const subscriptionRow = (subscription: Subscription): Omit<SubscriptionRo
 /** Other subscriptions go without the field, which saves memory. */
 export const automaticAs = <A>({ isAutomatic }: Pick<Subscription, "isAutomatic">, made: A): A =>
   isAutomatic ? { ...made, isAutomatic } : made
+
+/** A character takes up to two bytes, and a short filter about 700. */
+const charactersPerUnit = 256
+/** The router notes the position of each "+". Other levels cost only their characters. */
+const charactersPerPlus = 4
+
+/**
+ * Weighs a subscription for `router.max_subscriptions` and `quotas.subscriptions`. The unit is about 1 KiB of memory.
+ */
+export const subscriptionCost = (topicFilter: string): number => {
+  let characters = topicFilter.length
+  for (let at = topicFilter.indexOf("+"); at >= 0; at = topicFilter.indexOf("+", at + 1)) {
+    characters += charactersPerPlus
+  }
+  return Math.ceil(characters / charactersPerUnit)
+}

@@ -5,7 +5,7 @@
 // because each start continues at the present time in microseconds.
 // Timestamps ascend within a segment, and a step of the system clock begins a new one.
 import type { Message } from "../../mqtt/Message.ts"
-import { isCalendarSet } from "../../otp/calendar.ts"
+import { isCalendarSet } from "../../otp/SteadyClock.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { BlockStore } from "./BlockStore.ts"
 import { Head } from "./Head.ts"

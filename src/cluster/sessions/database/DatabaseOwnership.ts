@@ -3,8 +3,8 @@
 // RemoteSessions in its own turn, and they post their work. All other code runs in the cluster's turns.
 // Invariant: a durable client gets no session without the database, and no second one while its owner is out of reach.
 import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
-import { isSuperseded } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
+import { isSuperseded } from "../../../session/move/WaitingConnects.ts"
 import { FrameKind, type Peer } from "../../Bus.ts"
 import { type OwnerOrder, readNames, readOwnerOrder, Wanted, writeOwnerOrder } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"

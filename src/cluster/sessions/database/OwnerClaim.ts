@@ -4,17 +4,17 @@
 // its copy only after the row names this node. A CONNECT that only one user may make takes no token before its user is
 // checked, because a token supersedes all other claims.
 import { kindOf } from "../../../config/sessionIds.ts"
-import { isTooLateToSearch } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
+import { isTooLateToSearch } from "../../../session/move/WaitingConnects.ts"
 import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { FrameKind } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import { Wanted, writeNames, writeOwnerOrder } from "../orderFrames.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import { sessionLookup } from "../sessionLookup.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
-import type { ClusterContext } from "../ClusterContext.ts"
 import type { OwnerBatches } from "./OwnerBatches.ts"
 import type { OwnerChecks } from "./OwnerChecks.ts"
 

@@ -137,7 +137,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   }
 
   /**
-   * With a `mark`, only this user may get the session (session/userDigest.ts), so the node that has it is asked first.
+   * With a `mark`, only this user may get the session (session/move/WaitingConnects.ts), so the node that has it is asked first.
    * Null: any user may get it.
    */
   claim(clientId: string, wanted: Wanted, mark: string | null, done: (granted: Granted) => void): void {

@@ -2,8 +2,8 @@
 // (Directory.ts). If it does not respond, this node serves the client alone, and two sessions are merged later
 // (../reconcile/). The registry calls the methods of RemoteSessions in its own turn. They read, or post their work,
 // except that `attached` and `ended` first note their change. All other code runs in the cluster's turns.
-import { isSuperseded, isTooLateToSearch } from "../../../session/move/outdatedConnect.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
+import { isSuperseded, isTooLateToSearch } from "../../../session/move/WaitingConnects.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"

@@ -52,7 +52,7 @@ export interface Question {
   readonly request: number
   readonly clientId: string
   readonly claimant: string
-  /** The mark of the user (session/userDigest.ts). */
+  /** The mark of the user (session/move/WaitingConnects.ts). */
   readonly mark: string
   /**
    * True if the responsible member has passed the question on to the node that has the session. That node always

@@ -2,7 +2,7 @@
 // over. The node that sees a change stores it and sends it to all peers, with one frame for all changes of a turn. On a
 // new link a node sends its own records, and also sends records on behalf of some other nodes.
 // Invariant: the tokens of a record only grow, so records can arrive twice and in any order.
-import type { ConnectionRecord } from "../../../session/move/Reconciler.ts"
+import type { ConnectionRecord } from "../../../session/move/RemoteSessions.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"

@@ -2,7 +2,7 @@
 // copies are in memory only, and the limits of their nodes keep their number bounded.
 // Invariant: a node that sees less than half of the members publishes no wills, because it may be the one that is cut
 // off.
-import type { WillCopy } from "../../../session/move/Reconciler.ts"
+import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { type BusPart, FrameKind, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"

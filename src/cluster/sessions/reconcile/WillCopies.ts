@@ -1,7 +1,7 @@
 // Copies the wills of this node's clients to one peer, its backup node (WillBackup.ts). One frame has all changes of
 // a turn, and no client waits for it. Invariant: a new backup node gets all wills, and the former one is told to drop
 // its copies.
-import type { WillCopy } from "../../../session/move/Reconciler.ts"
+import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, reconciles } from "../../Bus.ts"

@@ -1,22 +1,23 @@
 // The Will Message of one session. It is kept while the client is connected. If the connection ends without a
 // DISCONNECT 0x00, it is published after the Will Delay Interval, or earlier if the session ends first. Plain state of
 // one Session. Invariant: a will is published at most once, and never after it was cancelled.
-import { Permissions } from "../../access/rules/Permissions.ts"
-import { unmountedTopic } from "../../access/rules/Rule.ts"
-import { type Decision, nobodyKnown, type Subject } from "../../access/rules/Rule.ts"
-import { shownId } from "../../config/sessionIds.ts"
-import { Message } from "../../mqtt/Message.ts"
-import type { Will } from "../../mqtt/Packet.ts"
-import { Shape } from "../../mqtt/publishLayout.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import { originOf } from "../../publish/originOf.ts"
-import { PublishQueue } from "../../publish/PublishQueue.ts"
-import { AckMode, type Source } from "../../publish/Source.ts"
-import type { SessionRow } from "../../store/Engine.ts"
-import { contentOf, readableMessage } from "../../store/storedMessage.ts"
-import type { SessionServices } from "../SessionServices.ts"
-import { storedNode, storedSubject, subjectText, withNode } from "../../publish/storedSubject.ts"
-import type { WillOrigin } from "../move/Reconciler.ts"
+import { Permissions } from "../access/rules/Permissions.ts"
+import { type Decision, nobodyKnown, type Subject, unmountedTopic } from "../access/rules/Rule.ts"
+import { shownId } from "../config/sessionIds.ts"
+import type { Owner } from "../ledger/Owner.ts"
+import { Message } from "../mqtt/Message.ts"
+import type { Will } from "../mqtt/Packet.ts"
+import { Shape } from "../mqtt/publishLayout.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { PublishQueue } from "../publish/PublishQueue.ts"
+import { AckMode, originOf, type Source } from "../publish/Source.ts"
+import { storedNode, storedSubject, subjectText, withNode } from "../publish/storedSubject.ts"
+import type { SessionRow } from "../store/Engine.ts"
+import type { Journal } from "../store/Journal.ts"
+import { contentOf, readableMessage } from "../store/storedMessage.ts"
+import { userColumns } from "./DurableState.ts"
+import type { WillOrigin } from "./move/RemoteSessions.ts"
+import type { SessionServices } from "./SessionServices.ts"
 
 /**
  * Returns the shape of a packet from `Message.make`. The shape omits the expiry, because the expiry of a will starts
@@ -187,5 +188,55 @@ export class LastWill {
       topic: unmountedTopic(this.mountpoint, topic),
       by: denied.by
     })
+  }
+}
+
+/**
+ * Keeps the will of a client in the store in case the broker crashes. Only sessions that end with their connection need
+ * this. The will is stored as the row of a session without other data. So a starting broker handles it like any other
+ * session that has lost its client. The client does not wait for the store. A CONNECT adds one row to the next batch,
+ * which follows within 100 ms.
+ * Invariant: the row is deleted with the session.
+ */
+export class KeptWill {
+  private readonly journal: Journal
+  private readonly session: number
+  /** The batch that has the row. */
+  private readonly batch: number
+
+  private constructor(journal: Journal) {
+    this.journal = journal
+    this.session = journal.nextSession()
+    this.batch = journal.batch
+  }
+
+  /** Returns null if there is no will or no store. */
+  static of(
+    { journal, zone }: Pick<SessionServices, "journal" | "zone">,
+    { clientId, owner, userName }: {
+      readonly clientId: string
+      readonly owner: Owner
+      readonly userName: string | null | undefined
+    },
+    lastWill: LastWill | null
+  ): KeptWill | null {
+    const will = journal.enabled ? lastWill?.row(clientId) ?? null : null
+    if (will === null) return null
+    const kept = new KeptWill(journal)
+    const ends = { expiresAt: Infinity, expiryMillis: 0, connected: true }
+    journal.sessionLazily({
+      session: kept.session,
+      clientId,
+      will,
+      zone,
+      token: lastWill?.origin.token ?? 0,
+      ...ends,
+      ...userColumns({ owner, userName })
+    })
+    return kept
+  }
+
+  forget(): void {
+    this.journal.sessionLeft(this.session, this.batch)
   }
 }
