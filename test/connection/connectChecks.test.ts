@@ -101,9 +101,9 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const journal = new Journal({ scheduler, counters, enabled: false })
   const bans = new Bans(settings.bans, { journal, counters, log, now: () => 0 })
   for (const [kind, value] of scene.banned) {
-    bans.restore({ kind, value, reason: "", by: "test", since: 0, until: Infinity })
+    bans.list.put({ kind, value, reason: "", by: "test", since: 0, until: Infinity })
   }
-  const scram = new Scram(settings.auth_scram, () => undefined, new Uint8Array(32))
+  const scram = new Scram(journal, settings.auth_scram, () => undefined, new Uint8Array(32))
   const clientHooks = { connecting: scene.hook, subscribing: null }
   const marks = { ...noMarks, isOwnName: (name: string) => name === "7f3a9c01" }
   const router = new Router({ scheduler, marks, subscriptionsOfSessions: () => [] })

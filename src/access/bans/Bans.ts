@@ -6,6 +6,7 @@ import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type Ban, banKey, type BanKind, banKinds, decodeBan, encodeBan } from "./Ban.ts"
 import { BanList } from "./BanList.ts"
 import { Flapping } from "./Flapping.ts"
@@ -30,7 +31,7 @@ const flappingLimits = ({ flappingDisconnects, flappingTracked, flappingWindowMi
   tracked: flappingTracked
 })
 
-export class Bans {
+export class Bans extends ReplicatedRecords<Ban> {
   readonly list = new BanList()
   /** Disconnects the clients that a new ban covers. */
   onBanned: (ban: Ban) => void = () => {}
@@ -42,6 +43,8 @@ export class Bans {
   private sweptAt = 0
 
   constructor(settings: BansSettings, parts: BansParts) {
+    const decode = (_key: string, value: Uint8Array) => decodeBan(value)
+    super(parts.journal, { kind: banRecords, decode, encode: encodeBan, limit: () => this.settings.maxBans })
     this.settings = settings
     this.parts = parts
     this.flapping = new Flapping(flappingLimits(settings))
@@ -51,11 +54,6 @@ export class Bans {
   change(settings: BansSettings): void {
     this.settings = settings
     this.flapping.change(flappingLimits(settings))
-  }
-
-  /** Takes a ban from the store, before the broker listens. */
-  restore(ban: Ban): void {
-    this.list.put(ban)
   }
 
   /** Checked when a socket is accepted, before anything is read from it. */
@@ -82,10 +80,7 @@ export class Bans {
 
   /** Returns false if there is no room for another ban. The log names `author`. */
   add(ban: Ban, author = ban.by): boolean {
-    if (this.list.get(ban.kind, ban.value) === undefined && this.list.size >= this.settings.maxBans) {
-      this.sweep()
-      if (this.list.size >= this.settings.maxBans) return false
-    }
+    if (!this.makeRoomFor(banKey(ban))) return false
     this.put(ban, author)
     if (this.settings.dropConnected) this.onBanned(ban)
     return true
@@ -95,23 +90,9 @@ export class Bans {
   remove(kind: BanKind, value: string, by: string): boolean {
     const ban = this.list.delete(kind, value)
     if (ban === undefined) return false
-    this.changedIn = this.parts.journal.deleteRecord(banRecords, banKey(ban))
+    this.changedIn = this.erase(banKey(ban))
     this.parts.log.always("info", "ban removed", { kind, value, by })
     return ban.until > this.parts.now()
-  }
-
-  /**
-   * Takes a ban from another node. Null means that it was removed there. Returns false if the value is not a ban or the
-   * limit is reached.
-   */
-  take(key: string, value: Uint8Array | null): boolean {
-    if (value === null) {
-      const kind = banKinds.find((one) => key.startsWith(`${one}:`))
-      if (kind !== undefined) this.remove(kind, key.slice(kind.length + 1), "another node")
-      return kind !== undefined
-    }
-    const ban = decodeBan(value)
-    return ban !== undefined && banKey(ban) === key && this.add(ban)
   }
 
   /** Called when an accepted client has disconnected, for any reason. */
@@ -121,11 +102,10 @@ export class Bans {
     const at = now()
     if (!this.flapping.disconnected(clientId, at)) return
     counters.flapping_detected_total++
-    const { flappingBanMillis, flappingDisconnects, flappingWindowMillis, maxBans } = this.settings
+    const { flappingBanMillis, flappingDisconnects, flappingWindowMillis } = this.settings
     const reason = `${flappingDisconnects} disconnects within ${flappingWindowMillis / 1000} s`
     const known = this.list.get("client_id", clientId)
-    if (known === undefined && this.list.size >= maxBans) this.sweep()
-    if (known === undefined && this.list.size >= maxBans) {
+    if (!this.makeRoomFor(banKey({ kind: "client_id", value: clientId }))) {
       log.warning("flapping client not banned: bans.max_bans is reached", { client_id: clientId, reason })
       return
     }
@@ -148,9 +128,29 @@ export class Bans {
     if (this.list.size > 0) this.sweep()
   }
 
+  protected override restore(_key: string, ban: Ban): void {
+    super.restore(banKey(ban), ban)
+    this.list.put(ban)
+  }
+
+  protected override accept(key: string, ban: Ban): boolean {
+    return banKey(ban) === key && this.add(ban)
+  }
+
+  protected override acceptRemoval(key: string): boolean {
+    const kind = banKinds.find((one) => key.startsWith(`${one}:`))
+    if (kind !== undefined) this.remove(kind, key.slice(kind.length + 1), "another node")
+    return kind !== undefined
+  }
+
+  private makeRoomFor(key: string): boolean {
+    if (!this.hasRoomFor(key)) this.sweep()
+    return this.hasRoomFor(key)
+  }
+
   private put(ban: Ban, by = ban.by): void {
     this.list.put(ban)
-    this.changedIn = this.parts.journal.putRecord(banRecords, banKey(ban), encodeBan(ban))
+    this.changedIn = this.write(banKey(ban), ban)
     const { kind, reason, until, value } = ban
     const fields = { kind, value, reason: reason === "" ? undefined : reason, by, until: timeText(until) }
     // Clients can cause any number of bans for flapping. So a ban gets its own log line only if an administrator made
@@ -161,7 +161,7 @@ export class Bans {
 
   private sweep(): void {
     for (const ban of this.list.expire(this.parts.now())) {
-      this.changedIn = this.parts.journal.deleteRecord(banRecords, banKey(ban))
+      this.changedIn = this.erase(banKey(ban))
       this.parts.log.info("ban ended", { kind: ban.kind, value: ban.value, by: ban.by })
     }
   }

@@ -1,7 +1,6 @@
 // The keys for the HTTP API: those in the store, which `emqttd ctl keys` changes, and those of `http.keys_file`.
-// Invariant: a change counts at once, before it is on disk. Each change returns its journal batch, so the caller can
-// wait until it is on disk.
 import type { Journal } from "../../store/Journal.ts"
+import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type ApiKey, hashSecret, hasSecret, keyKind, keyOf, storedKey } from "./ApiKey.ts"
 
 /** Limit of keys in the store. Keys are for programs and not for devices, so few are needed. */
@@ -17,18 +16,11 @@ const nobody: ApiKey = {
   expiresAt: 0
 }
 
-export class ApiKeys {
-  private readonly journal: Journal
-  private readonly stored = new Map<string, ApiKey>()
+export class ApiKeys extends ReplicatedRecords<ApiKey> {
   private fromFile: ReadonlyMap<string, ApiKey> = new Map()
 
   constructor(journal: Journal) {
-    this.journal = journal
-  }
-
-  /** Takes a key from the store, so nothing is written. */
-  load(key: ApiKey): void {
-    this.stored.set(key.name, key)
+    super(journal, { kind: keyKind, decode: keyOf, encode: storedKey, limit: () => maximumKeys })
   }
 
   /** Takes the keys of `http.keys_file`. A key of the store with the same name takes precedence. */
@@ -36,27 +28,19 @@ export class ApiKeys {
     this.fromFile = new Map(keys.map((key) => [key.name, key]))
   }
 
-  get storedCount(): number {
-    return this.stored.size
-  }
-
-  get isFull(): boolean {
-    return this.stored.size >= maximumKeys
-  }
-
   /** Returns the keys in force, in no particular order. */
   *all(): Iterable<ApiKey> {
-    yield* this.stored.values()
-    for (const key of this.fromFile.values()) if (!this.stored.has(key.name)) yield key
+    yield* this.entries.values()
+    for (const key of this.fromFile.values()) if (!this.entries.has(key.name)) yield key
   }
 
   find(name: string): ApiKey | undefined {
-    return this.stored.get(name) ?? this.fromFile.get(name)
+    return this.entries.get(name) ?? this.fromFile.get(name)
   }
 
   /** True for a key of the store. The broker has made its secret. */
   isStored(name: string): boolean {
-    return this.stored.has(name)
+    return this.entries.has(name)
   }
 
   /** Returns the key if name and secret are right and the key has not expired. `now` is in ms since 1970. */
@@ -67,24 +51,11 @@ export class ApiKeys {
   }
 
   put(key: ApiKey): { readonly batch: number } {
-    this.stored.set(key.name, key)
-    return { batch: this.journal.putRecord(keyKind, key.name, storedKey(key)) }
+    return { batch: this.write(key.name, key) }
   }
 
   /** Returns undefined if the store has no such key. */
   remove(name: string): { readonly batch: number } | undefined {
-    return this.stored.delete(name) ? { batch: this.journal.deleteRecord(keyKind, name) } : undefined
-  }
-
-  /** Takes a key from another node. Null means that it was removed there. Returns false if the value is not a key. */
-  take(name: string, value: Uint8Array | null): boolean {
-    if (value === null) {
-      this.remove(name)
-      return true
-    }
-    const key = keyOf(name, value)
-    if (key === undefined || (this.isFull && !this.stored.has(name))) return false
-    this.put(key)
-    return true
+    return this.entries.has(name) ? { batch: this.erase(name) } : undefined
   }
 }

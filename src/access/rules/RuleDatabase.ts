@@ -6,6 +6,7 @@ import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import type { Rule, RuleFile } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
@@ -71,9 +72,7 @@ export const ruleFileOf = (rules: ReadonlyArray<KeptRule>): RuleFile => ({
   dialect: "first_match"
 })
 
-export class RuleDatabase {
-  private readonly journal: Journal
-  private readonly maximum: () => number
+export class RuleDatabase extends ReplicatedRecords<Ranked> {
   private readonly changed: (rules: RuleSet) => void
   /** The same rules, ready for evaluation. A change costs the same for any number of rules. */
   readonly set = new RuleSet(ruleFileOf([]))
@@ -83,22 +82,8 @@ export class RuleDatabase {
 
   /** `changed` puts the new rules in force. */
   constructor(journal: Journal, maximum: () => number, changed: (rules: RuleSet) => void) {
-    this.journal = journal
-    this.maximum = maximum
+    super(journal, { kind: ruleKind, decode: keptRuleOf, encode: stored, limit: maximum })
     this.changed = changed
-  }
-
-  /**
-   * Takes a rule from the store, so nothing is written. The caller goes through the keys in order. Returns false if the
-   * record is not a rule.
-   */
-  load(key: string, value: Uint8Array): boolean {
-    const rule = keptRuleOf(key, value)
-    if (rule === undefined) return false
-    this.rules.push(rule)
-    this.set.put(rule.rule, rule.rank)
-    this.lastNumber = Math.max(this.lastNumber, rule.number)
-    return true
   }
 
   /** Later changes do not affect the result. */
@@ -113,7 +98,7 @@ export class RuleDatabase {
    * says what is wrong, if the rule has an error.
    */
   add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | string {
-    if (this.rules.length >= this.maximum()) return "there are authorization.max_built_in_rules rules already"
+    if (this.isFull) return "there are authorization.max_built_in_rules rules already"
     // Each unknown key would get an error of its own, with a search for similar names.
     if (Object.keys(table).length > mostKeys) return `a rule has at most ${mostKeys} keys`
     const number = this.lastNumber + 1
@@ -127,41 +112,52 @@ export class RuleDatabase {
     this.set.put(rule, rank)
     this.lastNumber = number
     this.lastAddedHere = rule
-    const batch = this.journal.putRecord(ruleKind, keyOf(rank), stored(ranked))
+    const batch = this.write(keyOf(rank), ranked)
     this.changed(this.set)
     return { number, batch }
   }
 
   /** Returns undefined if there is no such rule. */
   remove(number: number): { readonly batch: number } | undefined {
-    const at = this.rules.findIndex(hasNumber(number))
-    const [rule] = at < 0 ? [] : this.rules.splice(at, 1)
-    if (rule === undefined) return undefined
-    this.set.drop(rule.rule, rule.rank)
-    const batch = this.journal.deleteRecord(ruleKind, keyOf(rule.rank))
-    this.changed(this.set)
-    return { batch }
+    const found = this.rules.find(hasNumber(number))
+    return found && { batch: this.removeAt(keyOf(found.rank)) }
   }
 
-  /**
-   * Takes a rule from another node. Null means that it was removed there. Returns false if the value is not a rule or
-   * the limit is reached.
-   */
-  take(key: string, value: Uint8Array | null): boolean {
-    const before = this.rules
-    const former = before.find(({ rank }) => keyOf(rank) === key)
-    this.rules = before.filter((one) => one !== former)
-    if (former !== undefined) this.set.drop(former.rule, former.rank)
-    if (value !== null && (this.rules.length >= this.maximum() || !this.load(key, value))) {
-      this.rules = before
-      if (former !== undefined) this.set.put(former.rule, former.rank)
-      return false
-    }
+  /** The store gives the keys in order. */
+  protected override restore(key: string, ranked: Ranked): void {
+    super.restore(key, ranked)
+    this.rules.push(ranked)
+    this.set.put(ranked.rule, ranked.rank)
+    this.lastNumber = Math.max(this.lastNumber, ranked.number)
+  }
+
+  protected override accept(key: string, ranked: Ranked, value: Uint8Array): boolean {
+    if (!this.hasRoomFor(key) || this.size > this.limit) return false
+    this.unlist(key)
+    this.restore(key, ranked)
     this.rules.sort((a, b) => a.rank - b.rank)
-    if (value === null) this.journal.deleteRecord(ruleKind, key)
-    else this.journal.putRecord(ruleKind, key, value)
+    this.write(key, ranked, value)
     this.changed(this.set)
     return true
+  }
+
+  protected override acceptRemoval(key: string): boolean {
+    this.removeAt(key)
+    return true
+  }
+
+  private removeAt(key: string): number {
+    this.unlist(key)
+    const batch = this.erase(key)
+    this.changed(this.set)
+    return batch
+  }
+
+  private unlist(key: string): void {
+    const former = this.entries.get(key)
+    if (former === undefined) return
+    this.rules.splice(this.rules.indexOf(former), 1)
+    this.set.drop(former.rule, former.rank)
   }
 
   /** Returns a rank between the rule at `index` and the previous rule. */
@@ -180,12 +176,12 @@ export class RuleDatabase {
   /** Gives all rules new ranks, because there was no room between two of them. */
   private spread(): void {
     for (const { rank, rule } of this.rules) {
-      this.journal.deleteRecord(ruleKind, keyOf(rank))
+      this.erase(keyOf(rank))
       this.set.drop(rule, rank)
     }
     this.rules = this.rules.map((one, index) => ({ ...one, rank: (index + 1) * step + jitter(step / 4) }))
     for (const one of this.rules) {
-      this.journal.putRecord(ruleKind, keyOf(one.rank), stored(one))
+      this.write(keyOf(one.rank), one)
       this.set.put(one.rule, one.rank)
     }
   }

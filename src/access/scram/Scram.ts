@@ -2,6 +2,7 @@
 // one, and a reload changes its settings.
 // Invariant: a user who is changed or removed during an exchange cannot complete that exchange.
 import type { Settings } from "../../config/Settings.ts"
+import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import type { User } from "../users/User.ts"
 import { ScramExchange } from "./ScramExchange.ts"
 import { keysOfNobody, newNonce, type ScramMechanism } from "./ScramKeys.ts"
@@ -21,16 +22,22 @@ export const offersScram = ({ listeners }: Pick<Settings, "listeners">, listener
   return own.length === 0 || own.includes("users")
 }
 
-export class Scram {
+export class Scram extends ReplicatedRecords<Uint8Array> {
   private readonly find: (name: string) => User | undefined
   /** The settings in force. */
   settings: ScramSettings
   /**
    * Used by keysOfNobody. The store keeps it, so the salts of unknown users stay the same, on all nodes of a cluster.
    */
-  secret: Uint8Array
+  private secret: Uint8Array
 
-  constructor(settings: ScramSettings, find: (name: string) => User | undefined, secret: Uint8Array) {
+  constructor(
+    journal: RecordJournal,
+    settings: ScramSettings,
+    find: (name: string) => User | undefined,
+    secret: Uint8Array
+  ) {
+    super(journal, { kind: scramKind, decode: (_key, value) => value, encode: (value) => value })
     this.settings = settings
     this.find = find
     this.secret = secret
@@ -49,13 +56,27 @@ export class Scram {
     }, newNonce())
   }
 
-  /** Takes the secret of another node. */
-  take(secret: Uint8Array | null): boolean {
-    if (secret !== null) this.secret = secret
-    return secret !== null
+  /** The secret is stored when the first mechanism is offered. */
+  change(settings: ScramSettings): void {
+    this.settings = settings
+    if (this.size === 0 && settings.mechanisms.length > 0) this.write("salts", this.secret)
   }
 
   isSuperuser(name: string): boolean {
     return this.find(name)?.superuser === true
+  }
+
+  protected override restore(key: string, secret: Uint8Array): void {
+    super.restore(key, secret)
+    this.secret = secret
+  }
+
+  protected override accept(_key: string, secret: Uint8Array): boolean {
+    this.secret = secret
+    return true
+  }
+
+  protected override acceptRemoval(): boolean {
+    return false
   }
 }

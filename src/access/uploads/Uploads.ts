@@ -11,7 +11,7 @@ import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorCode } from "../../std/errors.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { loader } from "../../store/StoredState.ts"
+import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type Upload, uploadOf, uploadRecord } from "./Upload.ts"
 
 export const mostUploads = 500
@@ -31,34 +31,30 @@ export const writeUpload = (folder: string, { name, text }: Upload): void => {
   }
 }
 
-export class Uploads {
+export class Uploads extends ReplicatedRecords<Upload> {
   private readonly folder: string
-  private readonly journal: Journal
   private readonly log: EventLog
-  private readonly byName = new Map<string, Upload>()
   private readonly followers: Array<() => void> = []
 
   constructor({ dataDir, worker }: Settings["node"], journal: Journal, log: EventLog) {
+    const encode = (upload: Upload) => uploadRecord(upload).value
+    super(journal, { kind: uploadKind, decode: uploadOf, encode, limit: () => mostUploads })
     // All workers use the folder of the first one, whose data directory contains those of the others.
     this.folder = filesFolder(worker > 1 ? path.dirname(dataDir) : dataDir)
-    this.journal = journal
     this.log = log
   }
 
-  /** Writes a stored upload into the folder, so a node that was restored from a backup has it too. */
-  readonly load = loader(uploadOf, (upload) => this.keep(upload))
-
   all(): ReadonlyArray<Upload> {
-    return [...this.byName.values()]
+    return [...this.entries.values()]
   }
 
   find(name: string): Upload | undefined {
-    return this.byName.get(name)
+    return this.entries.get(name)
   }
 
   /** Returns the batch of the journal, or the reason for a refusal. */
   put(upload: Upload): { readonly batch: number } | string {
-    if (this.byName.size >= mostUploads && !this.byName.has(upload.name)) {
+    if (!this.hasRoomFor(upload.name)) {
       this.log.warning("upload refused: a limit was reached", { file: upload.name, limit: mostUploads })
       return `there are ${mostUploads} uploads already. Delete those that no setting uses`
     }
@@ -67,26 +63,13 @@ export class Uploads {
 
   /** Returns undefined if there is no such upload. */
   remove(name: string): { readonly batch: number } | undefined {
-    if (!this.byName.delete(name)) return undefined
+    if (!this.entries.has(name)) return undefined
     try {
       rmSync(path.join(this.folder, name), { force: true })
     } catch (error) {
       this.log.error("upload not deleted from its folder", { file: name, folder: this.folder, code: errorCode(error) })
     }
-    return { batch: this.journal.deleteRecord(uploadKind, name) }
-  }
-
-  /**
-   * Takes an upload of another node. Null means that it was removed there. Returns false if that is not possible now.
-   * The other node has checked the limit. After a split both sides keep their uploads, because revisions may name them.
-   */
-  take(name: string, value: Uint8Array | null): boolean {
-    if (value === null) {
-      this.remove(name)
-      return true
-    }
-    const upload = uploadOf(name, value)
-    return upload !== undefined && typeof this.store(upload) !== "string"
+    return { batch: this.erase(name) }
   }
 
   /** `follower` is called after each new upload. */
@@ -107,22 +90,36 @@ export class Uploads {
   /** Settings with such errors must wait for the uploads. The operator may also copy one into the folder. */
   missingIn(settings: Settings): ReadonlyArray<KeyError> {
     return this.namedIn(settings)
-      .filter(({ name }) => !this.byName.has(name) && !existsSync(path.join(this.folder, name)))
+      .filter(({ name }) => !this.entries.has(name) && !existsSync(path.join(this.folder, name)))
       .map(({ key, name }) => ({ key, message: `this node has no upload ${name}` }))
   }
 
+  /** Writes a stored upload into the folder, so a node that was restored from a backup has it too. */
+  protected override restore(name: string, upload: Upload): void {
+    if (this.writeFile(upload) === undefined) super.restore(name, upload)
+  }
+
+  /** The other node has checked the limit. After a split both sides keep their uploads, as revisions may name them. */
+  protected override accept(_name: string, upload: Upload): boolean {
+    return typeof this.store(upload) !== "string"
+  }
+
+  protected override acceptRemoval(name: string): boolean {
+    this.remove(name)
+    return true
+  }
+
   private store(upload: Upload): { readonly batch: number } | string {
-    const error = this.keep(upload)
+    const error = this.writeFile(upload)
     if (error !== undefined) return error
-    const { key, kind, value } = uploadRecord(upload)
-    const batch = this.journal.putRecord(kind, key, value)
+    const batch = this.write(upload.name, upload)
     // The cluster does not copy the records that are written while it passes one on, so the followers come later.
     for (const follower of this.followers) queueMicrotask(follower)
     return { batch }
   }
 
   /** Returns an error if the file cannot be written. */
-  private keep(upload: Upload): string | undefined {
+  private writeFile(upload: Upload): string | undefined {
     try {
       writeUpload(this.folder, upload)
     } catch (error) {
@@ -130,7 +127,6 @@ export class Uploads {
       this.log.error("upload not written", { file: upload.name, folder: this.folder, code })
       return `the upload cannot be written to ${this.folder} (${code})`
     }
-    this.byName.set(upload.name, upload)
     return undefined
   }
 }

@@ -2,19 +2,16 @@
 // the start.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
-import { decodeBan } from "../../access/bans/Ban.ts"
-import { banRecords, type Bans } from "../../access/bans/Bans.ts"
+import type { Bans } from "../../access/bans/Bans.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
-import { keyKind, keyOf } from "../../access/keys/ApiKey.ts"
 import { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
-import { Scram, scramKind } from "../../access/scram/Scram.ts"
-import { userKind, userOf } from "../../access/users/User.ts"
+import { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
+import { Scram } from "../../access/scram/Scram.ts"
 import { UserDatabase } from "../../access/users/UserDatabase.ts"
-import { uploadKind } from "../../config/guard/filesFolder.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
-import { loader, recordState } from "../../store/StoredState.ts"
+import { loadersOf } from "../../store/ReplicatedRecords.ts"
+import { recordState } from "../../store/StoredState.ts"
 import { Uploads } from "../../access/uploads/Uploads.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
@@ -34,16 +31,8 @@ export const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const users = new UserDatabase(journal, () => inUse.auth_users.maxUsers)
   const keys = new ApiKeys(journal)
   const uploads = new Uploads(settings.node, journal, log)
-  const scram = new Scram(settings.auth_scram, (name) => users.find(name), randomBytes(32))
-  let isKept = false
-  const state = recordState(store, {
-    [ruleKind]: ({ key, value }) => rules.load(key, value),
-    [userKind]: loader(userOf, (user) => users.load(user)),
-    [keyKind]: loader(keyOf, (key) => keys.load(key)),
-    [scramKind]: ({ value }) => isKept = scram.take(value),
-    [uploadKind]: uploads.load,
-    [banRecords]: loader((_, value) => decodeBan(value), (ban) => bans.restore(ban))
-  })
+  const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
+  const state = recordState(store, loadersOf(rules, users, keys, scram, uploads, bans))
   yield* state.restore
   inForce.authorization = inForce.authorization.replacing(rules.set)
   return {
@@ -56,12 +45,7 @@ export const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     settings: () => inUse,
     change: (next) => {
       inUse = next
-      scram.settings = next.auth_scram
-      if (isKept || next.auth_scram.mechanisms.length === 0) return
-      isKept = true
-      journal.putRecord(scramKind, saltsKey, scram.secret)
+      scram.change(next.auth_scram)
     }
   }
 })
-
-const saltsKey = "salts"

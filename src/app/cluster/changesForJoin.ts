@@ -2,11 +2,7 @@
 // lose against those of the cluster. Sessions and messages stay.
 // Invariant: no tombstone remains, so the node deletes nothing in the cluster.
 import { Effect } from "effect"
-import { banRecords } from "../../access/bans/Bans.ts"
-import { keyKind } from "../../access/keys/ApiKey.ts"
 import { rankedLast, ruleKind } from "../../access/rules/RuleDatabase.ts"
-import { scramKind } from "../../access/scram/Scram.ts"
-import { userKind } from "../../access/users/User.ts"
 import { noProvenance, provenanceRecord } from "../../cluster/membership/Provenance.ts"
 import { losingTimestampOf, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
 import { retainedTimeKind } from "../../cluster/replicas/RetainedReplica.ts"
@@ -15,13 +11,13 @@ import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { noRevision, recordOf, revisionAfter, revisionKind, withLineage } from "../../config/stored/Revision.ts"
 import { isCaName } from "../../listener/certificates/issueCertificate.ts"
 import { readLatestRevision } from "../../manage/config/stored/Revisions.ts"
-import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Changes, type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
 import { provenanceKind } from "../../store/workers/storedMember.ts"
+import { replicatedKinds } from "./replicatedKinds.ts"
 
-const mergedByKey = [userKind, keyKind, scramKind, uploadKind, banRecords]
-export const archivedKinds = [...mergedByKey, ruleKind, revisionKind, bridgeRecords, recordTimeKind, provenanceKind]
+const mergedByKey = replicatedKinds.flatMap<string>(({ isMergedByKey, kind }) => isMergedByKey ? kind : [])
+export const archivedKinds = [...replicatedKinds.map(({ kind }) => kind), recordTimeKind, provenanceKind]
 
 export const isCa = ({ key, kind }: Pick<RecordRow, "key" | "kind">): boolean => kind === uploadKind && isCaName(key)
 

@@ -12,7 +12,6 @@ import {
   type Provenance,
   provenanceOf,
   provenanceRecord,
-  type Standing,
   wasMember
 } from "../../cluster/membership/Provenance.ts"
 import { recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
@@ -21,13 +20,11 @@ import { memberKind } from "../../cluster/routes/ClusterRoutes.ts"
 import { nodeDefaults } from "../../config/sections/node.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type Revision, revisionKind, revisionOf, winnerFirst } from "../../config/stored/Revision.ts"
-import { nodeOfWorker, settingsOfWorker } from "../../config/workerSettings.ts"
+import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { loader, recordState } from "../../store/StoredState.ts"
 import { provenanceKind, readStoredMember } from "../../store/workers/storedMember.ts"
-import { memberStore } from "../../store/workers/WorkerStore.ts"
-import { keepsNothing, openReader } from "../../store/workers/workerStores.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import type { ReplicatedParts } from "./startReplication.ts"
 
@@ -57,7 +54,7 @@ export const readOwnData = Effect.fnUntraced(function* (
     belongs: provenance === undefined ? worker <= 1 : provenance.accepts !== undefined,
     // While the number of workers changes, they run in one process under their former names.
     family: worker === 0 ? [] : [nodeOf(name), `${process.pid} ${performance.timeOrigin}`],
-    hasData: () => users.size + keys.storedCount > 0 || revisions.all.length + rules.list.length > 0
+    hasData: () => users.size + keys.size > 0 || revisions.all.length + rules.list.length > 0
   }
 })
 
@@ -118,19 +115,4 @@ const originOf = Effect.fnUntraced(function* (reader: Reader) {
   })
   if (parts.length === 0) return undefined
   return parts.reduce((hash, part) => hash.update(part), createHash("sha256")).digest().toString("hex", 0, 8)
-})
-
-/**
- * Tells an inviting node where the data of this node comes from, before this node starts. It changes nothing. A store
- * that is missing or unreadable counts as empty. The start reports its error, and each link checks again.
- */
-export const standingOnDisk = Effect.fnUntraced(function* (settings: Settings): Effect.fn.Return<Standing> {
-  const first = settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings
-  const provenance = keepsNothing(settings) ? undefined : yield* memberStore(first).pipe(
-    Effect.flatMap(openReader),
-    Effect.flatMap((reader) => provenanceAtStart(reader, first)),
-    Effect.scoped,
-    Effect.catchTag("StoreFailure", () => Effect.undefined)
-  )
-  return { ...provenance ?? noProvenance, hasData: provenance !== undefined, family: [] }
 })

@@ -2,27 +2,21 @@
 // API keys, stored settings, uploads, bans and orders for bridges. Their timestamps are read from the store before the
 // first link is up. An entry without a timestamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
-import { banRecords } from "../../access/bans/Bans.ts"
-import { keyKind } from "../../access/keys/ApiKey.ts"
-import { ruleKind } from "../../access/rules/RuleDatabase.ts"
-import { scramKind } from "../../access/scram/Scram.ts"
-import { userKind } from "../../access/users/User.ts"
 import { RecordReplica, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
 import { RetainedReplica, retainedTimeKind } from "../../cluster/replicas/RetainedReplica.ts"
 import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
 import { connectionRecordKind } from "../../cluster/sessions/reconcile/ConnectionRecords.ts"
-import { uploadKind } from "../../config/guard/filesFolder.ts"
-import { revisionKind } from "../../config/stored/Revision.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Revisions } from "../../manage/config/stored/Revisions.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
-import { bridgeRecords, type BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
+import type { BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
 import { dedupKind, StoredWindows } from "../../session/move/DedupWindow.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
+import { replicatedKinds } from "./replicatedKinds.ts"
 
 const digestMillis = 10_000
 
@@ -31,9 +25,10 @@ export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 export const makeReplicas = (
   { cluster, links, tokens }: PreparedNode,
   { bans, journal, retainer, scheduler, settings, topics }: ConnectionServices,
-  { keys, revisions, rules, scram, uploads, users }: ReplicatedParts,
+  replicated: ReplicatedParts,
   bridges: BridgeRegister
 ) => {
+  const parts = { ...replicated, bans, bridges }
   const now = () => scheduler.now
   const shared = {
     bus: links,
@@ -51,16 +46,7 @@ export const makeReplicas = (
   })
   const records: RecordReplica = new RecordReplica({
     ...shared,
-    kept: new Map([
-      [userKind, (key, value) => users.take(key, value)],
-      [scramKind, (_, value) => scram.take(value)],
-      [ruleKind, (key, value) => rules.take(key, value)],
-      [keyKind, (key, value) => keys.take(key, value)],
-      [uploadKind, (key, value) => uploads.take(key, value)],
-      [revisionKind, (key, value) => revisions.take(key, value)],
-      [banRecords, (key, value) => bans.take(key, value)],
-      [bridgeRecords, (key, value) => bridges.take(key, value)]
-    ]),
+    kept: new Map(replicatedKinds.map(({ kind, part }) => [kind, parts[part]])),
     wake: () => cluster.post(() => records.flush())
   })
   return { retained, records }
@@ -82,7 +68,7 @@ export const startReplication = Effect.fnUntraced(function* (
     yield* restore(awaitedKind, reconciler.awaited)
     yield* restore(dedupKind, windows)
     reconciler.restored(windows)
-    for (const kind of [userKind, scramKind, ruleKind, keyKind, uploadKind, revisionKind, banRecords, bridgeRecords]) {
+    for (const { kind } of replicatedKinds) {
       yield* eachRecord(engine, kind, (row) => losses.isUndecodable(row) || records.has(kind, row.key, row.value))
     }
     records.forgetMissing()

@@ -1,7 +1,6 @@
 // The phase of a start that follows the store: reads the revisions, and decides with which settings the node starts.
 import { Effect } from "effect"
 import { Uploads } from "../../access/uploads/Uploads.ts"
-import { uploadKind } from "../../config/guard/filesFolder.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { noRevision, type Revision, revisionKind, revisionOf } from "../../config/stored/Revision.ts"
 import { storedSettingsMode } from "../../config/stored/withStored.ts"
@@ -16,6 +15,7 @@ import {
   withoutStored
 } from "../../manage/config/stored/usableSettings.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
+import { loadersOf } from "../../store/ReplicatedRecords.ts"
 import { loader, recordState, type StoredState } from "../../store/StoredState.ts"
 import type { HttpListeners } from "../http/HttpListeners.ts"
 import type { Foundation } from "../makeFoundation.ts"
@@ -44,7 +44,7 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
   }
   // A store that comes from a backup has the uploads, but its folder does not have their files yet.
   if (revisions.latest !== noRevision) {
-    yield* recordState(store, { [uploadKind]: new Uploads(settings.node, store.journal, log).load }).restore
+    yield* recordState(store, loadersOf(new Uploads(settings.node, store.journal, log))).restore
   }
   const open = { mqtt: [], http: http?.addresses.map(({ port }) => port) ?? [] }
   const check = (ports?: OpenPorts): Check => (next) =>

@@ -2,6 +2,7 @@
 // its key. The values stay in memory, because the parts that own the records do not keep the bytes.
 // Invariant: a change from another node does not count as a change of this one.
 import type { RecordRow } from "../../store/Engine.ts"
+import type { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
 import { timestampBytes } from "./Timestamps.ts"
@@ -9,12 +10,9 @@ import { timestampBytes } from "./Timestamps.ts"
 /** The kind of the stored timestamps. Each record has one. */
 export const recordTimeKind = "cluster_record"
 
-/** Passes a record to the part that owns it. Returns false if the part cannot read it or has no room. */
-export type TakeRecord = (key: string, value: Uint8Array | null) => boolean
-
 export type RecordReplicaOptions =
   & Omit<ReplicaOptions<Uint8Array>, "codec" | "frames" | "get" | "keepTimestamp" | "timestampKind" | "take">
-  & { readonly kept: ReadonlyMap<string, TakeRecord> }
+  & { readonly kept: ReadonlyMap<string, ReplicatedRecords<unknown>> }
 
 const separator = "\u0000"
 
@@ -28,7 +26,7 @@ export const losingTimestampOf = ({ key, kind }: RecordRow, time: number): Recor
 
 export class RecordReplica extends Replica<Uint8Array> {
   private readonly values: Map<string, Uint8Array>
-  private readonly replicated: ReadonlyMap<string, TakeRecord>
+  private readonly replicated: ReadonlyMap<string, ReplicatedRecords<unknown>>
   private taking = false
 
   constructor(options: RecordReplicaOptions) {
@@ -66,10 +64,10 @@ export class RecordReplica extends Replica<Uint8Array> {
 
   private takeIn(key: string, value: Uint8Array | null): boolean {
     const end = key.indexOf(separator)
-    const take = this.replicated.get(key.slice(0, end))
-    if (take === undefined) return false
+    const records = this.replicated.get(key.slice(0, end))
+    if (records === undefined) return false
     this.taking = true
-    const taken = take(key.slice(end + 1), value)
+    const taken = records.take(key.slice(end + 1), value)
     this.taking = false
     if (taken) this.keep(key, value)
     return taken

@@ -4,7 +4,7 @@
 // Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
 import { bridgeZone } from "../../config/bridgeNames.ts"
 import { decodeMade, encodeMade, type MadeBridge, madeBridgeName } from "../../config/madeBridges.ts"
-import type { Journal } from "../../store/Journal.ts"
+import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { BridgeSpread } from "./BridgeSpread.ts"
 
 /** The kind of these records in the store. */
@@ -35,31 +35,22 @@ const mostEntries = 100_000
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-export class BridgeRegister {
-  private readonly journal: Pick<Journal, "deleteRecord" | "putRecord">
-  private readonly entries = new Map<string, string>()
+export class BridgeRegister extends ReplicatedRecords<string> {
   private readonly spreads = new Map<string, BridgeSpread>()
   private readonly followers: Array<() => void> = []
 
-  constructor(journal: Pick<Journal, "deleteRecord" | "putRecord">) {
-    this.journal = journal
+  constructor(journal: RecordJournal) {
+    super(journal, {
+      kind: bridgeRecords,
+      decode: (_key, value) => decoder.decode(value),
+      encode: (text) => encoder.encode(text),
+      limit: () => mostEntries
+    })
   }
 
   /** `changed` is called when an entry has changed, here or on another node. */
   follow(changed: () => void): void {
     this.followers.push(changed)
-  }
-
-  /** Takes an entry from the store, before the broker listens. */
-  load(key: string, value: Uint8Array): void {
-    this.entries.set(key, decoder.decode(value))
-  }
-
-  /** Takes an entry from another node. Null means that it was removed there. Returns false if there is no room. */
-  take(key: string, value: Uint8Array | null): boolean {
-    if (value !== null && this.entries.size >= mostEntries && !this.entries.has(key)) return false
-    this.set(key, value === null ? undefined : decoder.decode(value))
-    return true
   }
 
   // --- orders ------------------------------------------------------------------------------------------------------
@@ -160,6 +151,17 @@ export class BridgeRegister {
 
   // --- inside ------------------------------------------------------------------------------------------------------
 
+  protected override accept(key: string, value: string): boolean {
+    if (!this.hasRoomFor(key)) return false
+    this.set(key, value)
+    return true
+  }
+
+  protected override acceptRemoval(key: string): boolean {
+    this.set(key, undefined)
+    return true
+  }
+
   private set(key: string, value: string | undefined): void {
     if (this.entries.get(key) === value) return
     this.setQuietly(key, value)
@@ -168,12 +170,7 @@ export class BridgeRegister {
 
   /** For changes within a turn of a session. The callbacks of `follow` do not need them. */
   private setQuietly(key: string, value: string | undefined): void {
-    if (value === undefined) {
-      this.entries.delete(key)
-      this.journal.deleteRecord(bridgeRecords, key)
-    } else {
-      this.entries.set(key, value)
-      this.journal.putRecord(bridgeRecords, key, encoder.encode(value))
-    }
+    if (value === undefined) this.erase(key)
+    else this.write(key, value)
   }
 }

@@ -18,6 +18,7 @@ import {
 import { FrameCutter, FrameTooLong } from "../../../cluster/links/FrameCutter.ts"
 import { idOfKey, keyOfToken, presentToken } from "../../../cluster/links/invitation.ts"
 import { longestRecord, type Writer } from "../../../cluster/links/Seal.ts"
+import { noProvenance, type Standing } from "../../../cluster/membership/Provenance.ts"
 import { readTls, readToken } from "../../../cluster/readClusterFiles.ts"
 import {
   type KeptMembership,
@@ -28,12 +29,15 @@ import {
 import { hasSecret } from "../../../config/nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "../../../config/sections/cluster.ts"
 import { defaultSettings, type Settings } from "../../../config/Settings.ts"
+import { settingsOfWorker } from "../../../config/workerSettings.ts"
 import { readDataFile } from "../../../platform/dataFiles.ts"
 import { DialRefused } from "../../../platform/outbound/addressGuard.ts"
 import { type ConnectOptions, socketTo, whenOpen } from "../../../platform/outbound/connect.ts"
 import { hostPort } from "../../../platform/Tcp.ts"
 import { errorMessage } from "../../../std/errors.ts"
-import { standingOnDisk } from "../readOwnData.ts"
+import { memberStore } from "../../../store/workers/WorkerStore.ts"
+import { keepsNothing, openReader } from "../../../store/workers/workerStores.ts"
+import { provenanceAtStart } from "../readOwnData.ts"
 
 const refused = (message: string) => new ClusterFailed({ message, exitCode: 78 })
 const unavailable = (message: string) => new ClusterFailed({ message, exitCode: 69 })
@@ -153,3 +157,18 @@ const exchange = (socket: Socket, key: string, request: string) =>
     })
     steps.next()
   })
+
+/**
+ * Tells an inviting node where the data of this node comes from, before this node starts. It changes nothing. A store
+ * that is missing or unreadable counts as empty. The start reports its error, and each link checks again.
+ */
+const standingOnDisk = Effect.fnUntraced(function* (settings: Settings): Effect.fn.Return<Standing> {
+  const first = settings.node.workers > 1 ? settingsOfWorker(settings, 1) : settings
+  const provenance = keepsNothing(settings) ? undefined : yield* memberStore(first).pipe(
+    Effect.flatMap(openReader),
+    Effect.flatMap((reader) => provenanceAtStart(reader, first)),
+    Effect.scoped,
+    Effect.catchTag("StoreFailure", () => Effect.undefined)
+  )
+  return { ...provenance ?? noProvenance, hasData: provenance !== undefined, family: [] }
+})

@@ -18,7 +18,7 @@ import {
 } from "../../../config/stored/Revision.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../../store/Engine.ts"
-import type { Journal } from "../../../store/Journal.ts"
+import { type RecordJournal, ReplicatedRecords } from "../../../store/ReplicatedRecords.ts"
 import { loader } from "../../../store/StoredState.ts"
 
 /** The length of the history. The store has one more revision, from which the oldest difference starts. */
@@ -33,28 +33,26 @@ export const readLatestRevision = Effect.fnUntraced(function* (
   return revisions.sort(winnerFirst)[0] ?? noRevision
 })
 
-export class Revisions {
+export class Revisions extends ReplicatedRecords<Revision> {
   latest = noRevision
   /** Called for each new revision. */
   onAdded: () => void = () => {}
-  private readonly byId = new Map<string, Revision>()
   /** The results of `traced` for revisions whose parent has been deleted. */
   private readonly orphans = new WeakMap<Revision, Revision>()
-  private readonly journal: Pick<Journal, "deleteRecord" | "putRecord">
 
   /** `stored` are the revisions that the store has. */
-  constructor(journal: Revisions["journal"], stored: ReadonlyArray<Revision>) {
-    this.journal = journal
-    for (const revision of stored) this.keep(revision)
+  constructor(journal: RecordJournal, stored: ReadonlyArray<Revision>) {
+    super(journal, { kind: revisionKind, decode: revisionOf, encode: recordOf })
+    for (const revision of stored) this.restore(revision.id, revision)
   }
 
   /** The winner comes first. */
   get all(): ReadonlyArray<Revision> {
-    return [...this.byId.values()].sort(winnerFirst)
+    return [...this.entries.values()].sort(winnerFirst)
   }
 
   get(id: string): Revision | undefined {
-    return id === noRevision.id ? noRevision : this.byId.get(id)
+    return id === noRevision.id ? noRevision : this.entries.get(id)
   }
 
   /** Takes an id, or the number of the latest revision or of one that led to it. */
@@ -119,24 +117,34 @@ export class Revisions {
 
   /** Stores a new revision, and deletes the oldest ones. Returns the batch of the journal. */
   add(revision: Revision): number {
-    const batch = this.journal.putRecord(revisionKind, revision.id, recordOf(revision))
-    this.keep(revision)
+    const batch = this.write(revision.id, revision)
     this.remove(this.all.slice(mostRevisions + 1))
     return batch
   }
 
-  /** Takes a record of another node. Null means that it was deleted there. Returns false if it is not taken. */
-  take(id: string, record: Uint8Array | null): boolean {
-    if (record === null) {
-      const known = this.byId.get(id)
-      if (known !== undefined) this.remove([known])
-      return !this.byId.has(id)
-    }
-    const revision = revisionOf(id, record)
-    if (revision === undefined) return false
-    this.journal.putRecord(revisionKind, id, record.slice())
-    this.keep(revision)
+  protected override restore(id: string, revision: Revision): void {
+    super.restore(id, revision)
+    if (winnerFirst(revision, this.latest) < 0) this.latest = revision
+    this.onAdded()
+  }
+
+  protected override accept(id: string, revision: Revision, record: Uint8Array): boolean {
+    this.write(id, revision, record.slice())
     return true
+  }
+
+  protected override acceptRemoval(id: string): boolean {
+    const known = this.entries.get(id)
+    if (known !== undefined) this.remove([known])
+    return !this.entries.has(id)
+  }
+
+  /** A known revision keeps its object, because revisions are compared by identity. */
+  protected override write(id: string, revision: Revision, record?: Uint8Array): number {
+    const known = this.entries.get(id)
+    const batch = super.write(id, known ?? revision, record ?? recordOf(revision))
+    if (known === undefined) this.restore(id, revision)
+    return batch
   }
 
   /** A node that was away for long may hear of a deletion before it gets the later revisions. So it keeps some. */
@@ -144,15 +152,14 @@ export class Revisions {
     if (revisions.length === 0) return
     const needed = [this.latest, ...this.unmerged, ...this.merges ? this.unsettled.keys() : []]
     for (const { id } of revisions.filter((one) => !needed.includes(one))) {
-      for (const child of this.byId.values()) if (child.parent === id) this.orphans.set(child, this.traced(child))
-      this.byId.delete(id)
-      this.journal.deleteRecord(revisionKind, id)
+      for (const child of this.entries.values()) if (child.parent === id) this.orphans.set(child, this.traced(child))
+      this.erase(id)
     }
   }
 
   /** False while all revisions are of earlier releases. An upgrade must not bring back the losers of former splits. */
   private get merges(): boolean {
-    return [...this.byId.values()].some(({ lineage }) => lineage !== undefined)
+    return [...this.entries.values()].some(({ lineage }) => lineage !== undefined)
   }
 
   /** The revisions with an author's change that `revision` does not include. */
@@ -177,14 +184,7 @@ export class Revisions {
   private get line(): ReadonlyArray<Revision> {
     const line: Array<Revision> = []
     let at: Revision | undefined = this.latest
-    for (; at !== undefined && line.length <= this.byId.size; at = this.get(at.parent)) line.push(at)
+    for (; at !== undefined && line.length <= this.entries.size; at = this.get(at.parent)) line.push(at)
     return line
-  }
-
-  private keep(revision: Revision): void {
-    if (this.byId.has(revision.id)) return
-    this.byId.set(revision.id, revision)
-    if (winnerFirst(revision, this.latest) < 0) this.latest = revision
-    this.onAdded()
   }
 }

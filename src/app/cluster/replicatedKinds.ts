@@ -1,0 +1,21 @@
+// The kinds of records that all nodes of a cluster share.
+import { banRecords } from "../../access/bans/Bans.ts"
+import { keyKind } from "../../access/keys/ApiKey.ts"
+import { ruleKind } from "../../access/rules/RuleDatabase.ts"
+import { scramKind } from "../../access/scram/Scram.ts"
+import { userKind } from "../../access/users/User.ts"
+import { uploadKind } from "../../config/guard/filesFolder.ts"
+import { revisionKind } from "../../config/stored/Revision.ts"
+import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
+
+/** `part` holds the records in a broker. With `isMergedByKey`, a foreign node can bring them into a cluster unchanged. */
+export const replicatedKinds = [
+  { kind: userKind, part: "users", isMergedByKey: true },
+  { kind: keyKind, part: "keys", isMergedByKey: true },
+  { kind: scramKind, part: "scram", isMergedByKey: true },
+  { kind: uploadKind, part: "uploads", isMergedByKey: true },
+  { kind: banRecords, part: "bans", isMergedByKey: true },
+  { kind: ruleKind, part: "rules", isMergedByKey: false },
+  { kind: revisionKind, part: "revisions", isMergedByKey: false },
+  { kind: bridgeRecords, part: "bridges", isMergedByKey: false }
+] as const
