@@ -71,7 +71,8 @@ export class Scram extends ReplicatedRecords<Uint8Array> {
     this.secret = secret
   }
 
-  protected override accept(_key: string, secret: Uint8Array): boolean {
+  protected override accept(key: string, secret: Uint8Array): boolean {
+    this.write(key, secret)
     this.secret = secret
     return true
   }
