@@ -1,9 +1,10 @@
 // Declares the endpoints of the management API. The file api.ts of each resource uses `group` and `endpoint`.
 // Invariant: a group takes only declared endpoints, so each of them says how the responses of several nodes combine.
-import { Context } from "effect"
+import { Context, Schema } from "effect"
 import type { NonEmptyReadonlyArray } from "effect/Array"
-import { type HttpApiEndpoint, HttpApiGroup, OpenApi } from "effect/http-api"
+import { type HttpApiEndpoint, HttpApiGroup, HttpApiSchema, OpenApi } from "effect/http-api"
 import { alone, type Combining } from "./combining.ts"
+import { NotFound, Refused } from "./errors.ts"
 import { type PrincipalRole, rolesOfMethod } from "./Principal.ts"
 
 /** /openapi.json and /docs show these texts. */
@@ -45,6 +46,11 @@ export const endpoint = <E extends HttpApiEndpoint.Constraint>(
 ): Declared<E> => ({
   endpoint: request.annotateMerge(Context.add(described(declaration), Annotation, declaration))
 })
+
+/** The responses to a request that changes or removes one thing. */
+export const changeOfOne = { success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
+/** The same for a path with `:name`. */
+export const changeByName = { params: { name: Schema.String }, ...changeOfOne } as const
 
 /** The paths of the endpoints begin with `prefix`. */
 export const group = <

@@ -34,3 +34,8 @@ export class Refused extends Schema.TaggedError<Refused>()("Refused", {
   ])),
   faults
 }, { httpApiStatus: 409 }) {}
+
+export const refuse = (message: string): Refused => new Refused({ message })
+
+/** Passes the message of another error on, as in `Effect.mapError(change, asRefused)`. */
+export const asRefused = ({ message }: { readonly message: string }): Refused => refuse(message)

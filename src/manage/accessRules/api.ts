@@ -2,8 +2,8 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone, everyone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../errors.ts"
+import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { Invalid, Refused } from "../errors.ts"
 
 /** A rule with the same keys as `[[rules]]` in a rule file. */
 export const RuleTable = Schema.Record(Schema.String, Schema.Json)
@@ -80,11 +80,7 @@ export const RulesApi = group("rules", {
     combining: everyone("workers")
   }),
   endpoint(
-    HttpApiEndpoint.delete("remove", "/:number", {
-      params: { number: Schema.FiniteFromString },
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
+    HttpApiEndpoint.delete("remove", "/:number", { params: { number: Schema.FiniteFromString }, ...changeOfOne }),
     {
       summary: "Delete an access rule",
       description: "The other rules keep their numbers.",

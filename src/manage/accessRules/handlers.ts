@@ -6,7 +6,7 @@ import { brokersOwn } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { asRefused, Invalid, refuse } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
@@ -24,7 +24,7 @@ export const handlers: Handlers<typeof RulesApi> = (node) => ({
   add: Effect.fnUntraced(function* ({ payload: { before, rule } }) {
     yield* requireWritable(node)
     const added = node.builtIn.rules.add(rule, before)
-    if (typeof added === "string") return yield* new Refused({ message: added })
+    if (typeof added === "string") return yield* refuse(added)
     const asked = asksBuiltInRules(node)
     yield* logRule(node, "added", added.number)
     yield* awaitDisk(node, added.batch)
@@ -32,7 +32,7 @@ export const handlers: Handlers<typeof RulesApi> = (node) => ({
   }),
   reload: Effect.fnUntraced(function* () {
     yield* logChange(node, "reload of the access rules requested")
-    yield* Effect.mapError(node.reloadRules(), ({ message }) => new Refused({ message }))
+    yield* Effect.mapError(node.reloadRules(), asRefused)
   }),
   remove: Effect.fnUntraced(function* ({ params: { number } }) {
     yield* requireWritable(node)
@@ -65,7 +65,7 @@ export const changeRules = Effect.fnUntraced(
       const one = rules.add(rule, before)
       if (typeof one === "string") {
         for (const number of numbers) rules.remove(number)
-        return yield* new Refused({ message: one })
+        return yield* refuse(one)
       }
       numbers.push(one.number)
       last = one.batch

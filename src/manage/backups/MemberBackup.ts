@@ -4,10 +4,9 @@ import { Effect, Option } from "effect"
 import * as path from "node:path"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { LiveCopy } from "../../store/backup/LiveCopy.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
 import { storeFile } from "../../store/openEngine.ts"
 import { possibleStores } from "../../store/workers/WorkerStore.ts"
-import { NotFound, Refused } from "../errors.ts"
+import { asRefused, NotFound, refuse, type Refused } from "../errors.ts"
 import { Author, ctlPrincipal } from "../Principal.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { BackupPiece, BackupStep, StepTaken } from "./api.ts"
@@ -15,8 +14,6 @@ import type { BackupPiece, BackupStep, StepTaken } from "./api.ts"
 const idleMillis = 30_000
 /** Another member that passes the request on waits 2 s for the response. */
 const readMillis = 500
-
-const refused = ({ message }: StoreFailure) => new Refused({ message })
 
 /** Only the local `emqttd ctl` gets stored secrets and private keys. The leading member passes its principal on. */
 export const getsSecrets: Effect.Effect<boolean> = Author.useSync((name) => name === ctlPrincipal.name)
@@ -39,7 +36,7 @@ export class MemberBackup {
         return this.describe()
       }
       if (step === "prepare" && id !== this.id) yield* this.begin(id, yield* getsSecrets)
-      yield* Effect.mapError((yield* this.copyOf(id))[step], refused)
+      yield* Effect.mapError((yield* this.copyOf(id))[step], asRefused)
       return this.describe()
     })
   }
@@ -47,7 +44,7 @@ export class MemberBackup {
   read(id: string, position: number): Effect.Effect<BackupPiece, NotFound | Refused> {
     return Effect.flatMap(this.copyOf(id), (copy) =>
       copy.read(position).pipe(
-        Effect.mapError(refused),
+        Effect.mapError(asRefused),
         Effect.timeoutOption(readMillis),
         Effect.map(Option.match({
           onNone: () => ({ size: null, bytes: "" }),
@@ -59,10 +56,10 @@ export class MemberBackup {
   private begin(id: string, hasSecrets: boolean): Effect.Effect<void, Refused> {
     const { settings } = this.node.services
     const { node, store } = settings
-    if (this.node.engine === undefined) return new Refused({ message: "it keeps its data only in memory" })
-    if (store.engine === "postgres") return new Refused({ message: "its store is in PostgreSQL; use pg_dump" })
+    if (this.node.engine === undefined) return refuse("it keeps its data only in memory")
+    if (store.engine === "postgres") return refuse("its store is in PostgreSQL; use pg_dump")
     if (this.id !== "" || this.copy?.hasThreadEnded === false) {
-      return new Refused({ message: "another backup is under way" })
+      return refuse("another backup is under way")
     }
     this.id = id
     const dataDir = path.resolve(node.dataDir, node.worker > 1 ? ".." : ".")

@@ -5,7 +5,7 @@ import { Effect, Schema } from "effect"
 import { randomUUID } from "node:crypto"
 import { differenceOf, withoutSecrets } from "../../config/stored/shownValues.ts"
 import { hasPrivateKey } from "../../platform/pem.ts"
-import { Refused } from "../errors.ts"
+import { refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
@@ -45,9 +45,9 @@ const secretsOf = ({ builtIn, nodeSettings: { revisions: { latest } } }: Managed
   ...builtIn.uploads.all().filter(({ text }) => hasPrivateKey(text)).map(({ name }) => name)
 ]
 
-const noCluster = new Refused({ message: "this node is in no cluster. Use emqttd store backup." })
+const noCluster = refuse("this node is in no cluster. Use emqttd store backup.")
 
-const failed = (reasons: ReadonlyArray<string>) => new Refused({ message: `no backup: ${reasons.join("; ")}` })
+const failed = (reasons: ReadonlyArray<string>) => refuse(`no backup: ${reasons.join("; ")}`)
 
 const pathOf = (id: string): string => `/api/v1/backups/${encodeURIComponent(id)}`
 

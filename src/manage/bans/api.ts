@@ -1,9 +1,9 @@
 // The endpoints for bans. All nodes of a cluster have the same ones.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../errors.ts"
+import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { Invalid, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
 export const Ban = Schema.Struct({
@@ -51,11 +51,7 @@ export const BansApi = group("bans", {
     combining: alone
   }),
   endpoint(
-    HttpApiEndpoint.delete("remove", "/", {
-      query: { kind: Ban.fields.kind, value: Schema.String },
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
+    HttpApiEndpoint.delete("remove", "/", { query: { kind: Ban.fields.kind, value: Schema.String }, ...changeOfOne }),
     {
       summary: "Remove a ban",
       description: "kind and value name the ban, as in the list.",

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { ask, print, printPage } from "../ctl/subcommand.ts"
+import { ask, askForPage, print } from "../ctl/subcommand.ts"
 import type { Ban } from "./api.ts"
 
 /** The command line has shorter words for the kinds of bans than the API. */
@@ -21,13 +21,10 @@ const list = Command.make(
   "list",
   { ...listFlags, sort: sortFlag(["since", "value"]) },
   (query) =>
-    Effect.gen(function* () {
-      const page = yield* ask((api) => api.bans.list({ query }))
-      yield* printPage({ ...page, rows: page.bans }, {
-        field: "bans",
-        headings: ["KIND", "VALUE", "ENDS", "BY", "REASON"],
-        cells: (ban) => [wordOf[ban.kind], plain(ban.value), untilText(ban), ban.by, plain(ban.reason)]
-      })
+    askForPage((api) => api.bans.list({ query }), {
+      field: "bans",
+      headings: ["KIND", "VALUE", "ENDS", "BY", "REASON"],
+      cells: (ban) => [wordOf[ban.kind], plain(ban.value), untilText(ban), ban.by, plain(ban.reason)]
     })
 ).pipe(Command.withDescription("List the bans with their end, origin and reason"))
 

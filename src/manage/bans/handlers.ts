@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
-import { Refused } from "../errors.ts"
+import { refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { awaitDisk, changedOrNotFound, type Handlers } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
@@ -47,22 +47,21 @@ export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: Ne
   yield* requireWritable(node)
   const { bans } = node.services
   const { kind, reason, value: text } = wanted
-  const refused = (message: string) => new Refused({ message })
   const author = yield* Author
   // No client has a name with half of a surrogate pair, and the store would change it.
   const value = text.isWellFormed() ? banValue(kind, text) : undefined
-  if (value === undefined) return yield* refused(`${JSON.stringify(text.slice(0, 100))} is no ${kindNames[kind]}`)
+  if (value === undefined) return yield* refuse(`${JSON.stringify(text.slice(0, 100))} is no ${kindNames[kind]}`)
   const present = Date.now()
   const { by = author, since = present, until } = "until" in wanted
     ? wanted
     : { until: present + (wanted.milliseconds ?? Infinity) }
-  if (until <= present) return yield* refused("the duration of a ban must be above 0")
-  if (until > latestTime && until < Infinity) return yield* refused("a ban must end by the year 9999, or never")
+  if (until <= present) return yield* refuse("the duration of a ban must be above 0")
+  if (until > latestTime && until < Infinity) return yield* refuse("a ban must end by the year 9999, or never")
   if (reason.length + by.length > longestReason || !reason.isWellFormed() || !by.isWellFormed()) {
-    return yield* refused(`the reason and the source of a ban are text of at most ${longestReason} characters`)
+    return yield* refuse(`the reason and the source of a ban are text of at most ${longestReason} characters`)
   }
   const ban: Ban = { kind, value, reason, by, since, until }
-  if (!bans.add(ban, author)) return yield* refused("there are as many bans as bans.max_bans allows")
+  if (!bans.add(ban, author)) return yield* refuse("there are as many bans as bans.max_bans allows")
   yield* awaitDisk(node, bans.changedIn)
   return asListed(ban)
 })

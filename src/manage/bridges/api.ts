@@ -1,8 +1,8 @@
 // The endpoints for bridges to other brokers.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, merged, missing, type NodeResponse } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { changeByName, endpoint, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 
 export const bridgeStates = ["connected", "connecting", "waiting", "idle", "stopped", "elsewhere"] as const
@@ -86,7 +86,6 @@ export type BridgeConnection = ListedBridge["connections"][number]
 export type BridgesList = typeof BridgesList.Type
 
 const name = { params: { name: Schema.String } }
-const change = { ...name, success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
 
 /**
  * Each node lists all bridges of its settings, but only the node that runs a bridge knows its state. After a split of
@@ -131,17 +130,17 @@ export const BridgesApi = group("bridges", {
       "Sends the messages of a topic filter to another broker that asks for no password. The bridge lasts until it is removed. For everything else, write a table [bridges.<name>] in the settings.",
     combining: alone
   }),
-  endpoint(HttpApiEndpoint.delete("remove", "/:name", change), {
+  endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
     summary: "Remove a bridge that was made for one topic",
     description: "Bridges of the settings cannot be removed here.",
     combining: alone
   }),
-  endpoint(HttpApiEndpoint.post("start", "/:name/start", change), {
+  endpoint(HttpApiEndpoint.post("start", "/:name/start", changeByName), {
     summary: "Start a bridge",
     description: 'Also starts a bridge with the setting start = "manual".',
     combining: alone
   }),
-  endpoint(HttpApiEndpoint.post("stop", "/:name/stop", change), {
+  endpoint(HttpApiEndpoint.post("stop", "/:name/stop", changeByName), {
     summary: "Stop a bridge",
     description: "Its messages are kept. The bridge stays stopped until it is started again.",
     combining: alone

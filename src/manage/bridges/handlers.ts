@@ -10,8 +10,8 @@ import { shownAddress } from "../../config/shownAddress.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { hasWildcard } from "../../mqtt/Topic.ts"
 import { sum } from "../combining.ts"
-import { NotFound, Refused } from "../errors.ts"
-import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { NotFound, refuse } from "../errors.ts"
+import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
 import type { BridgeConnection, BridgesApi, ListedBridge, NewBridge } from "./api.ts"
@@ -27,8 +27,7 @@ export const handlers: Handlers<typeof BridgesApi> = (node) => ({
       return yield* new NotFound({ message: `no bridge ${name} was made while the broker runs` })
     }
     yield* node.bridges.renew
-    yield* logChange(node, "bridge removed by the administrator", { bridge: name })
-    yield* awaitDisk(node)
+    yield* commitChange(node, "bridge removed by the administrator", { bridge: name })
   }),
   start: ({ params }) => order(node, params.name, "started"),
   stop: ({ params }) => order(node, params.name, "stopped")
@@ -44,8 +43,7 @@ export const listBridges = Effect.fnUntraced(function* ({ bridges, services }: M
 const order = Effect.fnUntraced(function* (node: ManagedNode, name: string, ordered: "started" | "stopped") {
   yield* requireWritable(node)
   if (node.bridges.current?.order(name, ordered) !== true) return yield* new NotFound({ message: noBridge(name) })
-  yield* logChange(node, `bridge ${ordered} by the administrator`, { bridge: name })
-  yield* awaitDisk(node)
+  yield* commitChange(node, `bridge ${ordered} by the administrator`, { bridge: name })
 })
 
 /** Makes a bridge in addition to those of the settings. Completes when the bridge receives messages. */
@@ -60,34 +58,32 @@ const addBridge = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBri
     topic
   } = wanted
   const register = node.sessions.bridges
-  const refused = (message: string) => new Refused({ message })
   if (isMember([nodeName(node), ...node.clusteredNode?.otherNodes.members() ?? []], remote)) {
-    return yield* refused(
+    return yield* refuse(
       `${remote} belongs to this broker or its cluster, so all messages reach its clients without a bridge`
     )
   }
   const address = addressOfNode(remote)
   if (address === undefined) {
-    return yield* refused(`${remote}: expected an address, as in 10.0.0.2:1883 or mqtts://broker.example`)
+    return yield* refuse(`${remote}: expected an address, as in 10.0.0.2:1883 or mqtts://broker.example`)
   }
   const refusal = addressRefusal(brokerLimitsOf(node.currentSettings), address)
-  if (refusal !== undefined) return yield* refused(refusal)
-  if (queue < 1) return yield* refused("queue: at least 1 message")
-  if (hasWildcard(suffix)) return yield* refused("suffix: it cannot contain + or #")
+  if (refusal !== undefined) return yield* refuse(refusal)
+  if (queue < 1) return yield* refuse("queue: at least 1 message")
+  if (hasWildcard(suffix)) return yield* refuse("suffix: it cannot contain + or #")
   const made: MadeBridge = { address, topic, qos, prefix, suffix, queue }
   const name = madeBridgeName(made)
   const error = bridgeErrors(withMadeBridges(node.currentSettings, [...register.made, made]))
     .find(({ paths }) => paths.some(([, table]) => table === name))
-  if (error !== undefined) return yield* refused(error.message)
+  if (error !== undefined) return yield* refuse(error.message)
   register.make(made)
   register.order(name, undefined)
   yield* node.bridges.renew
-  yield* logChange(node, "bridge made by the administrator", {
+  yield* commitChange(node, "bridge made by the administrator", {
     bridge: name,
     address: shownAddress(address),
     topic_filter: topic
   })
-  yield* awaitDisk(node)
   return { name }
 })
 

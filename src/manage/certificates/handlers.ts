@@ -2,8 +2,8 @@
 import { Clock, Effect } from "effect"
 import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
 import { findCa, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
-import { Invalid, Refused } from "../errors.ts"
-import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
+import { Invalid, refuse } from "../errors.ts"
+import { commitChange, type Handlers } from "../server/Handlers.ts"
 import { requireWritable } from "../server/requireWritable.ts"
 import type { CertificatesApi } from "./api.ts"
 
@@ -24,10 +24,9 @@ export const handlers: Handlers<typeof CertificatesApi> = (node) => {
         const stored = uploads.put(upload)
         if (typeof stored !== "string") continue
         for (const { name } of issued.uploads.slice(0, index)) uploads.remove(name)
-        return yield* new Refused({ message: stored })
+        return yield* refuse(stored)
       }
-      yield* logChange(node, "certificate made", { file: issued.files.certificate, hosts: hosts.join(" ") })
-      yield* awaitDisk(node)
+      yield* commitChange(node, "certificate made", { file: issued.files.certificate, hosts: hosts.join(" ") })
       return { ...issued.files, hosts, expires_at: issued.expiresAt, authority: issued.ca }
     })
   }

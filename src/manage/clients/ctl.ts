@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, print, printPage } from "../ctl/subcommand.ts"
+import { ask, askForPage, print } from "../ctl/subcommand.ts"
 import { askEvents, eventLines } from "../events/ctl.ts"
 import type { ClientDetails } from "./api.ts"
 
@@ -23,22 +23,19 @@ const list = Command.make("list", {
   listener: textFlag("listener", "NAME", "Show only clients of this listener"),
   protocol: numberFlag("protocol", "LEVEL", "Show only clients with this protocol: 3 (MQTT 3.1), 4 (3.1.1) or 5")
 }, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.clients.list({ query }))
-    yield* printPage({ ...page, rows: page.clients }, {
-      field: "clients",
-      noun: "connections",
-      headings: ["CLIENT ID", "USER", "PEER", "LISTENER", "MQTT", "SUBSCRIPTIONS", "PENDING"],
-      cells: (client) => [
-        plain(client.client_id),
-        plain(client.user_name ?? "-"),
-        client.peer,
-        client.listener,
-        protocolName(client.protocol),
-        String(client.subscriptions),
-        String(client.owed)
-      ]
-    })
+  askForPage((api) => api.clients.list({ query }), {
+    field: "clients",
+    noun: "connections",
+    headings: ["CLIENT ID", "USER", "PEER", "LISTENER", "MQTT", "SUBSCRIPTIONS", "PENDING"],
+    cells: (client) => [
+      plain(client.client_id),
+      plain(client.user_name ?? "-"),
+      client.peer,
+      client.listener,
+      protocolName(client.protocol),
+      String(client.subscriptions),
+      String(client.owed)
+    ]
   })).pipe(
     Command.withDescription(
       "List the connected clients with user, address, and the number of messages that wait for them"

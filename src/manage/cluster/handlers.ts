@@ -13,7 +13,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { differentSettings } from "../../config/uniformSettings.ts"
 import { refusalOf } from "../../platform/outbound/addressGuard.ts"
 import { unixPath } from "../../platform/Tcp.ts"
-import { Refused } from "../errors.ts"
+import { refuse, Refused } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
@@ -75,10 +75,9 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
 
 const outcomeOf = ({ count, kind, reason = "" }: HeldState) => ({ kind, count, lost: reason !== "", reason })
 
-const noCluster = new Refused({
-  message:
-    "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]. To add another machine, run emqttd ctl cluster invite."
-})
+const noCluster = refuse(
+  "this node is in no cluster. Start it with --cluster or --cluster-listen, or with a table [cluster]. To add another machine, run emqttd ctl cluster invite."
+)
 
 /** Completes when the link is up. Fails with the reason if no link can be made. */
 const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, all: Settings, text: string) {
@@ -86,28 +85,28 @@ const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, all: Set
   const { links, membership: { self } } = clusteredNode
   const address = nodeAddressOf(text)
   if (address === undefined) {
-    return yield* new Refused({ message: `${text}: expected host:port, as in 10.0.0.1:4370` })
+    return yield* refuse(`${text}: expected host:port, as in 10.0.0.1:4370`)
   }
   const path = unixPath(address.host)
   const hasSocketFile = unixPath(clusterListensOn(settings).host) !== undefined
   if (hasSocketFile && path === undefined) {
-    return yield* new Refused({
-      message: "this node listens for others on a socket file alone: a cluster on the network needs cluster.listen"
-    })
+    return yield* refuse(
+      "this node listens for others on a socket file alone: a cluster on the network needs cluster.listen"
+    )
   }
   // Nodes on one machine reach each other at their cluster ports, or at socket files.
   const unixSockets = all.outbound.unixSockets || hasSocketFile || (yield* Author) === "ctl"
   const dialLimits = { ...brokerLimitsOf(all), managementPorts: true, unixSockets }
   const refusal = refusalOf(dialLimits, path === undefined ? address : { path })
-  if (refusal !== undefined) return yield* new Refused({ message: refusal.message })
+  if (refusal !== undefined) return yield* refuse(refusal.message)
   const target = yield* inClusterTurn(clusteredNode, () => clusteredNode.join({ ...address, dialLimits }))
   for (let left = Math.min(settings.connectTimeoutMillis, longestMillis); left > 0; left -= patienceMillis) {
-    if (target.name === self) return yield* new Refused({ message: `${text}: that is this node itself` })
+    if (target.name === self) return yield* refuse(`${text}: that is this node itself`)
     if (target.name !== undefined && links.peers.has(target.name)) return { node: target.name }
-    if (target.failures > 0) return yield* new Refused({ message: `${text}: ${target.lastReason}` })
+    if (target.failures > 0) return yield* refuse(`${text}: ${target.lastReason}`)
     yield* Effect.sleep(patienceMillis)
   }
-  return yield* new Refused({ message: `${text}: no response in time, the node keeps trying` })
+  return yield* refuse(`${text}: no response in time, the node keeps trying`)
 })
 
 export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: ClusteredNode): ClusterStatus => {

@@ -1,6 +1,6 @@
 // Lets the handlers of this folder change the cluster, and says how long they wait for it.
 import { Effect } from "effect"
-import { Refused } from "../errors.ts"
+import { refuse, type Refused } from "../errors.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 
 /** The pause between two looks at a change that takes time. */
@@ -12,6 +12,6 @@ export const longestMillis = 8_000
 export const inClusterTurn = <A>({ cluster }: ClusteredNode, act: () => A): Effect.Effect<A, Refused> =>
   Effect.callback((resume) => {
     if (!cluster.post(() => resume(Effect.succeed(act())))) {
-      resume(Effect.fail(new Refused({ message: "the cluster is not running at present" })))
+      resume(Effect.fail(refuse("the cluster is not running at present")))
     }
   })

@@ -25,7 +25,7 @@ import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { errorLine, withStored } from "../../config/stored/withStored.ts"
 import { otherWorkers, workersError } from "../../config/workerSettings.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
-import { Refused } from "../errors.ts"
+import { refuse } from "../errors.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { InviteRequest, type InviteResponse } from "./inviteMessages.ts"
@@ -35,8 +35,6 @@ const longestMillis = 7 * 24 * 3_600_000
 const mostAddresses = 4
 /** The response leaves in this time, before the restart closes the socket. */
 const responseMillis = 100
-
-const refuse = (message: string) => new Refused({ message })
 
 const stateOf = oncePerNode(() => ({ isOpening: false }))
 

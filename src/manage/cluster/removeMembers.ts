@@ -6,7 +6,7 @@ import { membersCalled } from "../../config/workerSettings.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { type StateKind, stateKinds } from "../../store/StoredState.ts"
 import { type Missing, sum } from "../combining.ts"
-import { Refused } from "../errors.ts"
+import { refuse, type Refused } from "../errors.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
 import { ClusterStatus, KeptMessages, type MembersRemoved, type Removal } from "./api.ts"
@@ -72,7 +72,7 @@ const outcomesOfStores = ({ clusteredNode, engine, services }: ManagedNode, memb
 
 export const removeMember = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, name: string) {
   const error = yield* inClusterTurn(clusteredNode, () => clusteredNode.membership.remove(name))
-  if (error !== undefined) return yield* new Refused({ message: `${name}: ${error}` })
+  if (error !== undefined) return yield* refuse(`${name}: ${error}`)
 })
 
 /** Counts the messages that this node keeps for dead members. With `deliver` it begins to deliver them, or goes on. */
@@ -95,7 +95,7 @@ export const keptMessages = Effect.fnUntraced(function* (
 const requireDead = Effect.fnUntraced(function* ({ membership }: ClusteredNode, members: ReadonlyArray<string>) {
   for (const member of members) {
     const error = membership.whyNotRemovable(member)
-    if (error !== undefined) return yield* new Refused({ message: `${member}: ${error}` })
+    if (error !== undefined) return yield* refuse(`${member}: ${error}`)
   }
 })
 
@@ -106,9 +106,9 @@ const deliverAll = Effect.fnUntraced(
       if (responses.missing.length === 0 && responses.keepers.every(({ is_done }) => is_done)) return responses
       yield* Effect.sleep(patienceMillis)
     }
-    return yield* new Refused({
-      message: "nothing is removed yet, because the messages are still being delivered. Run the command again."
-    })
+    return yield* refuse(
+      "nothing is removed yet, because the messages are still being delivered. Run the command again."
+    )
   }
 )
 
@@ -160,5 +160,5 @@ const requireAble = ({ keepers, missing }: Responses): Effect.Effect<void, Refus
   const unable = [...missing, ...old].map(({ node, reason }) => `${node} (${reason})`)
   if (unable.length === 0) return Effect.void
   const message = `nothing was removed, because these members cannot deliver their messages: ${unable.join(", ")}`
-  return Effect.fail(new Refused({ message }))
+  return Effect.fail(refuse(message))
 }

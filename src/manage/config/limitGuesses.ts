@@ -5,7 +5,7 @@ import { createHmac, randomBytes } from "node:crypto"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
 import type { ChangedValues } from "../../config/stored/changeValues.ts"
 import { hasHiddenPart, shownValue } from "../../config/stored/shownValues.ts"
-import { Refused } from "../errors.ts"
+import { refuse } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 
@@ -38,7 +38,7 @@ export const limitGuesses = Effect.fnUntraced(function* (node: ManagedNode, { se
     if (guard.pauseOf(guesser, now) !== undefined) {
       const message =
         `${key}: too many different values for this secret. Wait ${minutes} minutes, or use emqttd ctl on the node.`
-      return yield* new Refused({ message })
+      return yield* refuse(message)
     }
     const fields = { key, by: principal.name, address: principal.subject.address }
     const guess = createHmac("sha256", salt).update(JSON.stringify(values.get(key))).digest("base64")

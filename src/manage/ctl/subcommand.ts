@@ -29,11 +29,10 @@ export const print = Effect.fnUntraced(function* <A>(response: A, linesOf: (resp
 export const askAndPrint = <A, E>(call: ApiCall<A, E>, linesOf: (response: A) => ReadonlyArray<string>) =>
   Effect.flatMap(ask(call), (response) => print(response, linesOf))
 
-interface Page<Row> {
+interface Page {
   readonly total: number
   readonly next?: string | null | undefined
   readonly missing?: ReadonlyArray<object> | undefined
-  readonly rows: ReadonlyArray<Row>
 }
 
 interface Table<Row> {
@@ -47,19 +46,27 @@ interface Table<Row> {
 const nodeOf = (row: object): string | undefined => "node" in row && typeof row.node === "string" ? row.node : undefined
 
 /** Prints one page of a long list. Rows name their node in a cluster, but not their worker. */
-export const printPage = Effect.fnUntraced(function* <Row extends object>(page: Page<Row>, table: Table<Row>) {
-  const { cells, field, headings, noun = field } = table
-  const { hasWorkers, missingWorkers } = yield* nodeClient
-  const { next = null, total } = page
-  const rows = hasWorkers ? page.rows.map((row) => ({ ...row, node: undefined })) : page.rows
-  const missing = !hasWorkers ? page.missing : missingWorkers.length > 0 ? missingWorkers : undefined
-  const hasNodes = rows.some((row) => nodeOf(row) !== undefined)
-  yield* print({ total, next, [field]: rows, missing }, () => [
-    ...aligned([
-      hasNodes ? [...headings, "NODE"] : headings,
-      ...rows.map((row) => hasNodes ? [...cells(row), plain(nodeOf(row) ?? "")] : cells(row))
-    ]),
-    ...(total > rows.length ? [`${rows.length} of ${total} ${noun}`] : []),
-    ...(next === null ? [] : [`next page: --after ${next}`])
-  ])
-})
+export const printPage = Effect.fnUntraced(
+  function* <Row extends object>(page: Page & { readonly rows: ReadonlyArray<Row> }, table: Table<Row>) {
+    const { cells, field, headings, noun = field } = table
+    const { hasWorkers, missingWorkers } = yield* nodeClient
+    const { next = null, total } = page
+    const rows = hasWorkers ? page.rows.map((row) => ({ ...row, node: undefined })) : page.rows
+    const missing = !hasWorkers ? page.missing : missingWorkers.length > 0 ? missingWorkers : undefined
+    const hasNodes = rows.some((row) => nodeOf(row) !== undefined)
+    yield* print({ total, next, [field]: rows, missing }, () => [
+      ...aligned([
+        hasNodes ? [...headings, "NODE"] : headings,
+        ...rows.map((row) => hasNodes ? [...cells(row), plain(nodeOf(row) ?? "")] : cells(row))
+      ]),
+      ...(total > rows.length ? [`${rows.length} of ${total} ${noun}`] : []),
+      ...(next === null ? [] : [`next page: --after ${next}`])
+    ])
+  }
+)
+
+/** Asks for one page of a long list, and prints the entries in its `field`. */
+export const askForPage = <Field extends string, A extends Page & Record<Field, ReadonlyArray<object>>, E>(
+  call: ApiCall<A, E>,
+  table: Table<A[Field][number]> & { readonly field: Field }
+) => Effect.flatMap(ask(call), (page) => printPage({ ...page, rows: page[table.field] }, table))

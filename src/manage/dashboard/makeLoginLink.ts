@@ -2,7 +2,7 @@
 // at its start, without loading the API.
 import { Effect } from "effect"
 import { linkMinutes } from "../../access/keys/LoginLinks.ts"
-import { Refused } from "../errors.ts"
+import { refuse, type Refused } from "../errors.ts"
 import { localUrl } from "../server/localUrl.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { LoginLink } from "./api.ts"
@@ -15,7 +15,7 @@ export const makeLoginLink = (node: ManagedNode): Effect.Effect<LoginLink, Refus
       const message = httpAddresses.length === 0
         ? "this node has no HTTP listener. Set http.enabled = true and http.port, or see the log for why it did not open."
         : "HTTP only listens on socket files, which browsers cannot open. Set http.address to an IP address."
-      return new Refused({ message })
+      return refuse(message)
     }
     const path = `/login?token=${loginLinks.makeLink()}`
     return Effect.succeed({ url: base + path, path, expires_at: Date.now() + linkMinutes * 60_000 })

@@ -1,8 +1,8 @@
 // The endpoints for delayed messages. Each message waits on one node.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { holder, merged, mergedPages, missing, sum } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { changeOfOne, endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -67,14 +67,11 @@ export const DelayedApi = group("delayed", {
     showsPayloads: true,
     combining: holder
   }),
-  endpoint(
-    HttpApiEndpoint.delete("cancel", "/:id", { params, success: HttpApiSchema.NoContent, error: [NotFound, Refused] }),
-    {
-      summary: "Cancel a delayed message",
-      description: "The message is deleted and will not be published.",
-      combining: holder
-    }
-  ),
+  endpoint(HttpApiEndpoint.delete("cancel", "/:id", { params, ...changeOfOne }), {
+    summary: "Cancel a delayed message",
+    description: "The message is deleted and will not be published.",
+    combining: holder
+  }),
   endpoint(
     HttpApiEndpoint.delete("cancelAll", "/", {
       query: DelayedFilter.fields,

@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { listFlags, namedArgument, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, print, printPage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, print } from "../ctl/subcommand.ts"
 import { payloadLines } from "../retained/ctl.ts"
 import type { ShownDelayed } from "./api.ts"
 
@@ -19,21 +19,18 @@ const list = Command.make("list", {
   ...listFlags,
   sort: sortFlag(["due_at", "topic"])
 }, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.delayed.list({ query }))
-    yield* printPage({ ...page, rows: page.delayed }, {
-      field: "delayed",
-      noun: "messages",
-      headings: ["ID", "DUE", "TOPIC", "QOS", "SIZE", "PUBLISHER"],
-      cells: (one) => [
-        one.id,
-        timeText(one.due_at),
-        plain(one.topic),
-        String(one.qos),
-        bytesText(one.payload_bytes),
-        plain(one.publisher)
-      ]
-    })
+  askForPage((api) => api.delayed.list({ query }), {
+    field: "delayed",
+    noun: "messages",
+    headings: ["ID", "DUE", "TOPIC", "QOS", "SIZE", "PUBLISHER"],
+    cells: (one) => [
+      one.id,
+      timeText(one.due_at),
+      plain(one.topic),
+      String(one.qos),
+      bytesText(one.payload_bytes),
+      plain(one.publisher)
+    ]
   })).pipe(Command.withDescription("List the delayed messages, the next one first"))
 
 const messageLines = (one: ShownDelayed): ReadonlyArray<string> => [

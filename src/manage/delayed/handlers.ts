@@ -5,9 +5,9 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { DelayedMessage } from "../../publish/delayed/DelayedMessage.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { asRefused, Invalid, refuse } from "../errors.ts"
 import { shownPayload } from "../retained/shownPayload.ts"
-import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { pageResponse } from "../server/pageResponse.ts"
@@ -30,15 +30,14 @@ export const handlers: Handlers<typeof DelayedApi> = (node) => {
     }),
     show: Effect.fnUntraced(function* ({ params: { id } }) {
       const found = yield* find(id)
-      const content = yield* Effect.mapError(delayed.read(found), ({ message }) => new Refused({ message }))
+      const content = yield* Effect.mapError(delayed.read(found), asRefused)
       const { message } = yield* orNotFound(content, `the store does not have the delayed message ${id}`)
       return { ...rowOf(node, found), ...shownPayload(message.payload) }
     }),
     cancel: Effect.fnUntraced(function* ({ params: { id } }) {
       const found = yield* find(id)
-      if (!delayed.cancel(found)) return yield* new Refused({ message: "the message is on its way to another node" })
-      yield* logChange(node, "delayed message cancelled", { id, topic: found.topic })
-      yield* awaitDisk(node)
+      if (!delayed.cancel(found)) return yield* refuse("the message is on its way to another node")
+      yield* commitChange(node, "delayed message cancelled", { id, topic: found.topic })
     }),
     cancelAll: Effect.fnUntraced(function* ({ query }) {
       if ((query.filter ?? query.publisher ?? query.user_name) === undefined) {
@@ -47,8 +46,7 @@ export const handlers: Handlers<typeof DelayedApi> = (node) => {
       const matches = yield* matcherOf(query)
       const cancelled = yield* runInSlices(node, () => cancelling(node, matches))
       if (cancelled === 0) return { cancelled }
-      yield* logChange(node, "delayed messages cancelled", { ...query, cancelled })
-      yield* awaitDisk(node)
+      yield* commitChange(node, "delayed messages cancelled", { ...query, cancelled })
       return { cancelled }
     })
   }

@@ -1,9 +1,9 @@
 // The endpoints for uploaded certificates, keys and revocation lists. All nodes of a cluster have the same ones.
 // Invariant: no response contains a private key.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { changeByName, endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 
 export const ListedFile = Schema.Struct({
@@ -70,16 +70,9 @@ export const FilesApi = group("files", {
     description: "Returns the PEM text. Nobody can read a file that has a private key.",
     combining: alone
   }),
-  endpoint(
-    HttpApiEndpoint.delete("remove", "/:name", {
-      ...name,
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Delete an uploaded file",
-      description: "A file that a setting uses cannot be deleted.",
-      combining: alone
-    }
-  )
+  endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
+    summary: "Delete an uploaded file",
+    description: "A file that a setting uses cannot be deleted.",
+    combining: alone
+  })
 ])

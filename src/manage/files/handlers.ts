@@ -6,8 +6,8 @@ import { textsOf } from "../../config/guard/tablesOf.ts"
 import { settingAt } from "../../config/stored/keys.ts"
 import { describeCertificate } from "../../platform/outbound/dialTls.ts"
 import { hasPrivateKey } from "../../platform/pem.ts"
-import { Invalid, Refused } from "../errors.ts"
-import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { Invalid, refuse } from "../errors.ts"
+import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
 import type { FilesApi, ListedFile } from "./api.ts"
@@ -33,24 +33,22 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
         (message) => new Invalid({ message: `content: ${message}` })
       )
       const stored = uploads.put(upload)
-      if (typeof stored === "string") return yield* new Refused({ message: stored })
-      yield* logChange(node, "file uploaded", { file: upload.name })
-      yield* awaitDisk(node, stored.batch)
+      if (typeof stored === "string") return yield* refuse(stored)
+      yield* commitChange(node, "file uploaded", { file: upload.name }, stored.batch)
       return listedFile(upload, usersIn(node)(upload.name))
     }),
     show: Effect.fnUntraced(function* ({ params: { name } }) {
       const { text } = yield* find(name)
       if (!hasPrivateKey(text)) return { name, content: text }
-      return yield* new Refused({ message: `${name} has a private key, so nobody can read it` })
+      return yield* refuse(`${name} has a private key, so nobody can read it`)
     }),
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
       yield* requireWritable(node)
       yield* find(name)
       const users = usersIn(node)(name)
-      if (users.length > 0) return yield* new Refused({ message: `${name} is in use: ${users.join(", ")}` })
+      if (users.length > 0) return yield* refuse(`${name} is in use: ${users.join(", ")}`)
       const removed = uploads.remove(name)
-      yield* logChange(node, "uploaded file deleted", { file: name })
-      yield* awaitDisk(node, removed?.batch)
+      yield* commitChange(node, "uploaded file deleted", { file: name }, removed?.batch)
     })
   }
 }

@@ -1,11 +1,11 @@
 // The endpoints for the keys of the HTTP API. All nodes of a cluster have the same ones.
 // Invariant: only the response to `add` contains a secret.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../errors.ts"
+import { changeByName, changeOfOne, endpoint, group } from "../endpoint.ts"
+import { Invalid, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
 export const ListedKey = Schema.Struct({
@@ -55,28 +55,14 @@ export const KeysApi = group("keys", {
       "Only this response contains the secret. role is administrator by default. topics are the filters to which a publisher may publish; without them it may publish to all topics.",
     combining: alone
   }),
-  endpoint(
-    HttpApiEndpoint.delete("remove", "/:name", {
-      params: { name: Schema.String },
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Delete an API key",
-      description: "The key stops working at once.",
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.delete("removeByQuery", "/", {
-      query: { name: Schema.String },
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Delete an API key that the query names",
-      description: `Use it for the names "." and "..", which do not fit into a path.`,
-      combining: alone
-    }
-  )
+  endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
+    summary: "Delete an API key",
+    description: "The key stops working at once.",
+    combining: alone
+  }),
+  endpoint(HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String }, ...changeOfOne }), {
+    summary: "Delete an API key that the query names",
+    description: `Use it for the names "." and "..", which do not fit into a path.`,
+    combining: alone
+  })
 ])

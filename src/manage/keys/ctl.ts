@@ -5,25 +5,22 @@ import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { listFlags, namedArgument, readLifetime, textFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { ask, nodeClient, print, printPage } from "../ctl/subcommand.ts"
+import { ask, askForPage, nodeClient, print } from "../ctl/subcommand.ts"
 import type { ListedKey } from "./api.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name")
 
 const list = Command.make("list", listFlags, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.keys.list({ query }))
-    yield* printPage({ ...page, rows: page.keys }, {
-      field: "keys",
-      headings: ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS"],
-      cells: ({ expires_at, from, name, role, topics }) => [
-        name,
-        role,
-        expires_at === null ? "never" : new Date(expires_at).toISOString(),
-        from,
-        topics.map(plain).join(" ") || "all"
-      ]
-    })
+  askForPage((api) => api.keys.list({ query }), {
+    field: "keys",
+    headings: ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS"],
+    cells: ({ expires_at, from, name, role, topics }) => [
+      name,
+      role,
+      expires_at === null ? "never" : new Date(expires_at).toISOString(),
+      from,
+      topics.map(plain).join(" ") || "all"
+    ]
   })).pipe(Command.withDescription("List the keys with role and expiry. Nobody can see their secrets again."))
 
 /** A request that the key may make: its path, and for a publisher also its message. */

@@ -5,8 +5,8 @@ import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isDotName } from "../../platform/isDotName.ts"
-import { Refused } from "../errors.ts"
-import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { refuse } from "../errors.ts"
+import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { localUrl } from "../server/localUrl.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import { requireWritable } from "../server/requireWritable.ts"
@@ -17,8 +17,7 @@ export const handlers: Handlers<typeof KeysApi> = (node) => {
   const remove = Effect.fnUntraced(function* (name: string) {
     yield* requireWritable(node)
     const { batch } = yield* orNotFound(keys.remove(name), `there is no key ${name} in the store`)
-    yield* logChange(node, "API key removed", { key: name })
-    yield* awaitDisk(node, batch)
+    yield* commitChange(node, "API key removed", { key: name }, batch)
   })
   return {
     list: ({ query }) =>
@@ -30,15 +29,14 @@ export const handlers: Handlers<typeof KeysApi> = (node) => {
     add: Effect.fnUntraced(function* ({ payload: wanted }) {
       yield* requireWritable(node)
       const error = errorOf(keys, wanted)
-      if (error !== undefined) return yield* new Refused({ message: error })
+      if (error !== undefined) return yield* refuse(error)
       const { milliseconds = null, name, role = "administrator", topics = [] } = wanted
       const secret = makeSecret()
       const since = Date.now()
       const expiresAt = milliseconds === null ? null : since + milliseconds
       const key: ApiKey = { name, secretHash: hashSecret(secret), role, topics, since, expiresAt }
       const { batch } = keys.put(key)
-      yield* logChange(node, "API key added", { key: name, role })
-      yield* awaitDisk(node, batch)
+      yield* commitChange(node, "API key added", { key: name, role }, batch)
       const url = localUrl(node.httpAddresses, node.currentSettings.http)
       return { key: listed(key, false), secret, ...(url === undefined ? {} : { url }) }
     }),

@@ -1,9 +1,8 @@
 // The endpoints for the MQTT listeners.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { type All, everyone, merged, sum } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
-import { NotFound, Refused } from "../errors.ts"
+import { changeByName, endpoint, group } from "../endpoint.ts"
 
 export const ListenerStatus = Schema.Struct({
   name: Schema.String,
@@ -16,8 +15,6 @@ export const ListenerStatus = Schema.Struct({
   max_connections: Schema.Int
 })
 export type ListenerStatus = typeof ListenerStatus.Type
-
-const change = { success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
 
 export const combinedListeners = (all: All<ReadonlyArray<ListenerStatus>>): ReadonlyArray<ListenerStatus> =>
   all[0].map((first) => {
@@ -40,12 +37,12 @@ export const ListenersApi = group("listeners", {
     description: "Returns address, state and number of clients of each listener.",
     combining: merged("workers", combinedListeners, { addsMissing: false })
   }),
-  endpoint(HttpApiEndpoint.post("start", "/:name/start", { params: { name: Schema.String }, ...change }), {
+  endpoint(HttpApiEndpoint.post("start", "/:name/start", changeByName), {
     summary: "Open a listener",
     description: "Also opens a listener that the settings disable.",
     combining: everyone("workers")
   }),
-  endpoint(HttpApiEndpoint.post("stop", "/:name/stop", { params: { name: Schema.String }, ...change }), {
+  endpoint(HttpApiEndpoint.post("stop", "/:name/stop", changeByName), {
     summary: "Close a listener",
     description: "Disconnects its clients. The listener stays closed until it is opened again or the node restarts.",
     combining: everyone("workers")

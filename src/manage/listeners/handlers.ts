@@ -1,6 +1,6 @@
 // Lists, opens and closes the MQTT listeners.
 import { Effect } from "effect"
-import { Refused } from "../errors.ts"
+import { asRefused, refuse } from "../errors.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ListenersApi, ListenerStatus } from "./api.ts"
@@ -8,8 +8,8 @@ import type { ListenersApi, ListenerStatus } from "./api.ts"
 export const handlers: Handlers<typeof ListenersApi> = (node) => {
   const change = Effect.fnUntraced(function* (name: string, action: "start" | "stop") {
     yield* orNotFound(node.listeners.list().find((one) => one.name === name), `there is no listener ${name}`)
-    const isChanged = yield* Effect.mapError(node.listeners[action](name), ({ message }) => new Refused({ message }))
-    if (!isChanged) return yield* new Refused({ message: `listener ${name} ${words[action].unchanged}` })
+    const isChanged = yield* Effect.mapError(node.listeners[action](name), asRefused)
+    if (!isChanged) return yield* refuse(`listener ${name} ${words[action].unchanged}`)
     yield* logChange(node, `listener ${words[action].done} by the administrator`, { listener: name })
   })
   return {

@@ -1,10 +1,9 @@
 // The endpoints for plugins.
 // Invariant: a request can name a plugin, but never contains plugin code.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { type All, everyone, merged, missing, sumByName } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
-import { NotFound, Refused } from "../errors.ts"
+import { changeByName, endpoint, group } from "../endpoint.ts"
 
 export const pluginStates = ["running", "unloaded", "off", "faulty"] as const
 
@@ -32,12 +31,6 @@ export const PluginsList = Schema.Struct({
 
 export type ListedPlugin = typeof ListedPlugin.Type
 export type PluginsList = typeof PluginsList.Type
-
-const change = {
-  params: { name: Schema.String },
-  success: HttpApiSchema.NoContent,
-  error: [NotFound, Refused]
-} as const
 
 const severity: { readonly [State in ListedPlugin["state"]]: number } = { running: 0, unloaded: 1, off: 2, faulty: 3 }
 
@@ -72,12 +65,12 @@ export const PluginsApi = group("plugins", {
     description: "Returns state, topics and number of calls of each plugin.",
     combining: merged("members", combinedPlugins)
   }),
-  endpoint(HttpApiEndpoint.post("load", "/:name/load", change), {
+  endpoint(HttpApiEndpoint.post("load", "/:name/load", changeByName), {
     summary: "Load a plugin",
     description: "Reads its file in plugins.directory. A plugin that runs is replaced by the new version.",
     combining: everyone("workers")
   }),
-  endpoint(HttpApiEndpoint.post("unload", "/:name/unload", change), {
+  endpoint(HttpApiEndpoint.post("unload", "/:name/unload", changeByName), {
     summary: "Unload a plugin",
     description: "It stays unloaded until it is loaded by its name.",
     combining: everyone("workers")

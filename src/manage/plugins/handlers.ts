@@ -1,7 +1,7 @@
 // Lists, loads and unloads plugins.
 // Invariant: only principals who may read payloads see the error of a plugin. It often quotes the message.
 import { Effect } from "effect"
-import { Refused } from "../errors.ts"
+import { asRefused } from "../errors.ts"
 import { changedOrNotFound, type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedPlugin, PluginsApi } from "./api.ts"
@@ -14,7 +14,7 @@ export const handlers: Handlers<typeof PluginsApi> = (node) => ({
     ),
   load: Effect.fnUntraced(function* ({ params: { name } }) {
     const loading = node.plugins.current?.load(name) ?? Effect.succeed(false)
-    yield* changedOrNotFound(Effect.mapError(loading, ({ message }) => new Refused({ message })), noPlugin(name))
+    yield* changedOrNotFound(Effect.mapError(loading, asRefused), noPlugin(name))
     yield* logChange(node, "plugin loaded by the administrator", { plugin: name })
   }),
   unload: Effect.fnUntraced(function* ({ params: { name } }) {

@@ -1,8 +1,8 @@
 // The endpoints for retained messages. All nodes of a cluster have the same ones.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { changeOfOne, endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -73,19 +73,12 @@ export const RetainedApi = group("retained", {
     showsPayloads: true,
     combining: alone
   }),
-  endpoint(
-    HttpApiEndpoint.delete("remove", "/:topic", {
-      params,
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Delete a retained message",
-      description:
-        "Publishes an empty retained message, as MQTT clients do it. Subscribers of the topic get that message.",
-      combining: alone
-    }
-  ),
+  endpoint(HttpApiEndpoint.delete("remove", "/:topic", { params, ...changeOfOne }), {
+    summary: "Delete a retained message",
+    description:
+      "Publishes an empty retained message, as MQTT clients do it. Subscribers of the topic get that message.",
+    combining: alone
+  }),
   endpoint(
     HttpApiEndpoint.delete("removeAll", "/", {
       query: { ...filters, confirm: Schema.optional(Schema.FiniteFromString) },

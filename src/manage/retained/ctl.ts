@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, print, printPage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, print } from "../ctl/subcommand.ts"
 import type { RetainedMessage } from "./api.ts"
 import type { ShownPayload } from "./shownPayload.ts"
 
@@ -22,21 +22,18 @@ const list = Command.make("list", {
   sort: sortFlag(["topic", "payload_bytes", "received_at"]),
   ...conditions
 }, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.retained.list({ query }))
-    yield* printPage({ ...page, rows: page.retained }, {
-      field: "retained",
-      noun: "messages",
-      headings: ["TOPIC", "QOS", "SIZE", "SINCE", "EXPIRES", "PUBLISHER"],
-      cells: (message) => [
-        plain(message.topic),
-        String(message.qos),
-        bytesText(message.payload_bytes),
-        timeText(message.received_at),
-        message.expires_at === null ? "-" : timeText(message.expires_at),
-        message.publisher === "" ? "-" : plain(message.publisher)
-      ]
-    })
+  askForPage((api) => api.retained.list({ query }), {
+    field: "retained",
+    noun: "messages",
+    headings: ["TOPIC", "QOS", "SIZE", "SINCE", "EXPIRES", "PUBLISHER"],
+    cells: (message) => [
+      plain(message.topic),
+      String(message.qos),
+      bytesText(message.payload_bytes),
+      timeText(message.received_at),
+      message.expires_at === null ? "-" : timeText(message.expires_at),
+      message.publisher === "" ? "-" : plain(message.publisher)
+    ]
   })).pipe(
     Command.withDescription("List the retained messages"),
     Command.withExamples([

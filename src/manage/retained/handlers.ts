@@ -9,7 +9,7 @@ import type { Work } from "../../otp/inSlices.ts"
 import { publishAcknowledged, PublishQueue } from "../../publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../../publish/Source.ts"
 import type { RetainedReading } from "../../retain/RetainedTree.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { Invalid, refuse, Refused } from "../errors.ts"
 import { changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type Listing, makePage } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
@@ -76,9 +76,7 @@ export const removeAllRetained = Effect.fnUntraced(
     const count = yield* runInSlices(node, () => countOf(counted, matches))
     if (confirm === undefined) return { matching: count, deleted: 0 }
     if (confirm !== count && confirm !== "any") {
-      return yield* new Refused({
-        message: `${count} messages match, not ${confirm}. Nothing was deleted. Confirm the present number.`
-      })
+      return yield* refuse(`${count} messages match, not ${confirm}. Nothing was deleted. Confirm the present number.`)
     }
     let deleted = 0
     while (!deleting.done) {
@@ -137,9 +135,7 @@ const publishEmpty = ({ services }: ManagedNode, topics: ReadonlyArray<string>):
         if (--waiting > 0) return
         resume(
           refused === 0 ? Effect.void : Effect.fail(
-            new Refused({
-              message: `${refused} messages were not deleted: the store or the retainer takes no changes`
-            })
+            refuse(`${refused} messages were not deleted: the store or the retainer takes no changes`)
           )
         )
       })

@@ -50,3 +50,7 @@ export const awaitDisk = (
     ({ message }) =>
       new Refused({ message: `the change is in force but not on disk yet: ${message}`, code: "not_on_disk" })
   )
+
+/** The last step of a change that adds or removes something. By default it waits for all batches so far. */
+export const commitChange = (node: ManagedNode, message: string, fields: LogFields, batch?: number) =>
+  Effect.andThen(logChange(node, message, fields), () => awaitDisk(node, batch))

@@ -2,7 +2,7 @@
 // only the program knows where the settings come from, and it owns the logger.
 import { Effect } from "effect"
 import type { LogLevel } from "../../config/Settings.ts"
-import { Refused } from "../errors.ts"
+import { refuse, type Refused } from "../errors.ts"
 import type { ReloadPreview } from "../node/api.ts"
 import { LogTail } from "../support/LogTail.ts"
 
@@ -20,7 +20,7 @@ export interface HostProgram {
 /** The default for brokers that a test or another program starts from settings alone. */
 export const noProgram: HostProgram = {
   logTail: new LogTail(),
-  previewReload: Effect.fail(new Refused({ message: "this broker cannot reload its settings" })),
+  previewReload: Effect.fail(refuse("this broker cannot reload its settings")),
   changeLogLevel: () => {},
   hasAllWorkers: () => false
 }

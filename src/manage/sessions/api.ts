@@ -1,10 +1,10 @@
 // The endpoints for sessions. A session may outlive the connection of its client.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { ClientDetails } from "../clients/api.ts"
 import { holder, mergedPages } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound, Refused } from "../errors.ts"
+import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { Invalid, NotFound } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
 export const ListedSession = Schema.Struct({
@@ -54,17 +54,10 @@ export const SessionsApi = group("sessions", {
     description: "Gives the same response as /api/v1/clients/ID.",
     combining: holder
   }),
-  endpoint(
-    HttpApiEndpoint.delete("end", "/:clientId", {
-      params,
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "End a session",
-      description:
-        "Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published.",
-      combining: holder
-    }
-  )
+  endpoint(HttpApiEndpoint.delete("end", "/:clientId", { params, ...changeOfOne }), {
+    summary: "End a session",
+    description:
+      "Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published.",
+    combining: holder
+  })
 ])

@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { choiceFlag, listFlags, sortFlag } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
-import { ask, print, printPage } from "../ctl/subcommand.ts"
+import { ask, askForPage, print } from "../ctl/subcommand.ts"
 
 const list = Command.make("list", {
   ...listFlags,
@@ -16,20 +16,17 @@ const list = Command.make("list", {
     "Show only sessions of clients that are connected, or only of those that are away"
   )
 }, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.sessions.list({ query }))
-    yield* printPage({ ...page, rows: page.sessions }, {
-      field: "sessions",
-      headings: ["CLIENT ID", "USER", "CONNECTED", "EXPIRES", "SUBSCRIPTIONS", "PENDING"],
-      cells: (session) => [
-        plain(session.client_id),
-        plain(session.user_name ?? "-"),
-        session.connected ? "yes" : "no",
-        session.expires_at === null ? "-" : timeText(session.expires_at),
-        String(session.subscriptions),
-        String(session.owed)
-      ]
-    })
+  askForPage((api) => api.sessions.list({ query }), {
+    field: "sessions",
+    headings: ["CLIENT ID", "USER", "CONNECTED", "EXPIRES", "SUBSCRIPTIONS", "PENDING"],
+    cells: (session) => [
+      plain(session.client_id),
+      plain(session.user_name ?? "-"),
+      session.connected ? "yes" : "no",
+      session.expires_at === null ? "-" : timeText(session.expires_at),
+      String(session.subscriptions),
+      String(session.owed)
+    ]
   })).pipe(
     Command.withDescription("List the sessions with their end and the number of messages that wait in them"),
     Command.withExamples([{

@@ -5,8 +5,8 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Session } from "../../session/Session.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
-import { type NotFound, Refused } from "../errors.ts"
-import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { type NotFound, refuse, type Refused } from "../errors.ts"
+import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { pageResponse } from "../server/pageResponse.ts"
@@ -41,8 +41,7 @@ export const handlers: Handlers<typeof SessionsApi> = (node) => ({
         reason: "ended by the administrator"
       })
     })
-    yield* logChange(node, "session ended by the administrator", { client_id: clientId })
-    yield* awaitDisk(node, batch)
+    yield* commitChange(node, "session ended by the administrator", { client_id: clientId }, batch)
   })
 })
 
@@ -63,8 +62,7 @@ export const askSession = <A>(ask: (respond: (value: A) => void) => void): Effec
     Effect.ensuring(Effect.yieldNow),
     Effect.timeoutOrElse({
       duration: longestMillis,
-      orElse: () =>
-        Effect.fail(new Refused({ message: "the session has not responded. It may have ended: look again." }))
+      orElse: () => Effect.fail(refuse("the session has not responded. It may have ended: look again."))
     })
   )
 

@@ -1,7 +1,7 @@
 // Asks each kind of state for its size and its damage.
 import { Effect, Record } from "effect"
 import { stateKinds } from "../../store/StoredState.ts"
-import { Refused } from "../errors.ts"
+import { asRefused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
 import { nodeName } from "../server/ManagedNode.ts"
 import type { StoreApi } from "./api.ts"
@@ -23,7 +23,7 @@ export const handlers: Handlers<typeof StoreApi> = (node) => ({
       key: loss.key.map(String)
     }))
     return { bytes, locked: isLocked, losses_total: all.length, losses }
-  }, Effect.mapError(({ message }) => new Refused({ message }))),
+  }, Effect.mapError(asRefused)),
   acceptLosses: Effect.fnUntraced(function* () {
     const accepted = node.losses.acceptAll()
     if (accepted > 0) yield* logChange(node, "store: losses accepted", { losses: accepted })

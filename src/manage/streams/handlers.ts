@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { Invalid, refuse } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { bytesResponse } from "../server/bytesResponse.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
@@ -35,7 +35,7 @@ export const handlers: Handlers<typeof StreamsApi> = (node) => ({
     yield* findStream(node, name)
     const deleted = yield* Effect.mapError(
       node.services.streams.clear(name),
-      ({ message }) => new Refused({ message: `the store has not deleted all messages: ${message}` })
+      ({ message }) => refuse(`the store has not deleted all messages: ${message}`)
     )
     yield* logChange(node, "stream cleared by the administrator", { stream: name, messages: deleted })
     return { deleted }

@@ -9,7 +9,7 @@ import { allTopics } from "../../stream/log/TopicChoice.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { CursorOptions } from "../../stream/reading/StreamCursor.ts"
 import { parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { Invalid, refuse } from "../errors.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import { orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
@@ -56,9 +56,7 @@ const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
   totals.readersRefused++
   const fields = { stream: name, caller: principal.name, limit: "http.max_streams" }
   node.services.log.about(principal.name, "warning", "stream: request refused, too many readers", fields)
-  return yield* new Refused({
-    message: `${principal.name} has no share for a further range (http.max_streams). Try again later.`
-  })
+  return yield* refuse(`${principal.name} has no share for a further range (http.max_streams). Try again later.`)
 })
 
 /** Opens a further cursor within a request that has its share. */

@@ -1,9 +1,9 @@
 // The endpoints for the subscriptions of sessions.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { ClientSubscription } from "../clients/api.ts"
 import { holder, mergedPages } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { changeOfOne, endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -94,8 +94,7 @@ export const SubscriptionsApi = group("subscriptions", {
   endpoint(
     HttpApiEndpoint.delete("remove", "/", {
       query: { client_id: Schema.String, topic_filter: Schema.String },
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
+      ...changeOfOne
     }),
     {
       summary: "Unsubscribe a client",

@@ -4,7 +4,7 @@ import { Command, Flag } from "effect/cli"
 import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
 import { clientId } from "../clients/ctl.ts"
-import { ask, askAndPrint, print, printPage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, print } from "../ctl/subcommand.ts"
 
 const list = Command.make("list", {
   ...listFlags,
@@ -14,22 +14,20 @@ const list = Command.make("list", {
   qos: numberFlag("qos", "QOS", "Show only subscriptions with this QoS"),
   group: textFlag("group", "NAME", "Show only members of this shared group")
 }, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.subscriptions.list({ query }))
-    yield* printPage({ ...page, rows: page.subscriptions }, {
-      field: "subscriptions",
-      headings: ["CLIENT ID", "TOPIC FILTER", "QOS"],
-      cells: ({ client_id, qos, topic_filter }) => [plain(client_id), plain(topic_filter), String(qos)]
-    })
+  askForPage((api) => api.subscriptions.list({ query }), {
+    field: "subscriptions",
+    headings: ["CLIENT ID", "TOPIC FILTER", "QOS"],
+    cells: ({ client_id, qos, topic_filter }) => [plain(client_id), plain(topic_filter), String(qos)]
   })).pipe(
     Command.withDescription("List the subscriptions. --prefix and --search apply to the topic filter."),
     Command.withExamples([{ command: "emqttd ctl subscriptions list --client meter-17" }])
   )
 
-const waiting = Command.make("waiting", listFlags, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.subscriptions.waiting({ query }))
-    yield* printPage({ ...page, rows: page.groups }, {
+const waiting = Command.make(
+  "waiting",
+  listFlags,
+  (query) =>
+    askForPage((api) => api.subscriptions.waiting({ query }), {
       field: "groups",
       headings: ["GROUP", "MESSAGES", "BYTES", "MEMBERS", "CONNECTED"],
       cells: ({ bytes, connected, members, messages, topic_filter }) => [
@@ -37,7 +35,7 @@ const waiting = Command.make("waiting", listFlags, (query) =>
         ...[messages, bytes, members, connected].map(String)
       ]
     })
-  })).pipe(Command.withDescription("List the shared groups for which messages wait"))
+).pipe(Command.withDescription("List the shared groups for which messages wait"))
 
 const subscription = {
   client_id: clientId,

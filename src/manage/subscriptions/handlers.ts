@@ -8,7 +8,7 @@ import { AdministratorRequest, type ConnectionEvent } from "../../session/Client
 import type { Session } from "../../session/Session.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { subscriptionRow } from "../clients/handlers.ts"
-import { NotFound, Refused } from "../errors.ts"
+import { NotFound, refuse, type Refused } from "../errors.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import { nodeName } from "../server/ManagedNode.ts"
@@ -96,7 +96,7 @@ const granted = (event: ConnectionEvent): Effect.Effect<void, Refused> => {
   const detail = "reason" in event
     ? event.reason
     : `${reasonName(code)}. The log names the setting, if one is the reason.`
-  return Effect.fail(new Refused({ message: `the session refuses the request: ${detail}` }))
+  return Effect.fail(refuse(`the session refuses the request: ${detail}`))
 }
 
 interface Subscribed {

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { listFlags, namedArgument } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { ask, nodeClient, printPage } from "../ctl/subcommand.ts"
+import { ask, askForPage, nodeClient, printPage } from "../ctl/subcommand.ts"
 import { withinLimit, writeCursor } from "../pages.ts"
 import { topicTreeCommand } from "../topicTree/ctl.ts"
 import type { ListedTopic, TopicsQuery } from "./api.ts"
@@ -54,20 +54,17 @@ const match = Command.make("match", {
   topic: namedArgument("topic", "The topic name, without wildcards"),
   ...listFlags
 }, (query) =>
-  Effect.gen(function* () {
-    const page = yield* ask((api) => api.topics.match({ query }))
-    yield* printPage({ ...page, rows: page.receivers }, {
-      field: "receivers",
-      noun: "subscribers",
-      headings: ["CLIENT ID", "CONNECTED", "TOPIC FILTER", "QOS", "GROUP"],
-      cells: ({ client_id, connected, group, qos, topic_filter }) => [
-        plain(client_id),
-        connected ? "yes" : "no",
-        plain(topic_filter),
-        String(qos),
-        plain(group ?? "-")
-      ]
-    })
+  askForPage((api) => api.topics.match({ query }), {
+    field: "receivers",
+    noun: "subscribers",
+    headings: ["CLIENT ID", "CONNECTED", "TOPIC FILTER", "QOS", "GROUP"],
+    cells: ({ client_id, connected, group, qos, topic_filter }) => [
+      plain(client_id),
+      connected ? "yes" : "no",
+      plain(topic_filter),
+      String(qos),
+      plain(group ?? "-")
+    ]
   })).pipe(
     Command.withDescription(
       "Show which clients get a message on a topic. --prefix and --search apply to the client ids."

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { TraceFilter, traceSubjects } from "../../trace/TraceFilter.ts"
 import { Tracer } from "../../trace/Tracer.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { Invalid, refuse } from "../errors.ts"
 import { CurrentPrincipal, Forbidden } from "../Principal.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { oncePerNode, showsPayloads } from "../server/ManagedNode.ts"
@@ -36,7 +36,7 @@ export const handlers: Handlers<typeof TraceApi> = (node) => ({
     if (stream === undefined) {
       const message =
         `there are ${tracer.size} traces on this node already, and ${principal.name} has no further share. End one of them first.`
-      return yield* new Refused({ message })
+      return yield* refuse(message)
     }
     yield* logChange(node, "trace started", { subject: filter.subject, value: filter.value, payload })
     return HttpServerResponse.raw(stream, { headers })

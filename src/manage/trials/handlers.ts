@@ -5,7 +5,7 @@ import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { draftChange } from "../config/draftChange.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { Invalid, refuse, type Refused } from "../errors.ts"
 import type { CurrentPrincipal } from "../Principal.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
@@ -28,7 +28,7 @@ const bounded = <A, E, R>(node: ManagedNode, dryRun: Effect.Effect<A, E, R>): Ef
     Effect.suspend(() => {
       node.services.counters.trials_refused_total++
       node.services.log.warning("dry run refused: a limit was reached", { reason: message })
-      return new Refused({ message })
+      return refuse(message)
     })
   const inTime = Effect.timeoutOrElse(dryRun, {
     duration: longestDryRunMillis,

@@ -4,8 +4,8 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone, anyone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
-import { NotFound, Refused } from "../errors.ts"
+import { changeByName, changeOfOne, endpoint, group } from "../endpoint.ts"
+import { Refused } from "../errors.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,
@@ -54,10 +54,8 @@ export const UsersApi = group("users", {
   }),
   endpoint(
     HttpApiEndpoint.put("password", "/:name/password", {
-      params: { name: Schema.String },
       payload: Schema.Struct({ password: Schema.String, kick: Schema.optional(Schema.Boolean) }),
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
+      ...changeByName
     }),
     {
       summary: "Change the password of a user",
@@ -65,29 +63,14 @@ export const UsersApi = group("users", {
       combining: anyone(({ body }) => kicks(body()))
     }
   ),
-  endpoint(
-    HttpApiEndpoint.delete("remove", "/:name", {
-      params: { name: Schema.String },
-      query: { kick },
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Delete a user",
-      description: "Clients that are connected stay connected, unless kick is true.",
-      combining: withKick
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.delete("removeByQuery", "/", {
-      query: { name: Schema.String, kick },
-      success: HttpApiSchema.NoContent,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Delete a user that the query names",
-      description: `Use it for the names "." and "..", which do not fit into a path.`,
-      combining: withKick
-    }
-  )
+  endpoint(HttpApiEndpoint.delete("remove", "/:name", { query: { kick }, ...changeByName }), {
+    summary: "Delete a user",
+    description: "Clients that are connected stay connected, unless kick is true.",
+    combining: withKick
+  }),
+  endpoint(HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String, kick }, ...changeOfOne }), {
+    summary: "Delete a user that the query names",
+    description: `Use it for the names "." and "..", which do not fit into a path.`,
+    combining: withKick
+  })
 ])

@@ -3,9 +3,9 @@ import { Effect, Semaphore } from "effect"
 import { makeUser, userError } from "../../access/users/makeUser.ts"
 import type { User } from "../../access/users/User.ts"
 import { disconnectClients } from "../clients/handlers.ts"
-import { Refused } from "../errors.ts"
+import { asRefused, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
-import { awaitDisk, changedOrNotFound, type Handlers, logChange } from "../server/Handlers.ts"
+import { changedOrNotFound, commitChange, type Handlers } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { requireWritable } from "../server/requireWritable.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage } from "./api.ts"
@@ -44,15 +44,14 @@ export const addUser = Effect.fnUntraced(function* (node: ManagedNode, { name, p
   yield* requireWritable(node)
   const { users } = node.builtIn
   const error = userError(name, password)
-  if (error !== undefined) return yield* new Refused({ message: error })
+  if (error !== undefined) return yield* refuse(error)
   const user = yield* hashed(node, name, password, superuser)
   if (users.find(name) !== undefined) {
     return yield* new Refused({ message: `there is a user ${name} already`, code: "already_exists" })
   }
-  if (users.isFull) return yield* new Refused({ message: "there are auth_users.max_users users already" })
+  if (users.isFull) return yield* refuse("there are auth_users.max_users users already")
   const { batch } = users.put(user)
-  yield* logChange(node, "user added", { user_name: name, superuser })
-  yield* awaitDisk(node, batch)
+  yield* commitChange(node, "user added", { user_name: name, superuser }, batch)
 })
 
 /** A missing field keeps its value. */
@@ -68,18 +67,17 @@ export const changeUser = Effect.fnUntraced(
     const { password, superuser } = change
     const { users } = node.builtIn
     const error = password === undefined ? undefined : userError(name, password)
-    if (error !== undefined) return yield* new Refused({ message: error })
+    if (error !== undefined) return yield* refuse(error)
     if (users.find(name) === undefined) return false
     const fresh = password === undefined ? undefined : yield* hashed(node, name, password, false)
     const before = users.find(name)
     if (before === undefined) return false
     const { batch } = users.put({ ...before, ...fresh, superuser: superuser ?? before.superuser })
-    yield* logChange(node, password === undefined ? "user changed" : "user has a new password", {
+    yield* commitChange(node, password === undefined ? "user changed" : "user has a new password", {
       user_name: name,
       superuser,
       sent_away: kick ? disconnectUser(node, name) : undefined
-    })
-    yield* awaitDisk(node, batch)
+    }, batch)
     return true
   }
 )
@@ -91,8 +89,7 @@ export const removeUser = Effect.fnUntraced(function* (node: ManagedNode, name: 
   // Another node of the cluster may have removed the user already, but these clients are connected to this node.
   const sentAway = kick ? disconnectUser(node, name) : undefined
   if (removed === undefined) return false
-  yield* logChange(node, "user removed", { user_name: name, sent_away: sentAway })
-  yield* awaitDisk(node, removed.batch)
+  yield* commitChange(node, "user removed", { user_name: name, sent_away: sentAway }, removed.batch)
   return true
 })
 
@@ -101,7 +98,7 @@ const hashingOf = oncePerNode(() => Semaphore.makeUnsafe(1))
 
 const hashed = (node: ManagedNode, name: string, password: string, superuser: boolean): Effect.Effect<User, Refused> =>
   makeUser(name, password, superuser, node.builtIn.scram.settings).pipe(
-    Effect.mapError(({ message }) => new Refused({ message })),
+    Effect.mapError(asRefused),
     hashingOf(node).withPermits(1)
   )
 
