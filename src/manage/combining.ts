@@ -2,6 +2,7 @@
 // forms. server/jointResponse.ts carries them out for the HTTP API, and `emqttd ctl` for the workers of a local node.
 // Invariant: a change that the cluster copies to all nodes is made on one node.
 import { Schema } from "effect"
+import { sumOf } from "../std/collections.ts"
 
 export const Missing = Schema.Struct({
   node: Schema.String,
@@ -90,10 +91,8 @@ export const mergedStreams = (lost: (missing: Missing) => object) => ({ _tag: "S
 /** A node with workers refuses the request, and names the command that does it. */
 export const notWithWorkers = (command: string) => ({ _tag: "NotWithWorkers", among: "workers", command }) as const
 
-export const sum = (numbers: ReadonlyArray<number>): number => numbers.reduce((total, one) => total + one, 0)
-
 /** Adds up the figures that have the same name. */
 export const sumByName = (all: ReadonlyArray<Readonly<Record<string, number>>>): Record<string, number> =>
   Object.fromEntries(
-    [...new Set(all.flatMap(Object.keys))].map((name) => [name, sum(all.map((figures) => figures[name] ?? 0))])
+    [...new Set(all.flatMap(Object.keys))].map((name) => [name, sumOf(all, (figures) => figures[name] ?? 0)])
   )

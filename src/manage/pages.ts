@@ -4,6 +4,7 @@
 // requests.
 import { Schema } from "effect"
 import { readRoundedJson } from "../platform/json/readRoundedJson.ts"
+import { ascending } from "../std/collections.ts"
 import { missing } from "./combining.ts"
 
 export const defaultLimit = 1_000
@@ -60,7 +61,7 @@ export interface Position {
 }
 
 export const comparePositions = (one: Position, other: Position): number =>
-  one.key < other.key ? -1 : one.key > other.key ? 1 : one.name < other.name ? -1 : one.name > other.name ? 1 : 0
+  ascending(one.key, other.key) || ascending(one.name, other.name)
 
 export const writeCursor = ({ key, name }: Position): string =>
   Buffer.from(JSON.stringify(key === name ? [name] : [name, key])).toString("base64url")

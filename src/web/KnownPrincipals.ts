@@ -11,6 +11,7 @@ import type { Settings } from "../config/Settings.ts"
 import type { HttpRequest } from "../http/parseRequest.ts"
 import type { LimitedPrincipal } from "../http/principalLimits.ts"
 import { networkKey } from "../platform/addresses.ts"
+import { BoundedMap } from "../std/BoundedMap.ts"
 import { basicCredentials, bearerToken, type NameAndSecret } from "./authorizationHeader.ts"
 import { secretInCookies } from "./loginLinksCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
@@ -33,7 +34,9 @@ export class KnownPrincipals {
   private readonly parts: KnownPrincipalsParts
   private readonly secret = randomBytes(32)
   /** MQTT users whose password was right, by `userKeyOf`. */
-  private readonly users = new Map<string, { readonly proof: string; readonly holder: LimitedPrincipal }>()
+  private readonly users = new BoundedMap<string, { readonly proof: string; readonly holder: LimitedPrincipal }>(
+    mostUsers
+  )
   /** Counts the wrong secrets for one name from one network, in its table of client ids. */
   private readonly guesses: FailureGuard
 
@@ -81,9 +84,6 @@ export class KnownPrincipals {
   /** Called when the password of an MQTT user was right. */
   remember(credentials: NameAndSecret, address: string, { name, role }: LimitedPrincipal): void {
     const userKey = this.userKeyOf(credentials, address)
-    this.users.delete(userKey)
-    const [oldest] = this.users.keys()
-    if (oldest !== undefined && this.users.size >= mostUsers) this.users.delete(oldest)
     this.users.set(userKey, { proof: this.digest(credentials.secret), holder: { name, role } })
   }
 

@@ -16,6 +16,7 @@ import type { HttpRemote } from "../http/HttpServer.ts"
 import type { Principal } from "../manage/Principal.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
+import { getOrInsert } from "../std/collections.ts"
 import { basicCredentials, bearerToken } from "./authorizationHeader.ts"
 import type { KnownPrincipals } from "./KnownPrincipals.ts"
 import { cookieOf, refuseCookie } from "./loginLinksCookie.ts"
@@ -46,10 +47,8 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
   const checks = new Map<string, ReturnType<typeof principalWithPassword>>()
   const check = (chain: Authentication, credentials: Credentials) => {
     const same = credentialsKey(credentials)
-    const result = checks.get(same) ??
-      principalWithPassword(chain, credentials, settings()).finally(() => checks.delete(same))
-    checks.set(same, result)
-    return result
+    const begin = () => principalWithPassword(chain, credentials, settings()).finally(() => checks.delete(same))
+    return getOrInsert(checks, same, begin)
   }
   return async (request, remote, options) => {
     const { authentication: { failurePauseMillis }, http: { usersOf } } = settings()

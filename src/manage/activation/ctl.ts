@@ -2,6 +2,8 @@
 // Invariant: settings change only after a "yes" in a terminal, or with a flag that says so.
 import { Console, Effect, Option } from "effect"
 import { Command } from "effect/cli"
+import { sumOf } from "../../std/collections.ts"
+import { counted } from "../../std/text.ts"
 import { askLine, hasPerson } from "../../terminal/askLine.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { switchFlag } from "../../terminal/flags.ts"
@@ -37,11 +39,11 @@ const canAsk = Effect.map(printsJson, (isJson) => !isJson && hasPerson())
 
 const confirm = Effect.fnUntraced(function* (subject: Subject, activation: Activation) {
   const { nodes } = yield* ask((api) => api.config.change({ payload: { ...activation.change, dry_run: true } }))
-  const clients = nodes.reduce((total, { disconnects }) => total + disconnects, 0)
+  const clients = sumOf(nodes, ({ disconnects }) => disconnects)
   const answer = yield* askLine([
     "This changes who may do what:",
     ...consequenceLines(activation),
-    ...clients === 0 ? [] : [`  This disconnects ${clients} ${clients === 1 ? "client" : "clients"} now.`],
+    ...clients === 0 ? [] : [`  This disconnects ${counted(clients, "client")} now.`],
     `${words[subject].question} [y/N] `
   ].join("\n"))
   return /^y(es)?$/i.test(answer ?? "")

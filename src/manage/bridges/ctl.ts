@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { addressOfNode, madeBridgeName } from "../../config/madeBridges.ts"
+import { sum } from "../../std/collections.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, optionalArgument } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
@@ -14,9 +15,6 @@ const stateText = ({ reason, retry_at, state }: BridgeConnection): string => {
   return retry_at === null ? state + more : `${state} until ${timeText(retry_at)}${more}`
 }
 
-const droppedCount = ({ dropped }: ListedBridge): number =>
-  Object.values(dropped).reduce((total, count) => total + count, 0)
-
 const listLines = ({ bridges }: BridgesList): ReadonlyArray<string> =>
   bridges.length === 0 ? ["no bridges: the settings have no table [bridges.<name>]"] : aligned([
     ["BRIDGE", "ADDRESS", "OUT/S", "IN/S", "WAITING", "OLDEST", "DROPPED", "SINCE", "STATE"],
@@ -27,7 +25,7 @@ const listLines = ({ bridges }: BridgesList): ReadonlyArray<string> =>
       String(bridge.in_per_second),
       String(bridge.queued_messages),
       bridge.oldest_seconds === null ? "-" : spanText(bridge.oldest_seconds),
-      String(droppedCount(bridge)),
+      String(sum(Object.values(bridge.dropped))),
       timeText(bridge.since),
       stateText(bridge)
     ])

@@ -9,7 +9,7 @@ import { bridgeDefaults, bridgeTopicDefaults } from "../../config/sections/bridg
 import { shownAddress } from "../../config/shownAddress.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { hasWildcard } from "../../mqtt/Topic.ts"
-import { sum } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
 import { NotFound, refuse } from "../errors.ts"
 import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
@@ -114,8 +114,8 @@ const rowOf = (bridge: BridgeStatus, toSystemTime: (at: number) => number): List
     node: node ?? null,
     ...worst,
     client_id: bridge.clientId,
-    queued_messages: sum(connections.map(({ queued_messages }) => queued_messages)),
-    queued_bytes: sum(connections.map(({ queued_bytes }) => queued_bytes)),
+    queued_messages: sumOf(connections, ({ queued_messages }) => queued_messages),
+    queued_bytes: sumOf(connections, ({ queued_bytes }) => queued_bytes),
     oldest_seconds: longest(connections.map(({ oldest_seconds }) => oldest_seconds)),
     round_trip_ms: longest(connections.map(({ round_trip_ms }) => round_trip_ms)),
     messages_out: messagesOut,

@@ -4,7 +4,7 @@ import { type BridgeDrop, bridgeDrops, type BridgeStatus } from "../../bridge/Br
 import { queueLimits } from "../../bridge/QueueAlarm.ts"
 import { histogramFamily } from "../../metrics/counterFamilies.ts"
 import { counter, type Family, gauge, type Labels } from "../../metrics/Family.ts"
-import { sum } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
 
 type Samples = ReadonlyArray<readonly [Labels, number]>
 
@@ -65,9 +65,9 @@ const isConnected = ({ connections, node }: BridgeStatus): number | undefined =>
 }
 
 const queuedMessages = ({ connections }: BridgeStatus): number =>
-  sum(connections.map(({ queuedMessages }) => queuedMessages))
+  sumOf(connections, ({ queuedMessages }) => queuedMessages)
 
-const queuedBytes = ({ connections }: BridgeStatus): number => sum(connections.map(({ queuedBytes }) => queuedBytes))
+const queuedBytes = ({ connections }: BridgeStatus): number => sumOf(connections, ({ queuedBytes }) => queuedBytes)
 
 const oldestSeconds = ({ connections }: BridgeStatus): number | undefined => {
   const known = connections.flatMap(({ oldestMillis }) => oldestMillis ?? [])

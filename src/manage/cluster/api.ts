@@ -1,7 +1,8 @@
 // The endpoints for the members of a cluster.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { type All, alone, everyone, merged, Missing, notWithWorkers, sum } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
+import { type All, alone, everyone, merged, Missing, notWithWorkers } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 
@@ -148,9 +149,9 @@ const combinedMember = (all: All<ClusterMember>): ClusterMember => {
     ...(down === undefined
       ? all.some(({ link }) => link === "self") ? { link: "self" as const, link_since: null } : {}
       : { link: "down" as const, link_since: down.link_since, link_fault: down.link_fault }),
-    owed_messages: sum(all.map(({ owed_messages }) => owed_messages)),
-    owed_bytes: sum(all.map(({ owed_bytes }) => owed_bytes)),
-    queued_bytes: sum(all.map(({ queued_bytes }) => queued_bytes))
+    owed_messages: sumOf(all, ({ owed_messages }) => owed_messages),
+    owed_bytes: sumOf(all, ({ owed_bytes }) => owed_bytes),
+    queued_bytes: sumOf(all, ({ queued_bytes }) => queued_bytes)
   }
 }
 
@@ -168,9 +169,9 @@ export const combinedCluster = (all: All<ClusterStatus>): ClusterStatus => {
       first === undefined ? [] : combinedMember([first, ...rest])
     ),
     sessions: {
-      held: sum(all.map(({ sessions }) => sessions.held)),
-      known: sum(all.map(({ sessions }) => sessions.known)),
-      moving: sum(all.map(({ sessions }) => sessions.moving))
+      held: sumOf(all, ({ sessions }) => sessions.held),
+      known: sumOf(all, ({ sessions }) => sessions.known),
+      moving: sumOf(all, ({ sessions }) => sessions.moving)
     },
     refused: [...new Map(all.flatMap(({ refused = [] }) => refused.map((one) => [one.node, one]))).values()],
     unreachable: [...unreachable.values()]

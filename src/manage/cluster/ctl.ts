@@ -2,6 +2,7 @@
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
 import { membersCalled } from "../../config/workerSettings.ts"
+import { sumOf } from "../../std/collections.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, switchFlag } from "../../terminal/flags.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
@@ -126,7 +127,7 @@ const kindLines = (kinds: ReadonlyArray<KindOutcome>, kept: string, lost: string
 const byKind = (kinds: ReadonlyArray<KindOutcome>): ReadonlyArray<KindOutcome> =>
   Object.values(Array.groupBy(kinds, ({ kind }) => kind)).map((same) => ({
     ...same.find(({ lost }) => lost) ?? same[0],
-    count: same.some(({ count }) => count === null) ? null : same.reduce((sum, { count }) => sum + (count ?? 0), 0)
+    count: same.some(({ count }) => count === null) ? null : sumOf(same, ({ count }) => count ?? 0)
   }))
 
 const staysMember = (kinds: ReadonlyArray<KindOutcome>) =>

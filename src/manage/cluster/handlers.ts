@@ -1,5 +1,6 @@
 // Shows the members of the cluster, and makes this node join or leave. A node without a cluster refuses the requests.
 // Invariant: a change runs in the turn of the cluster's actor.
+import { ascending } from "../../std/collections.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { Effect, Fiber } from "effect"
 import { keyOf } from "../../cluster/links/Dialer.ts"
@@ -130,7 +131,7 @@ export const clusterStatus = ({ engine, services }: ManagedNode, clusteredNode: 
     minority: settings.minority,
     members: [...table.members.values()]
       .filter(({ name, status }) => status !== "left" || name === self)
-      .sort((one, other) => one.name < other.name ? -1 : 1)
+      .sort((one, other) => ascending(one.name, other.name))
       .map((member) => ({ ...memberOf(member, links, self, routes, toSystemTime), ...recoveryOf(member.name) })),
     ownership: takeover.ownership.name,
     configured_ownership: settings.ownership,

@@ -3,9 +3,10 @@
 import { Effect, Schema } from "effect"
 import { Buffer } from "node:buffer"
 import { membersCalled } from "../../config/workerSettings.ts"
+import { sumOf } from "../../std/collections.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { type StateKind, stateKinds } from "../../store/StoredState.ts"
-import { type Missing, sum } from "../combining.ts"
+import type { Missing } from "../combining.ts"
 import { refuse, type Refused } from "../errors.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
@@ -44,9 +45,9 @@ export const removeMembers = Effect.fnUntraced(function* (
   if (!dry_run) yield* Effect.forEach(members, (member) => removeMember(clusteredNode, member), { discard: true })
   return {
     members,
-    messages: sum(keepers.map(({ messages }) => messages)),
-    bytes: sum(keepers.map(({ bytes }) => bytes)),
-    delivered: sum(keepers.map(({ delivered }) => delivered)),
+    messages: sumOf(keepers, ({ messages }) => messages),
+    bytes: sumOf(keepers, ({ bytes }) => bytes),
+    delivered: sumOf(keepers, ({ delivered }) => delivered),
     nodes: keepers.map(({ bytes, delivered, messages, node }) => ({ node, messages, bytes, delivered })),
     missing,
     kinds
@@ -86,9 +87,9 @@ export const keptMessages = Effect.fnUntraced(function* (
   else yield* inClusterTurn(clusteredNode, () => redelivery.counted())
   return yield* inClusterTurn(clusteredNode, () => ({
     is_done: deliver && redelivery.request(members),
-    messages: sum(members.map((member) => forwarder.owedTo(member).messages)),
-    bytes: sum(members.map((member) => forwarder.owedTo(member).bytes)),
-    delivered: sum(members.map((member) => redelivery.deliveredOf(member)))
+    messages: sumOf(members, (member) => forwarder.owedTo(member).messages),
+    bytes: sumOf(members, (member) => forwarder.owedTo(member).bytes),
+    delivered: sumOf(members, (member) => redelivery.deliveredOf(member))
   }))
 })
 
@@ -147,8 +148,8 @@ const askKeeper = async (
   if (status.status !== 200) return { node, reason: whyRefused(status) }
   const { members } = Schema.decodeUnknownSync(ClusterStatus)(jsonOf(status))
   const owed = members.filter(({ name }) => question.members.includes(name))
-  const messages = sum(owed.map(({ owed_messages }) => owed_messages))
-  const bytes = sum(owed.map(({ owed_bytes }) => owed_bytes))
+  const messages = sumOf(owed, ({ owed_messages }) => owed_messages)
+  const bytes = sumOf(owed, ({ owed_bytes }) => owed_bytes)
   return { node, canDeliver: false, is_done: false, messages, bytes, delivered: 0 }
 }
 

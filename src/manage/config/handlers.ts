@@ -4,6 +4,7 @@ import { HttpServerResponse } from "effect/http"
 import { listSettings } from "../../config/listSettings.ts"
 import { differenceOf, shownValue } from "../../config/stored/shownValues.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
+import { ascending } from "../../std/collections.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { notWritableBecause } from "../server/requireWritable.ts"
@@ -45,7 +46,7 @@ const configOf = (node: ManagedNode): Omit<Config, "nodes"> => {
     revision: latest.number,
     writable: reason === undefined,
     read_only_because: reason,
-    stored: [...latest.values].sort(([one], [other]) => one < other ? -1 : 1)
+    stored: [...latest.values].sort(([one], [other]) => ascending(one, other))
       .map(([key, value]) => ({ key, value: shownValue(key, value), overridden_by: fixedAt(base, key) })),
     fixed: listSettings(loaded.settings, [loaded]).filter(({ key }) => fixedAt(base, key) !== undefined)
   }

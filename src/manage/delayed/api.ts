@@ -1,7 +1,8 @@
 // The endpoints for delayed messages. Each message waits on one node.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { holder, merged, mergedPages, missing, sum } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
+import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
@@ -83,7 +84,7 @@ export const DelayedApi = group("delayed", {
       description:
         "The request needs a topic filter, a publisher or a user name. The nodes in missing may have kept their messages.",
       exampleQuery: { filter: "pump/#" },
-      combining: merged<DelayedCancelled>("members", (all) => ({ cancelled: sum(all.map((one) => one.cancelled)) }))
+      combining: merged<DelayedCancelled>("members", (all) => ({ cancelled: sumOf(all, (one) => one.cancelled) }))
     }
   )
 ])

@@ -6,6 +6,7 @@ import { textsOf } from "../../config/guard/tablesOf.ts"
 import { settingAt } from "../../config/stored/keys.ts"
 import { describeCertificate } from "../../platform/outbound/dialTls.ts"
 import { hasPrivateKey } from "../../platform/pem.ts"
+import { ascending } from "../../std/collections.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
@@ -20,7 +21,7 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
       runInSlices(node, function* () {
         const usersOf = usersIn(node)
         const files: Array<ListedFile> = []
-        for (const upload of uploads.all().toSorted((one, other) => one.name < other.name ? -1 : 1)) {
+        for (const upload of uploads.all().toSorted((one, other) => ascending(one.name, other.name))) {
           files.push(listedFile(upload, usersOf(upload.name)))
           yield upload.text.length
         }

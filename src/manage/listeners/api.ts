@@ -1,7 +1,8 @@
 // The endpoints for the MQTT listeners.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { type All, everyone, merged, sum } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
+import { type All, everyone, merged } from "../combining.ts"
 import { changeByName, endpoint, group } from "../endpoint.ts"
 
 export const ListenerStatus = Schema.Struct({
@@ -22,8 +23,8 @@ export const combinedListeners = (all: All<ReadonlyArray<ListenerStatus>>): Read
     return {
       ...first,
       state: same.every(({ state }) => state === "running") ? "running" : first.state,
-      connections: sum(same.map(({ connections }) => connections)),
-      max_connections: sum(same.map(({ max_connections }) => max_connections))
+      connections: sumOf(same, ({ connections }) => connections),
+      max_connections: sumOf(same, ({ max_connections }) => max_connections)
     }
   })
 

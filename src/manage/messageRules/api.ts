@@ -3,7 +3,8 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { forStringify } from "../../platform/json/writeJson.ts"
-import { type All, merged, missing, sum, sumByName } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
+import { type All, merged, missing, sumByName } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
 
@@ -133,11 +134,11 @@ const exact = (refused: DeadLetterList["results"][number]): DeadLetterList["resu
 
 export const combinedDeadLetters = (all: All<DeadLetterList>): DeadLetterList => ({
   results: all.flatMap(({ results }) => results.map(exact)),
-  total: sum(all.map(({ total }) => total))
+  total: sumOf(all, ({ total }) => total)
 })
 
 export const combinedCount = (all: All<DeadLetterCount>): DeadLetterCount => ({
-  results: sum(all.map(({ results }) => results))
+  results: sumOf(all, ({ results }) => results)
 })
 
 export const MessageRulesApi = group("messageRules", {

@@ -1,6 +1,7 @@
 // `emqttd ctl message-rules`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
+import { sum } from "../../std/collections.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
@@ -14,9 +15,6 @@ const stateText = ({ reason, sink_answer: response, state }: ListedMessageRule):
 
 const sinkText = ({ sink }: ListedMessageRule): string => sink === "" ? "(published again)" : plain(sink)
 
-const droppedCount = ({ dropped }: ListedMessageRule): number =>
-  Object.values(dropped).reduce((total, count) => total + count, 0)
-
 const listLines = ({ rules }: MessageRulesList): ReadonlyArray<string> =>
   rules.length === 0 ? ["no message rules: the settings have no table [message_rules.<name>]"] : aligned([
     ["RULE", "SINK", "MATCHED", "WRITTEN", "STORED", "OLDEST", "SET ASIDE", "DROPPED", "STATE"],
@@ -28,7 +26,7 @@ const listLines = ({ rules }: MessageRulesList): ReadonlyArray<string> =>
       String(rule.stored),
       rule.oldest_seconds === null ? "-" : spanText(rule.oldest_seconds),
       String(rule.set_aside),
-      String(droppedCount(rule)),
+      String(sum(Object.values(rule.dropped))),
       stateText(rule)
     ])
   ])

@@ -4,12 +4,13 @@
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
+import { BoundedMap } from "../../std/BoundedMap.ts"
 
 const keptAtMost = 1_000
 
 export class PrincipalPermissions {
   private readonly services: Pick<SessionServices, "rules" | "settings">
-  private readonly idle = new Map<string, Permissions>()
+  private readonly idle = new BoundedMap<string, Permissions>(keptAtMost)
 
   constructor(services: Pick<SessionServices, "rules" | "settings">) {
     this.services = services
@@ -28,14 +29,7 @@ export class PrincipalPermissions {
 
   giveBack(subject: Subject, permissions: Permissions): void {
     const key = keyOf(subject)
-    if (key === undefined) return
-    if (this.idle.size >= keptAtMost) {
-      for (const oldest of this.idle.keys()) {
-        this.idle.delete(oldest)
-        break
-      }
-    }
-    this.idle.set(key, permissions)
+    if (key !== undefined) this.idle.set(key, permissions)
   }
 }
 

@@ -4,6 +4,7 @@
 import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { BoundedMap } from "../../std/BoundedMap.ts"
 import { TokenBucket } from "../../std/TokenBucket.ts"
 import type { Principal } from "../Principal.ts"
 
@@ -41,7 +42,7 @@ const ratesOf = ({ keyName, role }: Principal, { http, limits }: Pick<Settings, 
 
 export class PrincipalRates {
   private readonly parts: RateParts
-  private readonly byPrincipal = new Map<string, Buckets>()
+  private readonly byPrincipal = new BoundedMap<string, Buckets>(rememberedAtMost)
 
   constructor(parts: RateParts) {
     this.parts = parts
@@ -86,18 +87,11 @@ export class PrincipalRates {
     const byteRate = rates.byteRate || Infinity
     const key = `${keyName !== undefined ? "key" : "user"} ${subject.clientId}`
     const known = this.byPrincipal.get(key)
-    this.byPrincipal.delete(key)
     const isValid = known?.messages.sets(messageRate, rates.messageBurst) === true &&
       known.bytes.sets(byteRate, rates.byteBurst)
     const buckets = isValid ? known : {
       messages: new TokenBucket(messageRate, rates.messageBurst, now),
       bytes: new TokenBucket(byteRate, rates.byteBurst, now)
-    }
-    if (this.byPrincipal.size >= rememberedAtMost) {
-      for (const longestInactive of this.byPrincipal.keys()) {
-        this.byPrincipal.delete(longestInactive)
-        break
-      }
     }
     this.byPrincipal.set(key, buckets)
     return buckets

@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
+import { sumOf } from "../../std/collections.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
@@ -72,7 +73,7 @@ export const publishRequest = async (node: ManagedNode, request: Request, princi
   const [only] = results
   if (!isList && only !== undefined) return json(200, resultOf(only))
   return json(200, {
-    receivers: results.reduce((sum, { receivers }) => sum + receivers, 0),
+    receivers: sumOf(results, ({ receivers }) => receivers),
     results: results.map(resultOf)
   })
 }

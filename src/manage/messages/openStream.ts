@@ -18,6 +18,7 @@ import { mountedFilter } from "../../session/mountpoint.ts"
 import type { SessionUsage } from "../../session/SessionTallies.ts"
 import { validateSubscription } from "../../session/subscriptions/subscriptionRequests.ts"
 import { subscriptionCost } from "../../session/subscriptions/Subscriptions.ts"
+import { sumOf } from "../../std/collections.ts"
 import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { OpenStream, StreamEntry } from "./eventStream.ts"
@@ -77,7 +78,7 @@ class StreamReader implements OpenStream {
     this.node = node
     this.principal = principal
     this.filters = filters
-    const subscriptions = filters.reduce((cost, filter) => cost + subscriptionCost(principal.mountpoint + filter), 0)
+    const subscriptions = sumOf(filters, (filter) => subscriptionCost(principal.mountpoint + filter))
     this.usage = { owner: ownerOf(principal.subject), connections: 0, sessions: 0, subscriptions }
     const { rules, settings } = node.services
     this.permissions = new Permissions(rules, principal.subject, settings.authorization.cacheSize)

@@ -16,6 +16,7 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Task } from "../../otp/Scheduler.ts"
 import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../publish/PublishQueue.ts"
 import { AckMode, originOf } from "../../publish/Source.ts"
+import { sumOf } from "../../std/collections.ts"
 import { isOutOfCluster, leavingReason } from "../cluster/ClusteredNode.ts"
 import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
@@ -141,7 +142,7 @@ class Publishing implements Task {
       messages.push(read)
       if (this.parts.services.scheduler.spend(stepsPerMessage)) return false
     }
-    const bytes = messages.reduce((sum, { end, start }) => sum + end - start, 0)
+    const bytes = sumOf(messages, ({ end, start }) => end - start)
     const excess = this.parts.rates.excessOf(this.principal, this.settings, messages.length, bytes, this.now) ??
       this.quotaExcess()
     if (excess === undefined) return true

@@ -1,7 +1,8 @@
 // The endpoints for the state of the node and its settings.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { type All, merged, missing, sum } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
+import { type All, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 import { combinedListeners, ListenerStatus } from "../listeners/api.ts"
@@ -112,26 +113,26 @@ export const combinedStatus = (all: All<Status>): Status => ({
     ok: all.every(({ health }) => health.ok),
     reasons: all.flatMap(({ health, node }) => health.reasons.map((reason) => `${node}: ${reason}`))
   },
-  connections: sum(all.map(({ connections }) => connections)),
-  sessions: sum(all.map(({ sessions }) => sessions)),
-  subscriptions: sum(all.map(({ subscriptions }) => subscriptions)),
+  connections: sumOf(all, ({ connections }) => connections),
+  sessions: sumOf(all, ({ sessions }) => sessions),
+  subscriptions: sumOf(all, ({ subscriptions }) => subscriptions),
   memory: {
-    resident_bytes: sum(all.map(({ memory }) => memory.resident_bytes)),
+    resident_bytes: sumOf(all, ({ memory }) => memory.resident_bytes),
     limit_bytes: all[0].memory.limit_bytes
   },
-  handshakes: sum(all.map(({ handshakes }) => handshakes)),
+  handshakes: sumOf(all, ({ handshakes }) => handshakes),
   event_loop_lag_ms: Math.max(...all.map(({ event_loop_lag_ms }) => event_loop_lag_ms)),
   overload: all.flatMap(({ overload }) => overload),
   store: {
     failure: all.map(({ store }) => store.failure).find((failure) => failure !== "") ?? "",
     full: all.some(({ store }) => store.full === true),
-    pending_bytes: sum(all.map(({ store }) => store.pending_bytes))
+    pending_bytes: sumOf(all, ({ store }) => store.pending_bytes)
   },
   listeners: combinedListeners([all[0].listeners, ...all.slice(1).map(({ listeners }) => listeners)])
 })
 
 export const combinedCounts = (all: All<Counts>): Counts =>
-  Object.fromEntries(Object.keys(all[0]).map((name) => [name, sum(all.map((counts) => counts[name] ?? 0))]))
+  Object.fromEntries(Object.keys(all[0]).map((name) => [name, sumOf(all, (counts) => counts[name] ?? 0)]))
 
 /** All workers read the same files, so equal errors count once. */
 export const combinedReloads = (all: All<Reloaded>): Reloaded => ({

@@ -1,7 +1,8 @@
 // The endpoints that say how the broker is doing: its load, and what needs attention.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { type All, merged, missing, sum } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
+import { type All, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 
 export const Load = Schema.Struct({
@@ -75,8 +76,8 @@ const eachFigure = <A>(of: (name: keyof Load) => A): Record<keyof Load, A> => ({
 })
 
 export const combinedLoad = (all: All<CurrentLoad>): CurrentLoad => ({
-  ...eachFigure((name) => sum(all.map((load) => load[name]))),
-  connects: sum(all.map(({ connects }) => connects))
+  ...eachFigure((name) => sumOf(all, (load) => load[name])),
+  connects: sumOf(all, ({ connects }) => connects)
 })
 
 /** The lists are aligned at their last values and then added up. So the clocks of the nodes need not agree. */
@@ -84,7 +85,7 @@ export const combinedHistory = (all: All<LoadHistory>): LoadHistory => {
   const length = Math.max(...all.map(({ clients }) => clients.length))
   return {
     ...all[0],
-    ...eachFigure((name) => Array.from({ length }, (_, at) => sum(all.map((one) => one[name].at(at - length) ?? 0))))
+    ...eachFigure((name) => Array.from({ length }, (_, at) => sumOf(all, (one) => one[name].at(at - length) ?? 0)))
   }
 }
 

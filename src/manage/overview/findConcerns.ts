@@ -5,6 +5,7 @@ import { rejectionEffect } from "../../cluster/PeerClocks.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
+import { counted } from "../../std/text.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { listBridges } from "../bridges/handlers.ts"
 import { clusterStatus } from "../cluster/handlers.ts"
@@ -47,8 +48,6 @@ export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
   return concernKinds.flatMap((kind) => found.filter((one) => one.kind === kind).slice(0, mostOfKind))
     .map(({ since, ...one }): Concern => ({ ...one, node: nodeName(node), since: since ? Math.round(since) : null }))
 })
-
-const counted = (count: number, thing: string): string => `${count} ${thing}${count === 1 ? "" : "s"}`
 
 function* ofLosses(node: ManagedNode): Iterable<Found> {
   const { all: [oldest, ...others], isLocked } = node.losses

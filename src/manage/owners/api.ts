@@ -1,7 +1,8 @@
 // The endpoint that lists the largest owners (ledger/Owner.ts) with what they hold.
 import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { type All, merged, missing, sum } from "../combining.ts"
+import { ascending, sum } from "../../std/collections.ts"
+import { type All, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { pageQuery } from "../pages.ts"
 import { amountNames, noAmounts } from "./amounts.ts"
@@ -36,7 +37,7 @@ const mergeOwners = (all: All<Owners>): Owners => {
   const [{ limit, sort }] = all
   const byOwner = Map.groupBy(all.flatMap(({ owners }) => owners), ({ owner }) => owner)
   const owners = Array.from(byOwner, ([owner, rows]) => mergeRows(owner, rows))
-    .sort((one, other) => other[sort] - one[sort] || (one.owner < other.owner ? -1 : 1))
+    .sort((one, other) => other[sort] - one[sort] || ascending(one.owner, other.owner))
   const truncated = owners.length > limit || all.some((one) => one.truncated)
   return { sort, limit, truncated, owners: owners.slice(0, limit) }
 }

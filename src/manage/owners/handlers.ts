@@ -5,6 +5,7 @@ import { Tally } from "../../ledger/Tally.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { sessionResources } from "../../session/SessionTallies.ts"
+import { increment } from "../../std/collections.ts"
 import { withinLimit } from "../pages.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { atMost, makePage } from "../server/makePage.ts"
@@ -25,7 +26,7 @@ function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: st
   const memory = memoryByOwner(node.services)
   const sizes = new Map<Owner, number>()
   yield* eachAmount(node, memory, (owner, name, amount) => {
-    if (only === undefined || owner === only) sizes.set(owner, (sizes.get(owner) ?? 0) + (name === sort ? amount : 0))
+    if (only === undefined || owner === only) increment(sizes, owner, name === sort ? amount : 0)
   })
   const { rows, total } = yield* makePage({ limit }, {
     entries: sizes,

@@ -1,15 +1,22 @@
 // Keeps the first rows of a sorted list, although the rows arrive in any order. It is a heap with the last kept row on
 // top. So rejecting a later row costs one comparison. Pure.
 // Invariant: it holds at most `limit` rows.
+import { BinaryHeap } from "../../std/BinaryHeap.ts"
 import { comparePositions, type Position } from "../pages.ts"
 
-interface Entry<Row> {
-  readonly position: Position
-  readonly row: Row
+interface RankedRow<Row> {
+  position: Position
+  row: Row
+  heapIndex: number | undefined
 }
 
 export class FirstRows<Row> {
-  private readonly heap: Array<Entry<Row>> = []
+  private readonly heap = new BinaryHeap<RankedRow<Row>>((one, other) => this.isBehind(one.position, other.position), {
+    get: (ranked) => ranked.heapIndex,
+    set: (ranked, index) => ranked.heapIndex = index,
+    delete: (ranked) => ranked.heapIndex = undefined
+  })
+  private size = 0
   private readonly limit: number
   /** 1, or -1 for the opposite order. */
   private readonly direction: 1 | -1
@@ -26,37 +33,31 @@ export class FirstRows<Row> {
 
   /** Returns false if there are `limit` rows before this position already. */
   accepts(position: Position): boolean {
-    const last = this.heap[0]
-    return this.heap.length < this.limit || (last !== undefined && this.isBehind(last.position, position))
+    const last = this.heap.first
+    return this.size < this.limit || (last !== undefined && this.isBehind(last.position, position))
   }
 
   /** Adds a row that is accepted. Returns the position of the row that it displaces. */
   add(position: Position, row: Row): Position | undefined {
-    const { heap } = this
-    const entry = { position, row }
-    if (heap.length >= this.limit) {
-      const gone = heap[0]?.position
-      this.sink(entry)
-      return gone
+    const last = this.heap.first
+    if (last === undefined || this.size < this.limit) {
+      this.heap.update({ position, row, heapIndex: undefined })
+      this.size++
+      return undefined
     }
-    let at = heap.length
-    heap.push(entry)
-    while (at > 0) {
-      const above = (at - 1) >> 1
-      const upper = heap[above]
-      if (upper === undefined || !this.isBehind(position, upper.position)) break
-      heap[at] = upper
-      at = above
-    }
-    heap[at] = entry
-    return undefined
+    const gone = last.position
+    last.position = position
+    last.row = row
+    this.heap.update(last)
+    return gone
   }
 
   /** Removes and returns the last row. */
-  takeLast(): Entry<Row> | undefined {
-    const last = this.heap[0]
-    const spare = this.heap.pop()
-    if (spare !== undefined && this.heap.length > 0) this.sink(spare)
+  takeLast(): RankedRow<Row> | undefined {
+    const last = this.heap.first
+    if (last === undefined) return undefined
+    this.heap.delete(last)
+    this.size--
     return last
   }
 
@@ -65,24 +66,5 @@ export class FirstRows<Row> {
     const rows: Array<Row> = []
     for (let entry = this.takeLast(); entry !== undefined; entry = this.takeLast()) rows.push(entry.row)
     return rows.reverse()
-  }
-
-  /** Replaces the top by this entry. */
-  private sink(entry: Entry<Row>): void {
-    const { heap } = this
-    let at = 0
-    for (;;) {
-      let below = 2 * at + 1
-      let lower = heap[below]
-      const right = heap[below + 1]
-      if (lower !== undefined && right !== undefined && this.isBehind(right.position, lower.position)) {
-        below++
-        lower = right
-      }
-      if (lower === undefined || !this.isBehind(lower.position, entry.position)) break
-      heap[at] = lower
-      at = below
-    }
-    heap[at] = entry
   }
 }

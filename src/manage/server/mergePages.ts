@@ -5,6 +5,7 @@
 import { Buffer } from "node:buffer"
 import type { ApiResponse } from "../../cluster/requests/requestFrames.ts"
 import type { Work } from "../../otp/inSlices.ts"
+import { sumOf } from "../../std/collections.ts"
 import type { All, NodeResponse } from "../combining.ts"
 import { comparePositions, type PageHead, type Position, readCursor } from "../pages.ts"
 
@@ -69,12 +70,12 @@ export function* mergePages(
 ): Work<Uint8Array> {
   const direction = order === "asc" ? 1 : -1
   const all = responses.map((response) => new NodePage(response))
-  const total = all.reduce((sum, { head }) => sum + head.total, 0)
+  const total = sumOf(all, ({ head }) => head.total)
   const more = JSON.stringify({ total, ...all[0]?.head.more, ...further }).slice(1)
   // The page uses one buffer, because joining thousands of rows at the end would block the event loop. The lines also
   // contain the cursors of all rows, so the buffer has room for the cursor of the page.
   const longestName = Math.max(...all.map(({ lengths }) => lengths.name))
-  const lines = all.reduce((sum, { lengths }) => sum + lengths.lines, 0)
+  const lines = sumOf(all, ({ lengths }) => lengths.lines)
   const merged = Buffer.allocUnsafe(lines + limit * (longestName + 1) + Buffer.byteLength(more) + 100)
   let length = merged.write(`{${JSON.stringify(all[0]?.head.field)}:[`)
   let cursor: string | null = null

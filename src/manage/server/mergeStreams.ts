@@ -1,6 +1,7 @@
 // Makes one event stream from those of several nodes.
 // Invariant: an event is never cut, even if it arrives in several parts.
 import { Buffer } from "node:buffer"
+import { errorMessage } from "../../std/errors.ts"
 import type { Missing } from "../combining.ts"
 
 export interface NodeStream {
@@ -34,7 +35,7 @@ export const mergeStreams = (
       }
       const all = readers.map((one) =>
         follow(one).catch((error: unknown) => {
-          const reason = error instanceof Error ? error.message : String(error)
+          const reason = errorMessage(error)
           controller.enqueue(Buffer.from(`data: ${JSON.stringify(lost({ node: one.node, reason }))}${eventEnd}`))
         })
       )

@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import type { Work } from "../../otp/inSlices.ts"
+import { sumOf } from "../../std/collections.ts"
 import { linesType, type Page, type PageHead, type PageRequest, writeCursor } from "../pages.ts"
 import { bytesResponse } from "./bytesResponse.ts"
 import { checkCursor, type Listing, makePage } from "./makePage.ts"
@@ -16,7 +17,7 @@ const costOfPart = 40
 
 /** Joins the parts in steps, because the operating system needs time to provide memory for a large page. */
 function* joined(parts: ReadonlyArray<Uint8Array>): Work<Uint8Array> {
-  const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0))
+  const bytes = Buffer.allocUnsafeSlow(sumOf(parts, ({ length }) => length))
   let at = 0
   for (const part of parts) {
     bytes.set(part, at)

@@ -1,7 +1,8 @@
 // The endpoints for the store of a running node: the size of each kind of state, and the losses by damage.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { merged, missing, sum, sumByName } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
+import { merged, missing, sumByName } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 
@@ -42,13 +43,13 @@ export const StoreApi = group("store", {
     combining: merged<StoreStatus>("workers", (all) => ({
       bytes: sumByName(all.map(({ bytes }) => bytes)),
       locked: all.some(({ locked }) => locked),
-      losses_total: sum(all.map((one) => one.losses_total)),
+      losses_total: sumOf(all, (one) => one.losses_total),
       losses: all.flatMap(({ losses }) => losses)
     }))
   }),
   endpoint(HttpApiEndpoint.delete("acceptLosses", "/losses", { success: Accepted, error: Refused }), {
     summary: "Accept the losses of this node",
     description: "The node forgets its losses. If it has lost security records, it admits clients again.",
-    combining: merged<typeof Accepted.Type>("workers", (all) => ({ accepted: sum(all.map((one) => one.accepted)) }))
+    combining: merged<typeof Accepted.Type>("workers", (all) => ({ accepted: sumOf(all, (one) => one.accepted) }))
   })
 ])

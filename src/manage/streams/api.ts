@@ -2,7 +2,8 @@
 // Invariant: the node that gets a request for messages reads them from all nodes itself, and names those that are absent.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { type All, gathered, merged, Missing, missing, sum } from "../combining.ts"
+import { sumOf } from "../../std/collections.ts"
+import { type All, gathered, merged, Missing, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
@@ -157,11 +158,11 @@ const withParts = (stream: ListedStream, nodes: ReadonlyArray<StreamPart>): List
   const times = nodes.flatMap(({ newest_at, oldest_at }) => [oldest_at, newest_at]).filter((time) => time !== null)
   return {
     ...stream,
-    messages: sum(nodes.map(({ messages }) => messages)),
-    bytes: sum(nodes.map(({ bytes }) => bytes)),
+    messages: sumOf(nodes, ({ messages }) => messages),
+    bytes: sumOf(nodes, ({ bytes }) => bytes),
     oldest_at: times.length === 0 ? null : Math.min(...times),
     newest_at: times.length === 0 ? null : Math.max(...times),
-    readers: sum(nodes.map(({ readers }) => readers)),
+    readers: sumOf(nodes, ({ readers }) => readers),
     nodes
   }
 }
@@ -234,7 +235,7 @@ export const StreamsApi = group("streams", {
       summary: "Delete the messages of a stream",
       description:
         "Each node deletes the messages that it keeps, and the stream goes on with new ones. Readers that are behind are told. A node in missing keeps its messages.",
-      combining: merged<StreamCleared>("members", (all) => ({ deleted: sum(all.map(({ deleted }) => deleted)) }))
+      combining: merged<StreamCleared>("members", (all) => ({ deleted: sumOf(all, ({ deleted }) => deleted) }))
     }
   )
 ])

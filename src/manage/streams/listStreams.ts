@@ -1,6 +1,6 @@
 // Describes the part of each stream that this node keeps, for the API and for the metrics.
+import { sumOf } from "../../std/collections.ts"
 import type { Stream } from "../../stream/Stream.ts"
-import { sum } from "../combining.ts"
 import type { ListedStream, StreamPart } from "./api.ts"
 
 export const contentOf = ({ bytes, logs, readers }: Stream): Omit<StreamPart, "node"> => {
@@ -11,7 +11,7 @@ export const contentOf = ({ bytes, logs, readers }: Stream): Omit<StreamPart, "n
   // A segment that has lost its first messages may not know its first time.
   const times = spans.flatMap(({ firstTime, lastTime }) => [firstTime || lastTime, lastTime])
   return {
-    messages: sum(filled.map(({ messages }) => messages)),
+    messages: sumOf(filled, ({ messages }) => messages),
     bytes,
     oldest_at: times.length === 0 ? null : times.reduce((one, other) => Math.min(one, other)),
     newest_at: times.length === 0 ? null : times.reduce((one, other) => Math.max(one, other)),

@@ -3,7 +3,8 @@
 // Invariant: the size of a response is limited, however many topics and messages there are.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { type All, holder, merged, missing, sum } from "../combining.ts"
+import { ascending, sumOf } from "../../std/collections.ts"
+import { type All, holder, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
 
@@ -103,8 +104,8 @@ export const combinedBranches = (all: All<Branches>): Branches => {
   return {
     total: Math.max(byTopic.size, ...all.map(({ total }) => total)),
     branches: [...byTopic.values()].map((same) => same.reduce(combinedBranch))
-      .sort((one, other) => one.topic < other.topic ? -1 : 1).slice(0, mostBranches),
-    left_out: sum(all.map(({ left_out }) => left_out))
+      .sort((one, other) => ascending(one.topic, other.topic)).slice(0, mostBranches),
+    left_out: sumOf(all, ({ left_out }) => left_out)
   }
 }
 
@@ -113,7 +114,7 @@ export const combinedValues = (all: All<TopicValues>): TopicValues => {
   const counting = all.filter(({ messages }) => messages > 0)
   const births = all.flatMap(({ birth_at }) => birth_at ?? [])
   return {
-    messages: sum(counting.map(({ messages }) => messages)),
+    messages: sumOf(counting, ({ messages }) => messages),
     values: counting.length === 0
       ? all[0].values
       : counting.flatMap(({ values }) => values).sort((one, other) => one.at - other.at),

@@ -6,6 +6,7 @@ import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import type { NewRule } from "../../manage/accessRules/api.ts"
 import { asksBuiltInRules, changeRules, listRules } from "../../manage/accessRules/handlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import { alreadyExists, badRequest, type EmqxError, errorOf, notFound } from "./EmqxError.ts"
 import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { asEmqxRule, EmqxRule, type RuleOwner, ruleOwnerOf, tableOf } from "./EmqxRule.ts"
@@ -133,9 +134,7 @@ const allRules = (node: ManagedNode, kind: RuleOwner["kind"]): ReadonlyMap<strin
   for (const { rule } of listRules(node)) {
     const owner = ruleOwnerOf(rule)
     if (owner?.kind !== kind) continue
-    const known = found.get(owner.name)
-    if (known === undefined) found.set(owner.name, [...asEmqxRule(rule)])
-    else known.push(...asEmqxRule(rule))
+    getOrInsert(found, owner.name, () => []).push(...asEmqxRule(rule))
   }
   return found
 }

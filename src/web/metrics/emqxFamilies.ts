@@ -4,6 +4,7 @@
 // because EMQX's own boards read them. docs/metrics.md lists both.
 import type { ListenerSettings } from "../../config/Settings.ts"
 import type { Family, Labels } from "../../metrics/Family.ts"
+import { sum, sumOf } from "../../std/collections.ts"
 
 /** The sum of the samples that have these labels. */
 type Source = readonly [family: string, labels?: Labels]
@@ -148,9 +149,7 @@ export const emqxStats = (
     family("gauge", "vm_uptime_ms", Math.round(Date.now() - started * 1_000)),
     certificateExpiries(families, listeners),
     ...gauges.map(([name, source]) => family("gauge", name, total(source))),
-    ...counters.map(([name, sources]) =>
-      family("counter", name, sources.reduce((sum, source) => sum + total(source), 0))
-    )
+    ...counters.map(([name, sources]) => family("counter", name, sumOf(sources, total)))
   ]
 }
 
@@ -175,7 +174,7 @@ export const emqxAuth = (families: ReadonlyArray<Family>): ReadonlyArray<Family>
       ...family("counter", "authn_total", 0),
       samples: asked.map(({ buckets = [], labels }) => ({
         labels: { id: labels["authenticator"] ?? "" },
-        value: buckets.reduce((sum, count) => sum + count, 0)
+        value: sum(buckets)
       }))
     },
     family("counter", "authentication_success", total(["authentications_allowed_total"])),
@@ -203,10 +202,8 @@ const totalsOf = (families: ReadonlyArray<Family>): (source: Source) => number =
   const byName = new Map(families.map(({ name, samples }) => [name, samples]))
   return ([name, wanted = {}]) => {
     const labels = Object.entries(wanted)
-    return (byName.get(`emqttd_${name}`) ?? []).reduce(
-      (sum, sample) => labels.every(([label, value]) => sample.labels[label] === value) ? sum + sample.value : sum,
-      0
-    )
+    const matches = (own: Labels) => labels.every(([label, value]) => own[label] === value)
+    return sumOf(byName.get(`emqttd_${name}`) ?? [], (sample) => matches(sample.labels) ? sample.value : 0)
   }
 }
 

@@ -8,6 +8,7 @@ import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { Family } from "../../metrics/Family.ts"
 import { prometheusContentType, prometheusText } from "../../metrics/prometheusText.ts"
 import { isLoopback } from "../../platform/addresses.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import { emqxError } from "../emqx/EmqxError.ts"
 import { choiceParameter, refuseNamespace } from "../emqx/parameters.ts"
 import { isKnownHost } from "../pageGuard.ts"
@@ -35,8 +36,7 @@ export const metricsPart = (node: ManagedNode, settings: () => Settings): SitePa
   const highest = new Map<string, Map<string, number>>()
   const inMode = async (form: Form, mode: (typeof modes)[number] = "node"): Promise<ReadonlyArray<Family>> => {
     const shown = (families: ReadonlyArray<Family>, scope: string, isWholeCluster: boolean) => {
-      const values = highest.get(scope) ?? new Map<string, number>()
-      highest.set(scope, values)
+      const values = getOrInsert(highest, scope, () => new Map())
       return form(families, { highest: values, isWholeCluster, listeners: settings().listeners })
     }
     const own = await metrics()
