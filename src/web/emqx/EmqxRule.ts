@@ -2,6 +2,7 @@
 // Invariant: a rule that would have another effect here is refused, never changed.
 import { Schema } from "effect"
 import type { RuleTable } from "../../access/rules/RuleDatabase.ts"
+import { InputError } from "../../std/InputError.ts"
 
 /** EMQX has these further conditions. Without them a rule would apply to more clients. */
 const conditions = {
@@ -56,21 +57,29 @@ export const asEmqxRule = ({ action = "pubsub", effect, qos, retain, topics }: R
 
 const listOf = <A>(value: A | ReadonlyArray<A>): ReadonlyArray<A> => Array.isArray(value) ? value : [value as A]
 
-/** Returns an error text if the rule cannot be translated. */
-export const tableOf = (rule: EmqxRule, owner: RuleOwner): RuleTable | string => {
+/** Returns an error if the rule cannot be translated. */
+export const tableOf = (rule: EmqxRule, owner: RuleOwner): RuleTable | InputError => {
   const { action, permission, qos = [0, 1, 2], retain = "all" } = rule
   const [condition] = Object.entries(rule).find(([key, value]) => key in conditions && value !== null) ?? []
-  if (condition !== undefined) return `The rule for ${rule.topic} has ${condition}, which the broker does not support.`
-  if (/%[uc]/.test(rule.topic)) return `The topic ${rule.topic} contains %u or %c. Write \${username} or \${clientid}.`
+  if (condition !== undefined) {
+    return new InputError(`The rule for ${rule.topic} has ${condition}, which the broker does not support.`)
+  }
+  if (/%[uc]/.test(rule.topic)) {
+    return new InputError(`The topic ${rule.topic} contains %u or %c. Write \${username} or \${clientid}.`)
+  }
   const topic = rule.topic.replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")
   const isExact = topic.startsWith("eq ")
   const unknown = /\$\{[^$}]*\}/.exec(topic)?.[0]
   if (unknown !== undefined) {
-    return `The topic ${rule.topic} contains ${unknown}. The broker knows only \${username} and \${clientid}.`
+    return new InputError(
+      `The topic ${rule.topic} contains ${unknown}. The broker knows only \${username} and \${clientid}.`
+    )
   }
-  if (isExact && topic !== rule.topic) return `The topic ${rule.topic} cannot have both eq and a placeholder.`
+  if (isExact && topic !== rule.topic) {
+    return new InputError(`The topic ${rule.topic} cannot have both eq and a placeholder.`)
+  }
   if (retain !== "all" && action !== "publish") {
-    return `The rule for ${rule.topic} has retain, which is only possible with the action publish.`
+    return new InputError(`The rule for ${rule.topic} has retain, which is only possible with the action publish.`)
   }
   return {
     effect: permission,

@@ -35,7 +35,7 @@ export const csvUsers = (text: string): ReadonlyArray<ImportedUser> | CsvError =
   const users: Array<ImportedUser> = []
   for (const row of others) {
     const user = userOf(row, names, indexes)
-    if (typeof user === "string") return { line: row.line, message: user }
+    if ("message" in user) return user
     users.push(user)
   }
   return users
@@ -55,22 +55,24 @@ const headError = (names: ReadonlyArray<string>): string | undefined => {
 
 const none: CsvField = { text: "", isQuoted: false }
 
-/** Returns a text if the row has an error. */
 const userOf = (
-  { fields }: CsvRow,
+  { fields, line }: CsvRow,
   names: ReadonlyArray<string>,
   indexes: ReadonlyArray<number>
-): ImportedUser | string => {
+): ImportedUser | CsvError => {
+  const invalid = (message: string): CsvError => ({ line, message })
   const extra = fields.findIndex((field, index) => field.text !== "" && (names[index] ?? "") === "")
-  if (extra >= 0) return `field ${extra + 1} has no column. Put a field that contains the separator in quotes.`
+  if (extra >= 0) return invalid(`field ${extra + 1} has no column. Put a field that contains the separator in quotes.`)
   const [name = none, password = none, superuser = none] = indexes.map((index) => fields[index])
-  if (name.text === "user_id" && password.text === "password") return "the names of the columns are there again."
+  if (name.text === "user_id" && password.text === "password") {
+    return invalid("the names of the columns are there again.")
+  }
   const damage = damageOf("user_id", name) ?? damageOf("password", password)
-  if (damage !== undefined) return damage
+  if (damage !== undefined) return invalid(damage)
   const error = userError(name.text, password.text)
-  if (error !== undefined) return `${error}.`
+  if (error !== undefined) return invalid(`${error}.`)
   const is_superuser = booleans.get(superuser.text.trim().toLowerCase())
-  if (is_superuser === undefined) return "is_superuser must be true or false."
+  if (is_superuser === undefined) return invalid("is_superuser must be true or false.")
   return { user_id: name.text, password: password.text, is_superuser }
 }
 

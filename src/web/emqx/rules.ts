@@ -7,6 +7,7 @@ import type { NewRule } from "../../manage/accessRules/api.ts"
 import { asksBuiltInRules, changeRules, listRules } from "../../manage/accessRules/handlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { getOrInsert } from "../../std/collections.ts"
+import { InputError } from "../../std/InputError.ts"
 import { alreadyExists, badRequest, type EmqxError, errorOf, notFound } from "./EmqxError.ts"
 import { decodeAs, type EmqxHandler, type EmqxRoute, noContent, readBody } from "./EmqxRoute.ts"
 import { asEmqxRule, EmqxRule, type RuleOwner, ruleOwnerOf, tableOf } from "./EmqxRule.ts"
@@ -152,7 +153,7 @@ const checkRules = (
   Effect.forEach(wanted, (rule) => {
     if (!owner.name.isWellFormed()) return badRequest(`The name ${quoted(owner.name)} is not valid Unicode.`)
     const table = tableOf(rule, owner)
-    if (typeof table === "string") return badRequest(table)
+    if (table instanceof InputError) return badRequest(table.reason)
     const [error] = readRuleTable(table, 0).errors
     return error === undefined ? Effect.succeed(table) : badRequest(`The rule for ${rule.topic}: ${error.message}`)
   })
