@@ -96,3 +96,9 @@ export const sumByName = (all: ReadonlyArray<Readonly<Record<string, number>>>):
   Object.fromEntries(
     [...new Set(all.flatMap(Object.keys))].map((name) => [name, sumOf(all, (figures) => figures[name] ?? 0)])
   )
+
+/** Joins the rows of several nodes that have the same name. The names keep the order in which they first appear. */
+export const joinByName = <A extends { readonly name: string }>(
+  rows: ReadonlyArray<A>,
+  join: (one: A, other: A) => A
+) => [...Map.groupBy(rows, ({ name }) => name).values()].map((same) => same.reduce(join))

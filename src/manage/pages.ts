@@ -38,13 +38,7 @@ export const pageFields = {
 /** Each row names its node if several nodes respond together. */
 export const nodeField = { node: Schema.optional(Schema.String) }
 
-export interface PageRequest {
-  readonly limit?: number | undefined
-  readonly after?: string | undefined
-  readonly order?: "asc" | "desc" | undefined
-  readonly prefix?: string | undefined
-  readonly search?: string | undefined
-}
+export type PageRequest = Schema.Struct.Type<typeof pageQuery>
 
 export interface Page<Row> {
   readonly total: number

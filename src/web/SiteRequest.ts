@@ -1,6 +1,12 @@
-// A request to the HTTP listener, as the parts of the site get it.
+// A request to the HTTP listener and the services of the broker, as the parts of the site get them.
+import type { ApiKeys } from "../access/keys/ApiKeys.ts"
+import type { LoginLinks } from "../access/keys/LoginLinks.ts"
+import type { Settings } from "../config/Settings.ts"
 import type { HttpRemote } from "../http/HttpServer.ts"
-import type { Principal } from "../manage/Principal.ts"
+import type { ApiHandler, Principal } from "../manage/Principal.ts"
+import type { ManagedNode } from "../manage/server/ManagedNode.ts"
+import type { Counters } from "../metrics/Counters.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
 
 export interface SiteRequest {
   readonly request: Request
@@ -14,3 +20,15 @@ export interface SiteRequest {
 
 /** A part of the site. It responds to the requests whose path it knows, and returns undefined for the others. */
 export type SitePart = (request: SiteRequest) => Promise<Response> | undefined
+
+export interface SiteServices {
+  /** Responds to /api/v1 for all nodes of the cluster. */
+  readonly api: ApiHandler
+  readonly counters: Counters
+  readonly keys: ApiKeys
+  readonly log: EventLog
+  readonly loginLinks: LoginLinks
+  readonly node: ManagedNode
+  /** Returns the settings in force. */
+  readonly settings: () => Settings
+}

@@ -8,8 +8,6 @@ import { checkedUserName, type Credentials, type Verdict } from "../access/authe
 import { credentialsKey } from "../access/authentication/credentialsKey.ts"
 import type { Bans } from "../access/bans/Bans.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
-import type { ApiKeys } from "../access/keys/ApiKeys.ts"
-import type { LoginLinks } from "../access/keys/LoginLinks.ts"
 import { nobodyKnown, type RuleFile } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { HttpRemote } from "../http/HttpServer.ts"
@@ -18,20 +16,14 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
 import { getOrInsert } from "../std/collections.ts"
 import { basicCredentials, bearerToken } from "./authorizationHeader.ts"
-import type { KnownPrincipals } from "./KnownPrincipals.ts"
+import type { KnownPrincipals, KnownPrincipalsParts } from "./KnownPrincipals.ts"
 import { cookieOf, refuseCookie } from "./loginLinksCookie.ts"
-import type { LoginTokens } from "./LoginTokens.ts"
 import { errorResponse } from "./responses.ts"
 
-export interface IdentifyParts {
-  readonly keys: ApiKeys
+export interface IdentifyParts extends KnownPrincipalsParts {
   readonly known: KnownPrincipals
-  readonly tokens: LoginTokens
-  readonly loginLinks: LoginLinks
   readonly authentication: AuthenticationInForce
   readonly bans: Pick<Bans, "refusal">
-  /** Returns the settings in force. */
-  readonly settings: () => Settings
 }
 
 export type IdentifyPrincipal = (

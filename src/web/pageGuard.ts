@@ -2,14 +2,10 @@
 // with passwords that the browser remembers. Browsers say which page sends a request (Origin); other programs do not.
 // Invariant: a page of another site changes and reads nothing, unless `http.origins` names its site.
 import { isIP } from "node:net"
+import type { Settings } from "../config/Settings.ts"
 import { errorResponse } from "./responses.ts"
 
-export interface PageRules {
-  /** `http.origins`. */
-  readonly origins: ReadonlyArray<string>
-  /** `http.hosts`. */
-  readonly hosts: ReadonlyArray<string>
-}
+export type PageRules = Pick<Settings["http"], "hosts" | "origins">
 
 /** Returns the response to a preflight request, or to a page that may not send this request. */
 export const refusePage = (request: Request, rules: PageRules): Response | undefined => {

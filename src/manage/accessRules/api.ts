@@ -35,7 +35,6 @@ export type AccessQuestion = typeof AccessQuestion.Type
 export type AccessResult = typeof AccessResult.Type
 export type KeptRule = typeof KeptRule.Type
 export type RulesPage = typeof RulesPage.Type
-export type RuleAdded = typeof RuleAdded.Type
 export type NewRule = typeof NewRule.Type
 
 export const RulesApi = group("rules", {

@@ -36,7 +36,6 @@ export const StepTaken = Schema.Struct({
 })
 
 export type BackupStore = typeof BackupStore.Type
-export type BackupBegun = typeof BackupBegun.Type
 export type BackupPiece = typeof BackupPiece.Type
 export type BackupStep = typeof BackupStep.Type
 export type StepTaken = typeof StepTaken.Type

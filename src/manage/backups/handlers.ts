@@ -9,7 +9,7 @@ import { refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import { jsonOf, type OtherNodes, whyRefused } from "../server/OtherNodes.ts"
+import { jsonOf, type OtherNodes, requestOf, whyRefused } from "../server/OtherNodes.ts"
 import { BackupPiece, type BackupsApi, type BackupStep, StepTaken } from "./api.ts"
 import { getsSecrets, MemberBackup } from "./MemberBackup.ts"
 
@@ -94,13 +94,9 @@ const ask = Effect.fnUntraced(
     payload: object | undefined,
     success: Schema.Codec<A>
   ) {
-    const request = payload === undefined
-      ? { method: "GET", contentType: "", body: new Uint8Array(0) }
-      : { method: "POST", contentType: "application/json", body: Buffer.from(JSON.stringify(payload)) }
-    const principal = yield* Author
-    const response = yield* Effect.promise(() =>
-      nodes.ask(member, { ...request, path, accept: "", principal, role: "administrator" })
-    )
+    const by = { name: yield* Author, role: "administrator" }
+    const request = requestOf(by, payload === undefined ? "GET" : "POST", path, payload)
+    const response = yield* Effect.promise(() => nodes.ask(member, request))
     if ("reason" in response) return yield* Effect.fail(response.reason)
     if (response.status === 404 && payload !== undefined) {
       return yield* Effect.fail("its release has no backups of clusters, or it has just restarted")

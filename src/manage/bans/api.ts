@@ -30,7 +30,6 @@ export const NewBan = Schema.Struct({
 })
 
 export type Ban = typeof Ban.Type
-export type BansQuery = typeof BansQuery.Type
 export type BansPage = typeof BansPage.Type
 export type NewBan = typeof NewBan.Type
 

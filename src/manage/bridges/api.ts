@@ -80,7 +80,6 @@ export const NewBridge = Schema.Struct({
 export const AddedBridge = Schema.Struct({ name: Schema.String })
 
 export type NewBridge = typeof NewBridge.Type
-export type AddedBridge = typeof AddedBridge.Type
 export type ListedBridge = typeof ListedBridge.Type
 export type BridgeConnection = ListedBridge["connections"][number]
 export type BridgesList = typeof BridgesList.Type

@@ -130,32 +130,20 @@ const rowOf = (bridge: BridgeStatus, toSystemTime: (at: number) => number): List
 }
 
 const connectionOf = (status: ConnectionStatus, toSystemTime: (at: number) => number): BridgeConnection => {
-  const {
-    address,
-    clientId,
-    failedAt,
-    failure,
-    oldestMillis,
-    reason,
-    retryAt,
-    roundTripMillis,
-    since,
-    state,
-    version
-  } = status
+  const { address, failedAt, oldestMillis, reason, retryAt, since, state, version } = status
   return {
     state,
     reason,
     since: toSystemTime(since),
     retry_at: retryAt === undefined ? null : Math.round(toSystemTime(retryAt)),
     address,
-    last_failure: failedAt === undefined ? null : { at: toSystemTime(failedAt), reason: failure },
-    client_id: clientId,
+    last_failure: failedAt === undefined ? null : { at: toSystemTime(failedAt), reason: status.failure },
+    client_id: status.clientId,
     protocol: version === undefined ? null : version === 5 ? "5" : "3.1.1",
     queued_messages: status.queuedMessages,
     queued_bytes: status.queuedBytes,
     oldest_seconds: oldestMillis === undefined ? null : oldestMillis / 1000,
-    round_trip_ms: roundTripMillis ?? null
+    round_trip_ms: status.roundTripMillis ?? null
   }
 }
 

@@ -139,7 +139,6 @@ export type Removal = typeof Removal.Type
 export type MembersRemoved = typeof MembersRemoved.Type
 export type ClusterMember = typeof ClusterMember.Type
 export type ClusterStatus = typeof ClusterStatus.Type
-export type ClusterJoined = typeof ClusterJoined.Type
 
 /** The link to a member is up if every worker has a link to that member. A worker needs no link to itself. */
 const combinedMember = (all: All<ClusterMember>): ClusterMember => {
@@ -156,10 +155,7 @@ const combinedMember = (all: All<ClusterMember>): ClusterMember => {
 }
 
 export const combinedCluster = (all: All<ClusterStatus>): ClusterStatus => {
-  const members = new Map<string, Array<ClusterMember>>()
-  for (const member of all.flatMap(({ members }) => members)) {
-    members.set(member.name, [...members.get(member.name) ?? [], member])
-  }
+  const members = Map.groupBy(all.flatMap(({ members }) => members), ({ name }) => name)
   const unreachable = new Map(all.flatMap(({ unreachable }) => unreachable.map((one) => [one.address, one])))
   return {
     ...all[0],

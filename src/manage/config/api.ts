@@ -157,7 +157,6 @@ export const ConfigHistory = Schema.Struct({ revisions: Schema.Array(RevisionEnt
 export const ConfigDiff = Schema.Struct({ from: Schema.Int, to: Schema.Int, difference: Schema.Array(Difference) })
 export const ConfigExport = Schema.Struct({ revision: Schema.Int, toml: Schema.String })
 
-export type StoredSetting = typeof StoredSetting.Type
 export type FixedSetting = typeof FixedSetting.Type
 export type NodeRevision = typeof NodeRevision.Type
 export type Config = typeof Config.Type

@@ -1,15 +1,9 @@
 // Finds what needs a look in the stored settings of this node. overview/findConcerns.ts lists it.
 import { fixedAt } from "../../config/stored/withStored.ts"
+import type { FoundConcern } from "../overview/api.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { insteadOfLatest } from "./stored/usableSettings.ts"
 import { unknownKeys } from "./unknownKeys.ts"
-
-interface SettingsConcern {
-  readonly kind: "settings"
-  readonly subject: string
-  readonly message: string
-  readonly since?: number
-}
 
 const someOf = (keys: ReadonlyArray<string>): string =>
   keys.slice(0, 5).join(", ") + (keys.length > 5 ? ` and ${keys.length - 5} more` : "")
@@ -21,7 +15,7 @@ const ofEarlierReleases = ({ clusteredNode }: ManagedNode): ReadonlyArray<string
     return version < 2 || (told.size > 0 && !told.has("admin.stored_settings"))
   }).map(({ name }) => name)
 
-export function* settingsConcerns(node: ManagedNode): Iterable<SettingsConcern> {
+export function* settingsConcerns(node: ManagedNode): Iterable<FoundConcern> {
   const { inForce, mode, revisions, state: { faults, need_restart } } = node.nodeSettings
   const { latest } = revisions
   const kind = "settings"

@@ -6,6 +6,7 @@ import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+import { shownPayloadFields } from "../retained/api.ts"
 
 export const ListedDelayed = Schema.Struct({
   id: Schema.String,
@@ -34,11 +35,7 @@ export const DelayedFilter = Schema.Struct({
 
 export const ShownDelayed = Schema.Struct({
   ...ListedDelayed.fields,
-  /** The first MiB of the payload. It is text if it is valid UTF-8. */
-  payload: Schema.String,
-  payload_encoding: Schema.Literals(["text", "base64"]),
-  /** True if the payload is longer. */
-  truncated: Schema.Boolean
+  ...shownPayloadFields
 })
 
 export const DelayedCancelled = Schema.Struct({ cancelled: Schema.Int, missing })

@@ -45,7 +45,6 @@ export const FileContent = Schema.Struct({ name: Schema.String, content: Schema.
 
 export type ListedFile = typeof ListedFile.Type
 export type FilesList = typeof FilesList.Type
-export type NewFile = typeof NewFile.Type
 
 const name = { params: { name: Schema.String } }
 

@@ -4,7 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { forStringify } from "../../platform/json/writeJson.ts"
 import { sumOf } from "../../std/collections.ts"
-import { type All, merged, missing, sumByName } from "../combining.ts"
+import { type All, joinByName, merged, missing, sumByName } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
 
@@ -117,14 +117,10 @@ const together = (one: ListedMessageRule, other: ListedMessageRule): ListedMessa
 export const combinedRule = ([first, ...rest]: All<ListedMessageRule>): ListedMessageRule =>
   rest.reduce(together, first)
 
-export const combinedMessageRules = (all: All<MessageRulesList>): MessageRulesList => {
-  const byName = new Map<string, ListedMessageRule>()
-  for (const rule of all.flatMap(({ rules }) => rules)) {
-    const known = byName.get(rule.name)
-    byName.set(rule.name, known === undefined ? rule : together(known, rule))
-  }
-  return { node: all[0].node, rules: [...byName.values()] }
-}
+export const combinedMessageRules = (all: All<MessageRulesList>): MessageRulesList => ({
+  node: all[0].node,
+  rules: joinByName(all.flatMap(({ rules }) => rules), together)
+})
 
 /** The numbers of `result` may have been rounded when the response of its node was read. */
 const exact = (refused: DeadLetterList["results"][number]): DeadLetterList["results"][number] => {

@@ -28,12 +28,7 @@ export interface RateParts {
 }
 
 /** 0 means no limit. */
-interface Rates {
-  readonly messageRate: number
-  readonly messageBurst: number
-  readonly byteRate: number
-  readonly byteBurst: number
-}
+type Rates = Pick<Settings["limits"], "messageRate" | "messageBurst" | "byteRate" | "byteBurst">
 
 const ratesOf = ({ keyName, role }: Principal, { http, limits }: Pick<Settings, "http" | "limits">): Rates =>
   role === "user"

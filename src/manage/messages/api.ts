@@ -72,7 +72,6 @@ export class NotStored extends Schema.TaggedError<NotStored>()("NotStored", refu
 
 export type NewMessage = typeof NewMessage.Type
 export type PublishedMessage = typeof PublishedMessage.Type
-export type PublishedList = typeof PublishedList.Type
 
 /** The roles that may publish. The rules of each principal decide which topics it may use. */
 export const publishers: ReadonlyArray<PrincipalRole> = ["administrator", "publisher", "user"]

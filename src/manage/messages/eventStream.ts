@@ -2,37 +2,13 @@
 // `accept: application/x-ndjson`.
 // Invariant: the next messages are taken when the client has read the former ones, so a slow client fills no memory.
 import { Buffer } from "node:buffer"
-import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { payloadFields, propertyFields } from "./messageFields.ts"
-
-/** One entry of an event stream. */
-export type StreamEntry =
-  | {
-    readonly _tag: "Message"
-    readonly topic: string
-    readonly payload: Uint8Array
-    readonly qos: 0 | 1 | 2
-    /** True for a retained message, which is older than the stream. */
-    readonly retain: boolean
-    /** The time at which the broker received the message, in ms since 1970. */
-    readonly time: number
-    readonly properties: PublishProperties | null
-  }
-  /** The reader was too slow, and this many messages are missing here. */
-  | { readonly _tag: "Dropped"; readonly count: number }
-  | { readonly _tag: "End"; readonly reason: string }
-
-/** A subscription whose messages wait until the reader takes them. */
-export interface OpenStream {
-  /** Waits at most this long for the next entries. Returns an empty list after a time-out. */
-  readonly read: (millis: number) => Promise<ReadonlyArray<StreamEntry>>
-  readonly close: () => void
-}
+import type { StreamEntry, StreamReader } from "./openStream.ts"
 
 /** After this time without a message the client gets an empty comment, so that proxies keep the connection. */
 export const heartbeatMillis = 15_000
 
-export const eventStream = (stream: OpenStream, asLines: boolean, signal: AbortSignal): Response => {
+export const eventStream = (stream: StreamReader, asLines: boolean, signal: AbortSignal): Response => {
   const write = asLines ? lineOf : eventOf
   const heartbeat = Buffer.from(asLines ? "\n" : ":\n\n")
   let isOver = false

@@ -11,6 +11,7 @@ import { admitsPrincipal } from "../../http/principalLimits.ts"
 import { ownerOf } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { Subscription } from "../../router/Subscription.ts"
@@ -21,9 +22,25 @@ import { subscriptionCost } from "../../session/subscriptions/Subscriptions.ts"
 import { sumOf } from "../../std/collections.ts"
 import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import type { OpenStream, StreamEntry } from "./eventStream.ts"
 import { MessageStream } from "./MessageStream.ts"
 import { type MessageError, settingsFor } from "./publishMessages.ts"
+
+/** One entry of an event stream. */
+export type StreamEntry =
+  | {
+    readonly _tag: "Message"
+    readonly topic: string
+    readonly payload: Uint8Array
+    readonly qos: 0 | 1 | 2
+    /** True for a retained message, which is older than the stream. */
+    readonly retain: boolean
+    /** The time at which the broker received the message, in ms since 1970. */
+    readonly time: number
+    readonly properties: PublishProperties | null
+  }
+  /** The reader was too slow, and this many messages are missing here. */
+  | { readonly _tag: "Dropped"; readonly count: number }
+  | { readonly _tag: "End"; readonly reason: string }
 
 /** A part of a stream has at most this many entries, and about this many bytes. */
 const entriesAtOnce = 256
@@ -40,7 +57,7 @@ export const openStream = async (
   node: ManagedNode,
   request: { readonly filters: ReadonlyArray<string>; readonly retained: boolean },
   principal: Principal
-): Promise<OpenStream | { readonly error: MessageError }> => {
+): Promise<StreamReader | { readonly error: MessageError }> => {
   const { counters, log } = node.services
   const open = openStreamsOf(node)
   const { maxStreams } = node.builtIn.settings().http
@@ -63,7 +80,8 @@ export const openStream = async (
   return error ?? reader
 }
 
-class StreamReader implements OpenStream {
+/** A subscription whose messages wait until the reader takes them. */
+export class StreamReader {
   private readonly node: ManagedNode
   private readonly principal: Principal
   private readonly filters: ReadonlyArray<string>
@@ -164,6 +182,7 @@ class StreamReader implements OpenStream {
     return undefined
   }
 
+  /** Waits at most this long for the next entries. Returns an empty list after a time-out. */
   async read(millis: number): Promise<ReadonlyArray<StreamEntry>> {
     const { stream } = this
     if (stream === undefined) return []

@@ -13,17 +13,12 @@ import { ownMemory } from "../../session/memoryGuard.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ProcessMetrics } from "./api.ts"
 
-export interface MetricsReader {
-  readonly read: () => Promise<ProcessMetrics>
-  /** Reads without waiting. The number of open files is that of the last `read`. */
-  readonly readNow: () => ProcessMetrics
-}
-
-export const processMetrics = (broker: ManagedNode): MetricsReader => {
+export const processMetrics = (broker: ManagedNode) => {
   const startedAt = Date.now()
   const fileLimit = openFileLimit()
   const memoryMark = memoryWatermarkOf(broker)
   let files: number | undefined
+  /** Reads without waiting. The number of open files is that of the last `read`. */
   const readNow = (): ProcessMetrics => {
     const { counters } = broker.services
     return {

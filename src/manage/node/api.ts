@@ -65,7 +65,6 @@ export const TreePart: Schema.Codec<TreePart> = Schema.Struct({
 
 export const Counts = Schema.Record(Schema.String, Schema.Finite)
 
-export type ReachedLimit = typeof ReachedLimit.Type
 export type Status = typeof Status.Type
 export type JointStatus = typeof JointStatus.Type
 export type Counts = typeof Counts.Type

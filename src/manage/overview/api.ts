@@ -64,6 +64,7 @@ export type Load = typeof Load.Type
 export type CurrentLoad = typeof CurrentLoad.Type
 export type LoadHistory = typeof LoadHistory.Type
 export type Concern = typeof Concern.Type
+export type FoundConcern = Omit<Concern, "node" | "since"> & { readonly since?: number }
 export type Attention = typeof Attention.Type
 
 const mostRows = 200

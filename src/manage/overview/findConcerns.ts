@@ -17,11 +17,9 @@ import { listPlugins } from "../plugins/handlers.ts"
 import { atMost } from "../server/makePage.ts"
 import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
 import { recordersOf } from "../server/recorders.ts"
-import { type Concern, concernKinds } from "./api.ts"
+import { type Concern, concernKinds, type FoundConcern } from "./api.ts"
 import type { DropCounter } from "./LoadRecorder.ts"
 import type { LostConnection } from "./LostConnections.ts"
-
-type Found = Omit<Concern, "node" | "since"> & { readonly since?: number }
 
 const mostOfKind = 5
 const recentMillis = 5 * 60_000
@@ -31,7 +29,7 @@ const manyReconnects = 3
 const longQueue = 500
 
 export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
-  const found: ReadonlyArray<Found> = [
+  const found: ReadonlyArray<FoundConcern> = [
     ...ofLosses(node),
     ...ofNode(node),
     ...ofClock(node),
@@ -49,7 +47,7 @@ export const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
     .map(({ since, ...one }): Concern => ({ ...one, node: nodeName(node), since: since ? Math.round(since) : null }))
 })
 
-function* ofLosses(node: ManagedNode): Iterable<Found> {
+function* ofLosses(node: ManagedNode): Iterable<FoundConcern> {
   const { all: [oldest, ...others], isLocked } = node.losses
   if (oldest === undefined) return
   const message = isLocked
@@ -59,7 +57,7 @@ function* ofLosses(node: ManagedNode): Iterable<Found> {
 }
 
 /** Earlier releases reject a new kind of concern, so the clock counts as a setting. */
-function* ofClock(node: ManagedNode): Iterable<Found> {
+function* ofClock(node: ManagedNode): Iterable<FoundConcern> {
   const { isSystemSet, lastStep, now, toSystemTime } = node.services.scheduler.clock
   const about = { kind: "settings", subject: `system clock of ${nodeName(node)}` } as const
   if (!isSystemSet) yield { ...about, message: "It is not set. Timestamps are wrong, and downtime does not count." }
@@ -70,7 +68,7 @@ function* ofClock(node: ManagedNode): Iterable<Found> {
   }
 }
 
-function* ofSkew(node: ManagedNode): Iterable<Found> {
+function* ofSkew(node: ManagedNode): Iterable<FoundConcern> {
   const clocks = node.clusteredNode?.clocks
   if (clocks === undefined) return
   const self = nodeName(node)
@@ -91,7 +89,7 @@ function* ofSkew(node: ManagedNode): Iterable<Found> {
   }
 }
 
-function* ofNode(node: ManagedNode): Iterable<Found> {
+function* ofNode(node: ManagedNode): Iterable<FoundConcern> {
   const { budget, journal: { failing }, scheduler: { clock } } = node.services
   const ofStore = failing === null ? budget.concern : `The store cannot write: ${failing.message}`
   if (ofStore !== undefined) yield { kind: "store", subject: nodeName(node), message: ofStore }
@@ -132,7 +130,7 @@ const problemsOf = (rule: ListedMessageRule): ReadonlyArray<string> => {
 }
 
 const ofExtensions = Effect.fnUntraced(function* (node: ManagedNode) {
-  const found: Array<Found> = []
+  const found: Array<FoundConcern> = []
   for (const { last_failure, name: subject, nearly_full, since, state } of yield* listBridges(node)) {
     if ((state === "waiting" || state === "connecting") && last_failure !== null) {
       found.push({ kind: "bridge", subject, message: `It is not connected: ${last_failure.reason}`, since })
@@ -161,7 +159,7 @@ const dropReasons: Partial<Record<DropCounter, string>> = {
   forward_dropped_too_long_total: "the link to another node takes only smaller ones"
 }
 
-function* ofDrops(node: ManagedNode): Iterable<Found> {
+function* ofDrops(node: ManagedNode): Iterable<FoundConcern> {
   for (const [counter, { count, since }] of recordersOf(node).load.drops) {
     const reason = dropReasons[counter]
     if (reason === undefined) continue
@@ -175,7 +173,7 @@ function* ofDrops(node: ManagedNode): Iterable<Found> {
 }
 
 /** The queue of a bridge or rule expires only after its removal from the settings. No other list shows it then. */
-function* ofRemoved(node: ManagedNode): Iterable<Found> {
+function* ofRemoved(node: ManagedNode): Iterable<FoundConcern> {
   const { now } = node.services.scheduler
   for (const { clientId, expiresAt, kind, owed } of node.sessions.ofBridgesAndRules()) {
     if (owed === 0 || expiresAt === Infinity) continue
@@ -190,7 +188,7 @@ function* ofRemoved(node: ManagedNode): Iterable<Found> {
   }
 }
 
-function* ofGroups(node: ManagedNode): Iterable<Found> {
+function* ofGroups(node: ManagedNode): Iterable<FoundConcern> {
   for (const queue of node.services.groups.values()) {
     const { size } = queue.lines
     if (size < longQueue) continue
@@ -199,7 +197,7 @@ function* ofGroups(node: ManagedNode): Iterable<Found> {
   }
 }
 
-function* ofQueues(sessions: Sessions): Work<ReadonlyArray<Found>> {
+function* ofQueues(sessions: Sessions): Work<ReadonlyArray<FoundConcern>> {
   let longest: ReadonlyArray<{ readonly clientId: string; readonly owed: number; readonly isAway: boolean }> = []
   for (const { client, clientId, owed } of atMost(sessions.clientCount, sessions.ofClients())) {
     yield 1
@@ -216,7 +214,7 @@ function* ofQueues(sessions: Sessions): Work<ReadonlyArray<Found>> {
 }
 
 /** Strict subscribers disconnect at such a topic. A retained message comes again at each reconnect. */
-function* ofControlCharacters({ currentSettings, services }: ManagedNode): Iterable<Found> {
+function* ofControlCharacters({ currentSettings, services }: ManagedNode): Iterable<FoundConcern> {
   const { publish: { hooks: { lastWithControl: last } }, retainer, scheduler: { clock, now } } = services
   const retained = [...retainer.topicsWithControl].flatMap((topic) => retainer.get(topic) ?? [])
   const isRecent = last !== undefined && now - last.receivedAt < recentMillis &&
@@ -243,7 +241,7 @@ const reasonOf = (lost: LostConnection | undefined): string => {
   return userName === undefined ? reason : `${reason} (user "${userName}")`
 }
 
-function* ofConnections(node: ManagedNode): Iterable<Found> {
+function* ofConnections(node: ManagedNode): Iterable<FoundConcern> {
   const { clock, now } = node.services.scheduler
   const recent = recordersOf(node).lost.since(now - recentMillis)
   const mostFrequent = (event: string, subjectOf: (one: LostConnection) => string) =>

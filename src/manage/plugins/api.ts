@@ -2,7 +2,7 @@
 // Invariant: a request can name a plugin, but never contains plugin code.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { type All, everyone, merged, missing, sumByName } from "../combining.ts"
+import { type All, everyone, joinByName, merged, missing, sumByName } from "../combining.ts"
 import { changeByName, endpoint, group } from "../endpoint.ts"
 
 export const pluginStates = ["running", "unloaded", "off", "faulty"] as const
@@ -36,16 +36,10 @@ const severity: { readonly [State in ListedPlugin["state"]]: number } = { runnin
 
 /** Each node runs its own plugins. The calls are added up, and the worst state of any node is shown. */
 export const combinedPlugins = (all: All<PluginsList>): PluginsList => {
-  const byName = new Map<string, ListedPlugin>()
-  for (const { node, plugins } of all) {
-    for (const plugin of plugins) {
-      const reason = plugin.reason === "" || all.length === 1 ? plugin.reason : `${node}: ${plugin.reason}`
-      const before = byName.get(plugin.name)
-      const one = { ...plugin, reason }
-      byName.set(plugin.name, before === undefined ? one : joined(before, one))
-    }
-  }
-  return { node: all[0].node, plugins: [...byName.values()] }
+  const rows = all.flatMap(({ node, plugins }) =>
+    plugins.map((one) => one.reason === "" || all.length === 1 ? one : { ...one, reason: `${node}: ${one.reason}` })
+  )
+  return { node: all[0].node, plugins: joinByName(rows, joined) }
 }
 
 const joined = (one: ListedPlugin, other: ListedPlugin): ListedPlugin => {

@@ -37,13 +37,17 @@ export const RetainedQuery = Schema.Struct({
 
 export const RetainedFilter = Schema.Struct(filters)
 
-export const RetainedMessage = Schema.Struct({
-  ...ListedRetained.fields,
+export const shownPayloadFields = {
   /** The first MiB of the payload. It is text if it is valid UTF-8. */
   payload: Schema.String,
   payload_encoding: Schema.Literals(["text", "base64"]),
   /** True if the payload is longer. */
   truncated: Schema.Boolean
+}
+
+export const RetainedMessage = Schema.Struct({
+  ...ListedRetained.fields,
+  ...shownPayloadFields
 })
 
 export const RetainedDeleted = Schema.Struct({ matching: Schema.Int, deleted: Schema.Int })

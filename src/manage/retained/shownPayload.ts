@@ -1,5 +1,5 @@
 // Turns the payload of a stored message into fields of a response.
-import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
+import { payloadFields } from "../messages/messageFields.ts"
 import type { RetainedMessage } from "./api.ts"
 
 export type ShownPayload = Pick<RetainedMessage, "payload" | "payload_encoding" | "truncated">
@@ -10,11 +10,5 @@ export const shownPayload = (whole: Buffer): ShownPayload => {
   let end = Math.min(whole.length, shownBytes)
   // Text must not end within a character.
   while (end < whole.length && ((whole[end] ?? 0) & 0xc0) === 0x80) end--
-  const payload = whole.subarray(0, end)
-  const isText = isValidUtf8(payload, 0, payload.length)
-  return {
-    payload: payload.toString(isText ? "utf8" : "base64"),
-    payload_encoding: isText ? "text" : "base64",
-    truncated: end < whole.length
-  }
+  return { ...payloadFields(whole.subarray(0, end)), truncated: end < whole.length }
 }

@@ -44,15 +44,7 @@ export const askMembers = async <A>(
   const responses: Array<{ readonly node: string; readonly response: A }> = []
   const missing: Array<Missing> = []
   if (nodes === undefined) return { responses, missing }
-  const request = {
-    method: "GET",
-    path,
-    contentType: "",
-    accept: "",
-    body: noBytes,
-    principal: nodes.self,
-    role: "viewer"
-  }
+  const request = requestOf({ name: nodes.self, role: "viewer" }, "GET", path)
   const all = await Promise.all(names.map(async (node) => [node, await nodes.ask(node, request)] as const))
   for (const [node, response] of all) {
     if ("reason" in response) missing.push(response)
@@ -62,7 +54,21 @@ export const askMembers = async <A>(
   return { responses, missing }
 }
 
-const noBytes = new Uint8Array(0)
+/** Makes a request of this node to another one. `payload` is sent as JSON. */
+export const requestOf = (
+  by: { name: string; role: string },
+  method: string,
+  path: string,
+  payload?: object
+): ApiRequest => ({
+  method,
+  path,
+  contentType: payload === undefined ? "" : "application/json",
+  accept: "",
+  body: Buffer.from(payload === undefined ? "" : JSON.stringify(payload)),
+  principal: by.name,
+  role: by.role
+})
 
 /** Returns undefined for an empty body. */
 export const jsonOf = ({ body }: ApiResponse): unknown =>

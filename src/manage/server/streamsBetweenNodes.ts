@@ -1,10 +1,9 @@
 // Passes the event streams of the management API between nodes, such as that of `emqttd ctl trace`. The node that wants
 // a stream asks for one part after the other, so a slow reader never fills the link.
 // Invariant: a stream ends if the other node does not ask for a part within `idleMillis`.
-import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
-import type { JointNodeResponse, OtherNodes } from "./OtherNodes.ts"
+import { type JointNodeResponse, type OtherNodes, requestOf } from "./OtherNodes.ts"
 
 /** The header with the number of a stream. Only other nodes see it. */
 const streamHeader = "emqttd-stream"
@@ -88,15 +87,7 @@ export const withStream = (ask: OtherNodes["ask"], node: string, response: ApiRe
   const name = response.headers.find(([header]) => header === streamHeader)?.[1]
   if (name === undefined) return response
   const headers = response.headers.filter(([header]) => header !== streamHeader)
-  const request = (method: string): ApiRequest => ({
-    method,
-    path: name,
-    contentType: "",
-    accept: "",
-    body: Buffer.alloc(0),
-    principal: "",
-    role: ""
-  })
+  const request = (method: string) => requestOf({ name: "", role: "" }, method, name)
   const stream = new ReadableStream<Uint8Array>({
     pull: async (controller) => {
       for (;;) {

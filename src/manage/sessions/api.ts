@@ -35,7 +35,6 @@ export const SessionsQuery = Schema.Struct({
 
 export type ListedSession = typeof ListedSession.Type
 export type SessionsPage = typeof SessionsPage.Type
-export type SessionsQuery = typeof SessionsQuery.Type
 
 const params = { clientId: Schema.String }
 

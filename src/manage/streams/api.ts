@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
-import { type All, gathered, merged, Missing, missing } from "../combining.ts"
+import { type All, gathered, joinByName, merged, Missing, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
@@ -145,16 +145,12 @@ export type ExportQuery = typeof ExportQuery.Type
 export type ChartQuery = typeof ChartQuery.Type
 
 /** Adds up the parts of each stream. The first node that has a stream gives its filters and limits. */
-const combinedStreams = (all: All<StreamsList>): StreamsList => {
-  const byName = new Map<string, ListedStream>()
-  for (const stream of all.flatMap(({ streams }) => streams)) {
-    const before = byName.get(stream.name)
-    byName.set(stream.name, before === undefined ? stream : withParts(before, [...before.nodes, ...stream.nodes]))
-  }
-  return { streams: [...byName.values()] }
-}
+const combinedStreams = (all: All<StreamsList>): StreamsList => ({
+  streams: joinByName(all.flatMap(({ streams }) => streams), withParts)
+})
 
-const withParts = (stream: ListedStream, nodes: ReadonlyArray<StreamPart>): ListedStream => {
+const withParts = (stream: ListedStream, other: ListedStream): ListedStream => {
+  const nodes = [...stream.nodes, ...other.nodes]
   const times = nodes.flatMap(({ newest_at, oldest_at }) => [oldest_at, newest_at]).filter((time) => time !== null)
   return {
     ...stream,

@@ -59,7 +59,7 @@ const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
   return yield* refuse(`${principal.name} has no share for a further range (http.max_streams). Try again later.`)
 })
 
-/** Opens a further cursor within a request that has its share. */
+/** Opens a cursor until the scope ends. It takes no share, so the caller has to limit its requests. */
 export const openCursor = (
   { services: { streams } }: ManagedNode,
   { principal, ...options }: Omit<CursorOptions, "owner"> & { readonly principal: string }

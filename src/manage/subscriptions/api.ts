@@ -52,9 +52,6 @@ export const NewSubscription = Schema.Struct({
 })
 
 export type ListedSubscription = typeof ListedSubscription.Type
-export type SubscriptionsPage = typeof SubscriptionsPage.Type
-export type SubscriptionsQuery = typeof SubscriptionsQuery.Type
-export type NewSubscription = typeof NewSubscription.Type
 
 export const SubscriptionsApi = group("subscriptions", {
   prefix: "/api/v1/subscriptions",

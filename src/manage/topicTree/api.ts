@@ -82,7 +82,6 @@ export const KnownBirth = Schema.Struct({
 
 export type Branch = typeof Branch.Type
 export type Branches = typeof Branches.Type
-export type BranchesQuery = typeof BranchesQuery.Type
 export type TopicValue = typeof TopicValue.Type
 export type TopicValues = typeof TopicValues.Type
 export type KnownBirth = typeof KnownBirth.Type

@@ -35,11 +35,7 @@ export const ReceiversPage = Schema.Struct({ ...pageFields, receivers: Schema.Ar
 export const ReceiversQuery = Schema.Struct({ ...pageQuery, topic: Schema.String })
 
 export type ListedTopic = typeof ListedTopic.Type
-export type TopicsPage = typeof TopicsPage.Type
 export type TopicsQuery = typeof TopicsQuery.Type
-export type Receiver = typeof Receiver.Type
-export type ReceiversPage = typeof ReceiversPage.Type
-export type ReceiversQuery = typeof ReceiversQuery.Type
 
 export const TopicsApi = group("topics", {
   prefix: "/api/v1/topics",

@@ -1,12 +1,12 @@
 // Finds recent messages of some topic filters on this node: in streams, in the topic tree, and among the retained ones.
 // Invariant: the search has a limit, however many topics the node has.
 import { Effect } from "effect"
-import { parseOwner } from "../../ledger/Owner.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { matches } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { Author } from "../Principal.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { openCursor } from "../streams/openRange.ts"
 import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
 import { mostTriedMessages, type TriedMessage } from "./api.ts"
 
@@ -59,22 +59,18 @@ function* retainedMessages({ services }: ManagedNode, filter: string): Work<Read
 }
 
 /** Reads the streams of all nodes. A stream whose last messages are hard to find gives none. */
-const streamMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, filter: string) {
-  const { streams } = services
+const streamMessages = Effect.fnUntraced(function* (node: ManagedNode, filter: string) {
+  const { streams } = node.services
   const stream = streams.candidatesFor(filter)[0]?.name
   if (stream === undefined) return []
   const position = streams.positionAt(stream, { _tag: "Last", count: mostTriedMessages })
-  const options = {
-    subject: { stream, filter },
-    position,
-    until: streams.parts.now(),
-    owner: parseOwner(yield* Author)
-  }
-  const messages = yield* Effect.acquireUseRelease(
-    Effect.sync(() => streams.open(options)),
-    (cursor) => Effect.map(cursor.next(mostTriedMessages), (page) => page.messages),
-    (cursor) => Effect.sync(() => cursor.close())
-  ).pipe(Effect.timeoutOrElse({ duration: streamMillis, orElse: () => Effect.succeed([]) }))
+  const options = { subject: { stream, filter }, position, until: streams.parts.now(), principal: yield* Author }
+  const messages = yield* openCursor(node, options).pipe(
+    Effect.flatMap((cursor) => cursor.next(mostTriedMessages)),
+    Effect.map((page) => page.messages),
+    Effect.scoped,
+    Effect.timeoutOrElse({ duration: streamMillis, orElse: () => Effect.succeed([]) })
+  )
   return messages.toReversed().map((one): RecentMessage => ({
     source: "stream",
     message: one.toMessage(false)

@@ -1,36 +1,14 @@
 // Responds to the paths of the dashboard: the page, its files, its login, its event stream and its test client. All
 // data comes from the management API.
-import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
-import type { Settings } from "../../config/Settings.ts"
 import { nodeStatus } from "../../manage/node/handlers.ts"
-import {
-  type ApiHandler,
-  type Principal,
-  type PrincipalRole,
-  refusalOf,
-  rolesOfMethod
-} from "../../manage/Principal.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import type { Counters } from "../../metrics/Counters.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
+import { type Principal, type PrincipalRole, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
 import { errorResponse } from "../responses.ts"
-import type { SitePart, SiteRequest } from "../SiteRequest.ts"
+import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { fileResponse } from "./fileResponses.ts"
 import { liveResponses } from "./liveResponses.ts"
 import { describeLogin, logInWithKey, logOut, openLink } from "./login.ts"
 import { startPage } from "./startPage.ts"
 import { testClient } from "./testClient.ts"
-
-export interface DashboardParts {
-  readonly api: ApiHandler
-  readonly counters: Counters
-  readonly keys: ApiKeys
-  readonly log: EventLog
-  readonly loginLinks: LoginLinks
-  readonly node: ManagedNode
-  readonly settings: () => Settings
-}
 
 type Handler = (asked: SiteRequest) => Response | Promise<Response>
 
@@ -47,7 +25,7 @@ async (asked) => {
   return refusal === undefined ? respond(asked, principal) : errorResponse(403, "Forbidden", refusal)
 }
 
-export const dashboardPart = (parts: DashboardParts): SitePart => {
+export const dashboardPart = (parts: SiteServices): SitePart => {
   const page: Handler = async (asked) => {
     const principal = await asked.principal()
     const mayRead = !(principal instanceof Response) && readers.includes(principal.role)

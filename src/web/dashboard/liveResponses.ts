@@ -3,15 +3,12 @@
 // Invariant: a request is repeated only after the page has read its response. Expensive ones are repeated less often.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
-import type { Settings } from "../../config/Settings.ts"
 import { admitsPrincipal } from "../../http/principalLimits.ts"
 import { Tally } from "../../ledger/Tally.ts"
-import type { ApiHandler, Principal } from "../../manage/Principal.ts"
+import type { Principal } from "../../manage/Principal.ts"
 import { readJsonBody } from "../../manage/server/readJsonBody.ts"
-import type { Counters } from "../../metrics/Counters.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorResponse } from "../responses.ts"
-import type { SiteRequest } from "../SiteRequest.ts"
+import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 
 /** The data of one event. `question` is the position of the request in the list of the page. */
 export interface LiveEvent {
@@ -19,13 +16,6 @@ export interface LiveEvent {
   readonly status: number
   /** For a trace, the body is the list of new lines. */
   readonly body: unknown
-}
-
-interface LiveParts {
-  readonly api: ApiHandler
-  readonly counters: Counters
-  readonly log: EventLog
-  readonly settings: () => Settings
 }
 
 const mostQuestions = 48
@@ -42,7 +32,7 @@ const isQuestions = (value: unknown): value is ReadonlyArray<string> =>
   Array.isArray(value) && value.length > 0 && value.length <= mostQuestions &&
   value.every((one) => typeof one === "string" && one.length <= longestQuestion)
 
-export const liveResponses = ({ api, counters, log, settings }: LiveParts) => {
+export const liveResponses = ({ api, counters, log, settings }: SiteServices) => {
   const open = new Tally<string>()
   return async ({ request }: SiteRequest, principal: Principal): Promise<Response> => {
     const questions: unknown = await readJsonBody(request)

@@ -1,22 +1,11 @@
 // Logs browsers in and out. A login needs a one-time link or an API key.
-import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
-import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Principal, PrincipalRole } from "../../manage/Principal.ts"
-import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
+import { showsPayloads } from "../../manage/server/ManagedNode.ts"
 import { html, htmlPage } from "../htmlPage.ts"
 import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
 import { errorResponse } from "../responses.ts"
-import type { SiteRequest } from "../SiteRequest.ts"
-
-interface LoginParts {
-  readonly keys: ApiKeys
-  readonly log: EventLog
-  readonly loginLinks: LoginLinks
-  readonly node: ManagedNode
-  readonly settings: () => Settings
-}
+import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 
 /** The information that the page needs before it asks the API. */
 export interface Login {
@@ -31,7 +20,7 @@ export interface Login {
   readonly paths: Readonly<Record<string, string>>
 }
 
-export const openLink = ({ log, loginLinks }: LoginParts, asked: SiteRequest): Response => {
+export const openLink = ({ log, loginLinks }: SiteServices, asked: SiteRequest): Response => {
   const secret = loginLinks.open(asked.url.searchParams.get("token") ?? "")
   if (secret === undefined) {
     return htmlPage(
@@ -52,7 +41,7 @@ export const openLink = ({ log, loginLinks }: LoginParts, asked: SiteRequest): R
   })
 }
 
-export const logInWithKey = ({ keys, log, loginLinks }: LoginParts, asked: SiteRequest, principal: Principal) => {
+export const logInWithKey = ({ keys, log, loginLinks }: SiteServices, asked: SiteRequest, principal: Principal) => {
   // A cookie or a token must not be able to prolong itself.
   const hasSecret = /^basic /i.test(asked.request.headers.get("authorization") ?? "")
   const key = hasSecret ? keys.find(principal.keyName ?? "") : undefined
@@ -62,13 +51,13 @@ export const logInWithKey = ({ keys, log, loginLinks }: LoginParts, asked: SiteR
   return new Response(null, { status: 204, headers: { "set-cookie": cookie } })
 }
 
-export const logOut = ({ loginLinks }: LoginParts, asked: SiteRequest): Response => {
+export const logOut = ({ loginLinks }: SiteServices, asked: SiteRequest): Response => {
   loginLinks.endSession(cookieOf(loginLinks, asked.request) ?? "")
   return new Response(null, { status: 204, headers: { "set-cookie": cookieHeader(loginLinks, undefined, asked) } })
 }
 
 export const describeLogin = (
-  { loginLinks, node, settings }: LoginParts,
+  { loginLinks, node, settings }: SiteServices,
   { request }: SiteRequest,
   { name, role }: Principal
 ): Response => {

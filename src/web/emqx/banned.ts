@@ -57,34 +57,32 @@ export const bannedRoutes = (node: ManagedNode): ReadonlyArray<EmqxRoute> => [
           pageAsked(query),
           (asked) => Effect.map(filteredBans(node, query), (bans) => pageOf(bans, asked, asEmqx))
         ),
-      POST: ({ request }) =>
-        Effect.gen(function* () {
-          const { as, at = null, by, reason = "", until = "infinity", who } = yield* readBody(request, NewBan)
-          const kind = yield* kindOf(as)
-          const since = at === null ? undefined : yield* timeIn("at", at)
-          const end = until === "infinity" ? Infinity : yield* timeIn("until", until)
-          const value = banValue(kind, who)
-          const known = bansInForce(node).find((one) => one.kind === kind && one.value === value)
-          if (known !== undefined) {
-            const message = `There is a ban of ${as} ${who} already.`
-            // EMQX responds with 400 here, unlike for users.
-            return yield* new EmqxError({ status: 400, code: "ALREADY_EXISTS", message })
-          }
-          return Response.json(
-            asEmqx(yield* addBan(node, { kind, value: who, reason, since, until: end, by: by ?? undefined }))
-          )
-        })
+      POST: Effect.fnUntraced(function* ({ request }) {
+        const { as, at = null, by, reason = "", until = "infinity", who } = yield* readBody(request, NewBan)
+        const kind = yield* kindOf(as)
+        const since = at === null ? undefined : yield* timeIn("at", at)
+        const end = until === "infinity" ? Infinity : yield* timeIn("until", until)
+        const value = banValue(kind, who)
+        const known = bansInForce(node).find((one) => one.kind === kind && one.value === value)
+        if (known !== undefined) {
+          const message = `There is a ban of ${as} ${who} already.`
+          // EMQX responds with 400 here, unlike for users.
+          return yield* new EmqxError({ status: 400, code: "ALREADY_EXISTS", message })
+        }
+        return Response.json(
+          asEmqx(yield* addBan(node, { kind, value: who, reason, since, until: end, by: by ?? undefined }))
+        )
+      })
     }
   },
   {
     path: "/banned/*/*",
     methods: {
-      DELETE: ({ names: [as = "", who = ""] }) =>
-        Effect.gen(function* () {
-          const kind = yield* kindOf(as)
-          if (!(yield* removeBan(node, kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
-          return noContent()
-        })
+      DELETE: Effect.fnUntraced(function* ({ names: [as = "", who = ""] }) {
+        const kind = yield* kindOf(as)
+        if (!(yield* removeBan(node, kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
+        return noContent()
+      })
     }
   }
 ]

@@ -80,18 +80,17 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
       path: "/clients/*/authorization/cache",
       methods: {
         // A change of files and built-in rules holds at once. Only responses of services and databases are remembered.
-        DELETE: ({ principal, names: [name = ""] }) =>
-          Effect.gen(function* () {
-            if (!settings().authorization.sources.some(({ type }) => remembered.has(type))) return noContent()
-            const of = yield* Effect.catch(
-              Effect.map(askAbout<ClientDetails>(principal, "GET", name), (reply) => reply.node ?? nodeName(node)),
-              // A client that is away may come back to this node.
-              (error) => error.status === 404 ? Effect.succeed(nodeName(node)) : error
-            )
-            const isHere = nameOf(of) === nameOf(nodeName(node))
-            yield* ask(principal, "POST", `/rules/reload${isHere ? "" : `?node=${encodeURIComponent(of)}`}`)
-            return noContent()
-          })
+        DELETE: Effect.fnUntraced(function* ({ principal, names: [name = ""] }) {
+          if (!settings().authorization.sources.some(({ type }) => remembered.has(type))) return noContent()
+          const of = yield* Effect.catch(
+            Effect.map(askAbout<ClientDetails>(principal, "GET", name), (reply) => reply.node ?? nodeName(node)),
+            // A client that is away may come back to this node.
+            (error) => error.status === 404 ? Effect.succeed(nodeName(node)) : error
+          )
+          const isHere = nameOf(of) === nameOf(nodeName(node))
+          yield* ask(principal, "POST", `/rules/reload${isHere ? "" : `?node=${encodeURIComponent(of)}`}`)
+          return noContent()
+        })
       }
     }
   ]

@@ -2,17 +2,14 @@
 // their own: each asks ManagedNode or /api/v1. docs/compatible-api.md lists them.
 // Invariant: the same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect } from "effect"
-import type { Settings } from "../../config/Settings.ts"
-import { type ApiHandler, Author, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
+import { Author, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
 import { askApi } from "./askApi.ts"
 import { bannedRoutes } from "./banned.ts"
 import { clientsRoutes } from "./clients.ts"
 import { EmqxError, emqxError, errorOf } from "./EmqxError.ts"
 import type { EmqxRoute } from "./EmqxRoute.ts"
-import { login, type LoginParts } from "./login.ts"
+import { type EmqxParts, login } from "./login.ts"
 import { nodesRoutes } from "./nodes.ts"
 import { refuseNamespace } from "./parameters.ts"
 import { retainedRoutes } from "./retained.ts"
@@ -22,15 +19,6 @@ import { unsupported } from "./unsupported.ts"
 import { usersRoutes } from "./users.ts"
 
 const prefix = "/api/v5"
-
-export interface EmqxParts extends LoginParts {
-  readonly node: ManagedNode
-  readonly log: EventLog
-  /** Responds to /api/v1 for all nodes of the cluster. */
-  readonly api: ApiHandler
-  /** Returns the settings in force. */
-  readonly settings: () => Settings
-}
 
 /** Responds to every path below /api/v5, so parts for some of these paths have to come before this one. */
 export const emqxPart = (parts: EmqxParts): SitePart => {

@@ -2,15 +2,14 @@
 // for an hour.
 import { Effect, Schema } from "effect"
 import packageJson from "../../../package.json" with { type: "json" }
-import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { IdentifyPrincipal } from "../identifyPrincipal.ts"
 import type { LoginTokens } from "../LoginTokens.ts"
+import type { SiteServices } from "../SiteRequest.ts"
 import { EmqxError } from "./EmqxError.ts"
 import { type EmqxRequest, readBody } from "./EmqxRoute.ts"
 
-export interface LoginParts {
+export interface EmqxParts extends SiteServices {
   readonly identify: IdentifyPrincipal
-  readonly keys: Pick<ApiKeys, "find">
   readonly tokens: LoginTokens
 }
 
@@ -20,7 +19,7 @@ const refused = (status: number, message: string) => new EmqxError({ status, cod
 
 /** Checks the secret like that of any other request, so the limit of wrong passwords applies. */
 export const login = (
-  { identify, keys, tokens }: LoginParts,
+  { identify, keys, tokens }: EmqxParts,
   { remote, request }: Pick<EmqxRequest, "remote" | "request">
 ): Effect.Effect<Response, EmqxError> =>
   Effect.gen(function* () {

@@ -38,50 +38,46 @@ export const retainedRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<Em
   {
     path: "/mqtt/retainer/messages",
     methods: {
-      GET: ({ principal, query }) =>
-        Effect.gen(function* () {
-          const asked = yield* pageAsked(query)
-          const filter = yield* checkFilter((yield* textParameter(query, "topic")) ?? "#")
-          const found = yield* pageOfList<ListedRetained>(
-            ask,
-            principal,
-            { name: "retained", filters: { filter } },
-            asked
-          )
-          return foundResponse(found, asked, asEmqx)
-        }),
-      DELETE: ({ query }) =>
-        Effect.gen(function* () {
-          yield* refuseParameters(query, [...query.keys()], "this request deletes all retained messages")
-          yield* orBadRequest(removeAllRetained(node, { filter: "#" }, "any"))
-          return noContent()
-        })
+      GET: Effect.fnUntraced(function* ({ principal, query }) {
+        const asked = yield* pageAsked(query)
+        const filter = yield* checkFilter((yield* textParameter(query, "topic")) ?? "#")
+        const found = yield* pageOfList<ListedRetained>(
+          ask,
+          principal,
+          { name: "retained", filters: { filter } },
+          asked
+        )
+        return foundResponse(found, asked, asEmqx)
+      }),
+      DELETE: Effect.fnUntraced(function* ({ query }) {
+        yield* refuseParameters(query, [...query.keys()], "this request deletes all retained messages")
+        yield* orBadRequest(removeAllRetained(node, { filter: "#" }, "any"))
+        return noContent()
+      })
     }
   },
   {
     path: "/mqtt/retainer/message/*",
     methods: {
       // As in EMQX, a filter stands for the first message that it matches.
-      GET: ({ principal, names: [filter = ""] }) =>
-        Effect.gen(function* () {
-          if (!showsPayloads(node, principal.role)) {
-            return yield* new EmqxError({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
-          }
-          const topic = yield* firstRetainedTopic(node, yield* checkFilter(filter))
-          const message = topic === undefined ? undefined : showRetained(node, topic)
-          if (message === undefined) return yield* noMessage(filter)
-          const { payload, payload_encoding, truncated } = message
-          const base64 = payload_encoding === "base64" ? payload : Buffer.from(payload).toString("base64")
-          // EMQX leaves a long payload out, too.
-          return Response.json({ ...asEmqx(message), payload: truncated ? undefined : base64 })
-        }),
-      DELETE: ({ names: [filter = ""] }) =>
-        Effect.gen(function* () {
-          const isFound = hasWildcard(yield* checkFilter(filter))
-            ? (yield* orBadRequest(removeAllRetained(node, { filter }, "any"))).matching > 0
-            : yield* removeRetained(node, filter)
-          return isFound ? noContent() : yield* noMessage(filter)
-        })
+      GET: Effect.fnUntraced(function* ({ principal, names: [filter = ""] }) {
+        if (!showsPayloads(node, principal.role)) {
+          return yield* new EmqxError({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
+        }
+        const topic = yield* firstRetainedTopic(node, yield* checkFilter(filter))
+        const message = topic === undefined ? undefined : showRetained(node, topic)
+        if (message === undefined) return yield* noMessage(filter)
+        const { payload, payload_encoding, truncated } = message
+        const base64 = payload_encoding === "base64" ? payload : Buffer.from(payload).toString("base64")
+        // EMQX leaves a long payload out, too.
+        return Response.json({ ...asEmqx(message), payload: truncated ? undefined : base64 })
+      }),
+      DELETE: Effect.fnUntraced(function* ({ names: [filter = ""] }) {
+        const isFound = hasWildcard(yield* checkFilter(filter))
+          ? (yield* orBadRequest(removeAllRetained(node, { filter }, "any"))).matching > 0
+          : yield* removeRetained(node, filter)
+        return isFound ? noContent() : yield* noMessage(filter)
+      })
     }
   }
 ]

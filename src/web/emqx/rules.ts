@@ -38,12 +38,11 @@ export const rulesRoutes = (node: ManagedNode): ReadonlyArray<EmqxRoute> => [
     path: `${path}/all`,
     methods: ifAsked(node, {
       GET: () => Effect.sync(() => Response.json({ rules: rulesOf(node, everybody) })),
-      POST: ({ request }) =>
-        Effect.gen(function* () {
-          const { rules: wanted } = yield* readBody(request, Rules)
-          yield* replaceRules(node, everybody, wanted)
-          return noContent()
-        }),
+      POST: Effect.fnUntraced(function* ({ request }) {
+        const { rules: wanted } = yield* readBody(request, Rules)
+        yield* replaceRules(node, everybody, wanted)
+        return noContent()
+      }),
       DELETE: () => Effect.map(replaceRules(node, everybody, []), noContent)
     })
   }
@@ -65,31 +64,29 @@ const ownedRoutes = (
     {
       path: `${path}/${folder}`,
       methods: ifAsked(node, {
-        GET: ({ query }) =>
-          Effect.gen(function* () {
-            const asked = yield* pageAsked(query)
-            const like = (yield* textParameter(query, `like_${key}`)) ?? ""
-            const all = [...allRules(node, kind)].filter(([name]) => name.includes(like))
-            return pageOf(all, asked, ([name, found]) => shown(name, found))
-          }),
-        POST: ({ request }) =>
-          Effect.gen(function* () {
-            const list = yield* readBody(request, Schema.Array(Schema.Unknown))
-            const entries: Array<Owned> = []
-            for (const one of list) {
-              const { rules: wanted, ...rest } = yield* decodeAs(Entry, one)
-              const name = String(rest[key])
-              entries.push({ name, tables: yield* checkRules({ kind, name }, wanted) })
-              if (entries.length % entriesAtATime === 0) yield* Effect.yieldNow
-            }
-            const seen = new Set(allRules(node, kind).keys())
-            const twice = entries.filter(({ name }) => seen.has(name) || !seen.add(name))
-            if (twice.length > 0) {
-              return yield* alreadyExists(`There are rules already for: ${twice.map(({ name }) => name).join(", ")}.`)
-            }
-            yield* addAll(node, kind, entries)
-            return noContent()
-          })
+        GET: Effect.fnUntraced(function* ({ query }) {
+          const asked = yield* pageAsked(query)
+          const like = (yield* textParameter(query, `like_${key}`)) ?? ""
+          const all = [...allRules(node, kind)].filter(([name]) => name.includes(like))
+          return pageOf(all, asked, ([name, found]) => shown(name, found))
+        }),
+        POST: Effect.fnUntraced(function* ({ request }) {
+          const list = yield* readBody(request, Schema.Array(Schema.Unknown))
+          const entries: Array<Owned> = []
+          for (const one of list) {
+            const { rules: wanted, ...rest } = yield* decodeAs(Entry, one)
+            const name = String(rest[key])
+            entries.push({ name, tables: yield* checkRules({ kind, name }, wanted) })
+            if (entries.length % entriesAtATime === 0) yield* Effect.yieldNow
+          }
+          const seen = new Set(allRules(node, kind).keys())
+          const twice = entries.filter(({ name }) => seen.has(name) || !seen.add(name))
+          if (twice.length > 0) {
+            return yield* alreadyExists(`There are rules already for: ${twice.map(({ name }) => name).join(", ")}.`)
+          }
+          yield* addAll(node, kind, entries)
+          return noContent()
+        })
       })
     },
     {
@@ -100,15 +97,14 @@ const ownedRoutes = (
             const found = rulesOf(node, { kind, name })
             return found.length === 0 ? none(name) : Effect.succeed(Response.json(shown(name, found)))
           }),
-        PUT: ({ names: [name = ""], request }) =>
-          Effect.gen(function* () {
-            const { rules: wanted, [key]: inBody = name } = yield* readBody(request, OwnRules)
-            if (inBody !== name) {
-              return yield* badRequest(`The body names ${quoted(inBody)}, and the path ${quoted(name)}.`)
-            }
-            yield* replaceRules(node, { kind, name }, wanted)
-            return noContent()
-          }),
+        PUT: Effect.fnUntraced(function* ({ names: [name = ""], request }) {
+          const { rules: wanted, [key]: inBody = name } = yield* readBody(request, OwnRules)
+          if (inBody !== name) {
+            return yield* badRequest(`The body names ${quoted(inBody)}, and the path ${quoted(name)}.`)
+          }
+          yield* replaceRules(node, { kind, name }, wanted)
+          return noContent()
+        }),
         DELETE: ({ names: [name = ""] }) =>
           Effect.suspend(() =>
             rulesOf(node, { kind, name }).length === 0

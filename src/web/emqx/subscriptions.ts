@@ -31,27 +31,25 @@ export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArr
     {
       path: "/subscriptions",
       methods: {
-        GET: ({ principal, query }) =>
-          Effect.gen(function* () {
-            const asked = yield* pageAsked(query)
-            return foundResponse(yield* pageOfList(ask, principal, yield* sourceOf(query), asked), asked, asEmqx)
-          })
+        GET: Effect.fnUntraced(function* ({ principal, query }) {
+          const asked = yield* pageAsked(query)
+          return foundResponse(yield* pageOfList(ask, principal, yield* sourceOf(query), asked), asked, asEmqx)
+        })
       }
     },
     {
       path: "/clients/*/subscriptions",
       methods: {
-        GET: ({ principal, names: [client_id = ""] }) =>
-          Effect.gen(function* () {
-            const { body: { session } } = yield* askAboutClient<ClientDetails>(ask, principal, "GET", client_id)
-            const source = { name: "subscriptions", filters: { client_id } } as const
-            const all = yield* pageOfList<ListedSubscription>(ask, principal, source, { page: 1, limit: mostOfClient })
-            if (all.hasNext) {
-              return yield* badRequest(`The client has over ${mostOfClient} subscriptions. /subscriptions has pages.`)
-            }
-            const rows = all.rows.map((one) => ({ ...asEmqx(one), durable: session.stored }))
-            return Response.json(rows, { headers: all.missing })
-          })
+        GET: Effect.fnUntraced(function* ({ principal, names: [client_id = ""] }) {
+          const { body: { session } } = yield* askAboutClient<ClientDetails>(ask, principal, "GET", client_id)
+          const source = { name: "subscriptions", filters: { client_id } } as const
+          const all = yield* pageOfList<ListedSubscription>(ask, principal, source, { page: 1, limit: mostOfClient })
+          if (all.hasNext) {
+            return yield* badRequest(`The client has over ${mostOfClient} subscriptions. /subscriptions has pages.`)
+          }
+          const rows = all.rows.map((one) => ({ ...asEmqx(one), durable: session.stored }))
+          return Response.json(rows, { headers: all.missing })
+        })
       }
     }
   ]

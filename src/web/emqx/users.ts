@@ -34,27 +34,25 @@ export const usersRoutes = (node: ManagedNode, log: EventLog): ReadonlyArray<Emq
       path: `${path}/users`,
       methods: {
         GET: ({ query }) => Effect.flatMap(pageAsked(query), (asked) => listed(node, asked, query)),
-        POST: ({ request }) =>
-          Effect.gen(function* () {
-            const { is_superuser: superuser = false, password, user_id: name } = yield* readBody(request, NewUser)
-            yield* addUser(node, { name, password, superuser })
-            return Response.json({ user_id: name, is_superuser: superuser }, { status: 201 })
-          })
+        POST: Effect.fnUntraced(function* ({ request }) {
+          const { is_superuser: superuser = false, password, user_id: name } = yield* readBody(request, NewUser)
+          yield* addUser(node, { name, password, superuser })
+          return Response.json({ user_id: name, is_superuser: superuser }, { status: 201 })
+        })
       }
     },
     {
       path: `${path}/users/*`,
       methods: {
         GET: ({ names: [name = ""] }) => shown(name),
-        PUT: ({ names: [name = ""], request }) =>
-          Effect.gen(function* () {
-            const { is_superuser: superuser, password } = yield* readBody(request, UserChange)
-            if (superuser === undefined && password === undefined) {
-              return yield* badRequest("The body has neither password nor is_superuser.")
-            }
-            if (!(yield* changeUser(node, name, { password, superuser }))) return yield* noUser(name)
-            return yield* shown(name)
-          }),
+        PUT: Effect.fnUntraced(function* ({ names: [name = ""], request }) {
+          const { is_superuser: superuser, password } = yield* readBody(request, UserChange)
+          if (superuser === undefined && password === undefined) {
+            return yield* badRequest("The body has neither password nor is_superuser.")
+          }
+          if (!(yield* changeUser(node, name, { password, superuser }))) return yield* noUser(name)
+          return yield* shown(name)
+        }),
         DELETE: ({ names: [name = ""] }) =>
           Effect.flatMap(removeUser(node, name), (found) => found ? Effect.sync(noContent) : noUser(name))
       }
@@ -62,26 +60,25 @@ export const usersRoutes = (node: ManagedNode, log: EventLog): ReadonlyArray<Emq
     {
       path: `${path}/import_users`,
       methods: {
-        POST: (asked) =>
-          Effect.gen(function* () {
-            const rows = yield* readImport(asked)
-            const counts = { total: rows.length, success: 0, override: 0, skipped: 0, failed: 0 }
-            for (const row of rows) {
-              // The HTTP client has gone. It will send the users again.
-              if (asked.request.signal.aborted) break
-              const outcome = yield* Effect.catch(imported(node, row), ({ message }) =>
-                Effect.sync(() => {
-                  log.warning("user not imported", {
-                    user_name: row.user_id,
-                    reason: message,
-                    by: asked.principal.name
-                  })
-                  return "failed" as const
-                }))
-              counts[outcome]++
-            }
-            return Response.json(counts)
-          })
+        POST: Effect.fnUntraced(function* (asked) {
+          const rows = yield* readImport(asked)
+          const counts = { total: rows.length, success: 0, override: 0, skipped: 0, failed: 0 }
+          for (const row of rows) {
+            // The HTTP client has gone. It will send the users again.
+            if (asked.request.signal.aborted) break
+            const outcome = yield* Effect.catch(imported(node, row), ({ message }) =>
+              Effect.sync(() => {
+                log.warning("user not imported", {
+                  user_name: row.user_id,
+                  reason: message,
+                  by: asked.principal.name
+                })
+                return "failed" as const
+              }))
+            counts[outcome]++
+          }
+          return Response.json(counts)
+        })
       }
     }
   ]

@@ -8,9 +8,7 @@ import { WorkerTotals } from "../../metrics/WorkerTotals.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 
-export type NodeMetrics = () => Promise<ReadonlyArray<Family>>
-
-export const nodeMetrics = (node: ManagedNode): NodeMetrics => {
+export const nodeMetrics = (node: ManagedNode): () => Promise<ReadonlyArray<Family>> => {
   const metrics = recordersOf(node).metrics.read
   const nodes = node.clusteredNode?.otherNodes
   const others = nodes?.workers ?? []
