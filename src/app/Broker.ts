@@ -4,7 +4,6 @@
 import { Data, Deferred, Effect, type Scope } from "effect"
 import { LoginLinks } from "../access/keys/LoginLinks.ts"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
-import { changedForRestart, withLiveTables } from "../config/changedSettings.ts"
 import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
 import { isClustered } from "../config/sections/cluster.ts"
@@ -13,7 +12,6 @@ import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { TableExpiry } from "../listener/expiring.ts"
 import type { Listeners } from "../listener/Listeners.ts"
 import type { Overload } from "../listener/Overload.ts"
-import { sameSettings } from "../listener/sameSettings.ts"
 import { type ClusteredNode, isOutOfCluster, leavingReason } from "../manage/cluster/ClusteredNode.ts"
 import { hasHadStored, readDeferredHttp } from "../manage/config/stored/appliedFile.ts"
 import { NodeSettings } from "../manage/config/stored/NodeSettings.ts"
@@ -36,12 +34,12 @@ import { lockReason, type Losses } from "../store/Losses.ts"
 import { type NodeState, recordState } from "../store/StoredState.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
-import { changeLimits } from "./changeLimits.ts"
-import { type Extensions, listExtensions, reloadExtensions, startExtensions } from "./extensions.ts"
+import { type Extensions, listExtensions, startExtensions } from "./extensions.ts"
 import { HttpListeners } from "./http/HttpListeners.ts"
 import { lazySite } from "./http/lazySite.ts"
 import { loadKeysFile } from "./http/loadKeysFile.ts"
 import { NodeHealth } from "./http/NodeHealth.ts"
+import { LiveSettings } from "./LiveSettings.ts"
 import { makeFoundation, withSettings } from "./makeFoundation.ts"
 import { makeListeners } from "./makeListeners.ts"
 import { ProgramParts } from "./ProgramParts.ts"
@@ -50,7 +48,7 @@ import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSet
 import { Shutdown } from "./Shutdown.ts"
 import { type Core, startCore } from "./startCore.ts"
 import { startDelayedPublisher } from "./startDelayedPublisher.ts"
-import { startSystemTopics, type SystemTopics } from "./startSystemTopics.ts"
+import { startSystemTopics } from "./startSystemTopics.ts"
 import { type DurableStore, openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
 import { startTelemetry } from "./telemetry/startTelemetry.ts"
@@ -85,7 +83,6 @@ interface BrokerParts {
   readonly state: NodeState
   readonly store: DurableStore
   readonly stored: StoredAtStart
-  readonly sys: SystemTopics
 }
 
 /** A single node pays neither start-up time nor memory for the code of the cluster. */
@@ -99,8 +96,6 @@ const withNodeName = (settings: Settings): Settings => ({
   ...settings,
   node: { ...settings.node, name: nodeNameOf(settings) }
 })
-
-const listenerOf = ({ listeners }: Settings, name: string) => listeners.find((one) => one.name === name)
 
 /** Failures without an exit code are failures of files in the data directory. */
 const startFailed = ({ exitCode = 74, message }: { readonly message: string; readonly exitCode?: number }) =>
@@ -142,11 +137,7 @@ export class Broker {
   readonly catchUp: CatchUp
   private readonly access: AccessControl
   private readonly root: Supervisor
-  private readonly sys: SystemTopics
-  /** The settings of the start. */
-  private readonly settings: Settings
-  /** The settings of the start, with the live tables of the last reload (config/changedSettings.ts). */
-  private current: Settings
+  private readonly live: LiveSettings
   private readonly shutdownState: Shutdown
   /** Undefined in all workers but the first one. */
   private readonly http: HttpListeners | undefined
@@ -161,7 +152,7 @@ export class Broker {
   program: HostProgram = noProgram
 
   private constructor(parts: BrokerParts) {
-    const { access, clusteredNode, core, extensions, http, listeners, run, shutdown, state, store, stored, sys } = parts
+    const { access, clusteredNode, core, extensions, http, listeners, run, shutdown, state, store, stored } = parts
     this.access = access
     this.extensions = extensions.all
     this.plugins = extensions.plugins
@@ -177,18 +168,25 @@ export class Broker {
     this.listeners = listeners
     this.overload = core.overload
     this.root = core.root
-    this.sys = sys
     this.run = run
     this.services = core.services
     this.counters = core.services.counters
     this.sessions = core.sessions
-    this.settings = this.current = core.services.settings
+    this.live = core.live
     this.shutdown = shutdown.run
     this.shutdownState = shutdown
     this.streams = shutdown.streams
     this.catchUp = parts.catchUp
     this.nodeSettings = new NodeSettings(this, stored)
     this.settingsPeers = new SettingsPeers(this.nodeSettings, clusteredNode)
+    this.live.beforeChange(({ former, isReload, next: { log: { level } } }) =>
+      Effect.sync(() => {
+        // An administrator may have changed the level for a while.
+        if (!isReload && level === former.log.level) return
+        this.services.log.changeLevel(level)
+        this.program.changeLogLevel(level)
+      })
+    )
   }
 
   /**
@@ -231,14 +229,15 @@ export class Broker {
       health.finished("store")
 
       // 2. Core
-      const access = yield* startAccess(foundation, rules, store, stored.state)
+      const live = new LiveSettings(settings, foundation.log)
+      const access = yield* startAccess(foundation, live, rules, store, stored.state)
       access.builtIn.keys.useFile(keysInFile)
-      if (http !== undefined) http.bans = access.bans
+      http?.follow(live, access)
       const replicated = { ...access.builtIn, revisions: stored.revisions }
       const prepared = isClustered(settings.cluster)
         ? yield* (yield* loadCluster).prepareNode(foundation, store, replicated)
         : undefined
-      const coreParts = { foundation, store, access, clusteredNode: prepared }
+      const coreParts = { foundation, live, store, access, clusteredNode: prepared }
       const core = yield* startCore(coreParts)
       const extensions = yield* listExtensions(coreParts, core, (...state): void => sys.bridgeChanged(...state))
 
@@ -265,14 +264,14 @@ export class Broker {
       access.builtIn.change(settings)
 
       // 5. Plugins, message rules and bridges
-      yield* startExtensions(extensions.all, settings, foundation.log)
+      yield* startExtensions(extensions, live, foundation.log)
 
       // 6. Listeners
       const listeners = yield* makeListeners(parts, core, shutdown)
 
       const run = yield* runTree(core.root)
-      const broker = new Broker({ ...parts, core, extensions, http, listeners, run, shutdown, state, stored, sys })
-      core.root.startChild(clientRecheck(broker, () => broker.current))
+      const broker = new Broker({ ...parts, core, extensions, http, listeners, run, shutdown, state, stored })
+      core.root.startChild(clientRecheck(broker, live))
       recordersOf(broker)
       started = broker
       clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
@@ -281,15 +280,7 @@ export class Broker {
       store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))
       yield* broker.nodeSettings.follow
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
-      const { keys } = access.builtIn
-      const site = {
-        services: core.services,
-        node: broker,
-        keys,
-        loginLinks: broker.loginLinks,
-        settings: () => broker.current
-      }
-      if (http !== undefined) yield* http.serve(lazySite(site))
+      if (http !== undefined) yield* http.serve(lazySite(broker))
       health.closedBecause = () => broker.closedBecause
       health.finished("listeners")
       if ((yield* ProgramParts).exportsTelemetry) yield* startTelemetry(broker)
@@ -299,7 +290,7 @@ export class Broker {
   )
 
   get currentSettings(): Settings {
-    return this.current
+    return this.live.current
   }
 
   get httpExpiries(): ReadonlyArray<TableExpiry> {
@@ -326,7 +317,7 @@ export class Broker {
     if (this.catchUp.closedBecause !== undefined) return this.catchUp.closedBecause
     if (isOutOfCluster(this.clusteredNode)) return leavingReason
     if (this.addresses.length === 0) return "no MQTT listener is open"
-    const { worker } = this.settings.node
+    const { worker } = this.services.settings.node
     return worker > 0 && !this.program.hasAllWorkers() ? "other workers of this node have not started yet" : undefined
   }
 
@@ -339,18 +330,11 @@ export class Broker {
     return this.root.tree(limit)
   }
 
-  /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
-  private replaceAccessRules(settings: Settings): Effect.Effect<void, RulesInvalid> {
-    return Effect.map(this.access.rules.read(settings), (authorization) => {
-      this.services.rules.authorization = authorization.replacing(this.builtIn.rules.set)
-    })
-  }
-
   /** Reads the access rules again, and applies them to connected clients too. */
   reloadRules(): Effect.Effect<void, RulesInvalid> {
     return Effect.gen({ self: this }, function* () {
-      yield* this.replaceAccessRules(this.current)
-      yield* recheckClients(this, this.current)
+      yield* this.access.replaceRules(this.live.current)
+      yield* recheckClients(this, this.live.current)
       this.services.log.info("access rules read again", {})
     })
   }
@@ -365,12 +349,12 @@ export class Broker {
    * names them.
    */
   reload(settings: Settings): Effect.Effect<Reloaded> {
-    return this.take(withNodeName(settings), "reload")
+    return this.live.change(withNodeName(settings), true)
   }
 
   /** Like `reload`, but for stored settings. It leaves out what only the file can set, such as plugins. */
   change(settings: Settings): Effect.Effect<Reloaded> {
-    return this.take(withNodeName(settings), "stored")
+    return this.live.change(withNodeName(settings), false)
   }
 
   countRevoked(next: Settings): Effect.Effect<number> {
@@ -380,57 +364,6 @@ export class Broker {
       // The former chains stay in force then.
       Effect.catchTag("AuthenticationInvalid", () => Effect.succeed(0))
     )
-  }
-
-  private take(next: Settings, occasion: "reload" | "stored"): Effect.Effect<Reloaded> {
-    return Effect.gen({ self: this }, function* () {
-      const isReload = occasion === "reload"
-      const former = this.current
-      const { log } = this.services
-      const errors: Array<string> = []
-      const unchanged = (what: string, found: ReadonlyArray<string>) =>
-        Effect.sync(() => {
-          for (const error of found) log.error(`${what} not changed`, { fault: error })
-          errors.push(...found.map((error) => `${what} not changed: ${error}`))
-        })
-      yield* Effect.catch(this.replaceAccessRules(next), ({ errors }) => unchanged("access rules", errors))
-      this.builtIn.change(next)
-      yield* Effect.catch(this.access.authentication.reload(next), ({ errors }) => unchanged("authentication", errors))
-      yield* Effect.catch(
-        isReload && this.clusteredNode !== undefined ? this.clusteredNode.reload(next.cluster) : Effect.void,
-        ({ message }) => unchanged("cluster secret and certificates", [message])
-      )
-      // An administrator may have changed the level for a while.
-      if (isReload || next.log.level !== former.log.level) {
-        log.changeLevel(next.log.level)
-        this.program.changeLogLevel(next.log.level)
-      }
-      const needRestart = changedForRestart(this.settings, next)
-      for (const key of needRestart) log.always("warning", "setting changed: needs a restart", { key })
-      this.services.bans.change(next.bans)
-      this.current = withLiveTables(this.settings, next)
-      this.services.rewriter.change(this.current)
-      this.overload.change(this.current)
-      this.sessions.changeSettings(this.current)
-      changeLimits(this.services, this.clusteredNode, this.current)
-      this.sys.change(this.current.sys)
-      this.clusteredNode?.shareSettings(this.current)
-      if (this.http !== undefined) {
-        const keys = Effect.map(loadKeysFile(next), (found) => this.builtIn.keys.useFile(found))
-        if (isReload) yield* Effect.catch(keys, ({ message }) => unchanged("API keys", [message]))
-        errors.push(...(yield* this.http.apply(this.current)))
-      }
-      const extensions = this.extensions.filter((one) => isReload || one !== this.plugins)
-      errors.push(...(yield* reloadExtensions(extensions, this.current, log)))
-      // A listener that could not open before does not fail a stored change that leaves it alone.
-      const failed = (yield* this.listeners.apply(this.current)).filter((name) =>
-        isReload || !sameSettings(listenerOf(former, name), listenerOf(next, name))
-      )
-      yield* recheckClients(this, this.current)
-      if (isReload) log.always("info", "settings read again", { not_changed: failed.join(", ") || undefined })
-      errors.push(...failed.map((name) => `listener ${name} not changed: the log says why`))
-      return { faults: errors, need_restart: needRestart }
-    })
   }
 }
 

@@ -4,7 +4,6 @@
 import { Effect } from "effect"
 import type { OnState } from "../bridge/BridgeConnection.ts"
 import type { Bridges } from "../bridge/Bridges.ts"
-import type { Settings } from "../config/Settings.ts"
 import { type ExtensionFailed, type ExtensionHost, LazyExtension } from "../extension/Extension.ts"
 import { bridgeFamilies } from "../manage/bridges/metrics.ts"
 import { RecoveryDetails } from "../manage/cluster/ClusteredNode.ts"
@@ -20,6 +19,7 @@ import { eachRecord } from "../store/eachRecord.ts"
 import type { StoreFailure } from "../store/Engine.ts"
 import type { Streams } from "../stream/Streams.ts"
 import { placementInCluster } from "./cluster/bridgesOfCluster.ts"
+import type { LiveSettings } from "./LiveSettings.ts"
 import { ProgramParts } from "./ProgramParts.ts"
 import type { Core, CoreParts } from "./startCore.ts"
 
@@ -104,31 +104,29 @@ export const listExtensions = Effect.fnUntraced(function* (
   return { all, plugins, messageRules, bridges, followers }
 })
 
-/** The first error ends the start, unless its extension is optional. */
-export const startExtensions = (all: ReadonlyArray<LazyExtension>, settings: Settings, log: EventLog) =>
-  Effect.forEach(all, (extension) =>
-    Effect.catchTag(extension.apply(settings), "ExtensionFailed", ({ errors }) => {
+/** The first error ends the start, unless its extension is optional. After a later one, a part keeps its settings. */
+export const startExtensions = Effect.fnUntraced(
+  function* ({ all, plugins }: Extensions, live: LiveSettings, log: EventLog) {
+    for (const extension of all) {
       const { isOptional, noun } = extension.definition
-      return isOptional?.(settings) === true
-        ? Effect.sync(() => errors.forEach((error) => log.error(`${noun} not loaded`, { fault: error })))
-        : Effect.fail({ message: errors[0] ?? "", exitCode: 78 })
-    }), { discard: true })
-
-/** Returns the errors, which are in the log too. A part with an error keeps its former settings. */
-export const reloadExtensions = Effect.fnUntraced(function* (
-  all: ReadonlyArray<LazyExtension>,
-  settings: Settings,
-  log: EventLog
-) {
-  const errors: Array<string> = []
-  for (const extension of all) {
-    const report = (failure: ExtensionFailed | StoreFailure) => {
-      for (const error of failure._tag === "ExtensionFailed" ? failure.errors : [failure.message]) {
-        log.error(`${extension.definition.noun} not changed`, { fault: error })
-        errors.push(error)
-      }
+      yield* Effect.catchTag(
+        extension.apply(live.current),
+        "ExtensionFailed",
+        ({ errors }) =>
+          isOptional?.(live.current) === true
+            ? Effect.sync(() => errors.forEach((error) => log.error(`${noun} not loaded`, { fault: error })))
+            : Effect.fail({ message: errors[0] ?? "", exitCode: 78 })
+      )
+      live.afterChange(({ errors, isReload }) => {
+        if (!isReload && extension === plugins) return Effect.void
+        const report = (failure: ExtensionFailed | StoreFailure) => {
+          for (const error of failure._tag === "ExtensionFailed" ? failure.errors : [failure.message]) {
+            log.error(`${noun} not changed`, { fault: error })
+            errors.push(error)
+          }
+        }
+        return Effect.catch(extension.apply(live.current), (failure) => Effect.sync(() => report(failure)))
+      })
     }
-    yield* Effect.catch(extension.apply(settings), (failure) => Effect.sync(() => report(failure)))
   }
-  return errors
-})
+)

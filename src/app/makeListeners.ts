@@ -5,6 +5,7 @@ import { BanList } from "../access/bans/BanList.ts"
 import { enabledHttpListeners, httpConnections } from "../config/httpListeners.ts"
 import type { Settings } from "../config/Settings.ts"
 import { Listeners } from "../listener/Listeners.ts"
+import { sameSettings } from "../listener/sameSettings.ts"
 import { type ClusteredNode, isInMinority, isOutOfCluster, leavingReason } from "../manage/cluster/ClusteredNode.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { openFileLimit } from "../platform/openFileLimit.ts"
@@ -17,12 +18,14 @@ import type { Core, CoreParts } from "./startCore.ts"
 const connectionsOverHttp = (settings: Settings): number =>
   settings.node.worker > 1 ? 0 : httpConnections(settings, openFileLimit()) * enabledHttpListeners(settings).length
 
+const listenerOf = ({ listeners }: Settings, name: string) => listeners.find((one) => one.name === name)
+
 export const makeListeners = Effect.fn("makeListeners")(function* (
   { catchUp, clusteredNode, foundation: { onCrash, settings }, store: { losses } }: CoreParts & {
     readonly catchUp: CatchUp
     readonly clusteredNode: ClusteredNode | undefined
   },
-  { overload, root, services, sessions }: Core,
+  { live, overload, root, services, sessions }: Core,
   shutdown: Shutdown
 ): Effect.fn.Return<Listeners, never, Scope.Scope> {
   const unavailable = (reason: string): Refusal => ({ reasonCode: ReasonCode.ServerUnavailable, reason })
@@ -49,6 +52,12 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
   })
   services.bans.onBanned = (ban) => disconnectBanned(listeners, ban)
   shutdown.listeners = listeners
+  live.afterChange(Effect.fnUntraced(function* ({ failedListeners, former, isReload, next }) {
+    for (const name of yield* listeners.apply(live.current)) {
+      // A listener that could not open before does not fail a stored change that leaves it alone.
+      if (isReload || !sameSettings(listenerOf(former, name), listenerOf(next, name))) failedListeners.push(name)
+    }
+  }))
   return listeners
 })
 

@@ -32,6 +32,7 @@ import { ClientPresence } from "../sys/clientPresence.ts"
 import { nodePrefix } from "../sys/Sys.ts"
 import type { AccessControl } from "./access/startAccess.ts"
 import { bridgeIdentity } from "./bridgeIdentity.ts"
+import type { LiveSettings } from "./LiveSettings.ts"
 import type { Foundation } from "./makeFoundation.ts"
 import { runClock } from "./runClock.ts"
 import { maintainStreams, startStreams } from "./startStreams.ts"
@@ -48,10 +49,12 @@ export interface Core {
   /** The name of this broker or cluster at its remote brokers (bridgeIdentity.ts). */
   readonly identity: () => string
   readonly overload: Overload
+  readonly live: LiveSettings
 }
 
 export interface CoreParts {
   readonly foundation: Foundation
+  readonly live: LiveSettings
   readonly store: DurableStore
   readonly access: AccessControl
   /** Undefined means that this node is in no cluster. */
@@ -68,7 +71,7 @@ const sessionCrashes = { times: 100_000, withinMillis: 10_000 }
 export const startCore = Effect.fn("startCore")(function* (
   parts: CoreParts
 ): Effect.fn.Return<Core, never, Scope.Scope> {
-  const { clusteredNode, foundation, store } = parts
+  const { clusteredNode, foundation, live, store } = parts
   const { onCrash, overload, scheduler, slowActors } = foundation
   const root = yield* Supervisor.make({ name: "emqttd", intensity: critical, onCrash })
   const sessionSupervisor = yield* Supervisor.make({
@@ -92,6 +95,18 @@ export const startCore = Effect.fn("startCore")(function* (
   const ruleSessions = new RuleSessions(sessions)
   const identity = bridgeIdentity(foundation.settings, sessions.bridges)
   sessions.bridges.follow(() => marks.renamed())
+  // These parts keep a copy of their limits, so that the way of a packet reads a plain field. A lower limit removes
+  // nothing: it applies to what comes next. Only queues give memory back.
+  live.onChange((settings) => {
+    services.rewriter.change(settings)
+    overload.change(settings)
+    sessions.changeSettings(settings)
+    services.ledger.change(settings)
+    Object.assign(services.nodeLimits, nodeLimitsOf(settings))
+    services.memory.limit = queueMemory(settings)
+    retainer.settings = retainWithin(settings)
+    router.changeStrategy(settings.shared.strategy)
+  })
 
   for (const warning of spaceWarnings(foundation.settings)) foundation.log.warning(warning, {})
   startStoreWorkers(root, foundation, store)
@@ -106,7 +121,7 @@ export const startCore = Effect.fn("startCore")(function* (
     root.startChild({ id, kind: "worker", restart: "permanent", start })
   }
   root.startChild(sessionSupervisor.asChild)
-  return { root, services, sessions, ruleSessions, identity, overload }
+  return { root, services, sessions, ruleSessions, identity, overload, live }
 })
 
 const makeRetainer = (

@@ -14,17 +14,16 @@ export const thisNode = {
   description: `emqttd, an MQTT broker, on ${runtimeName}`
 }
 
-export type SystemTopics = Pick<Sys, "bridgeChanged" | "change">
-
 /** The actor starts with the first settings whose `sys.interval` is not 0. */
-export const startSystemTopics = (core: Core, clusteredNode: PreparedNode | undefined): SystemTopics => {
+export const startSystemTopics = (core: Core, clusteredNode: PreparedNode | undefined): Pick<Sys, "bridgeChanged"> => {
   let sys: Sys | undefined
   const change = (settings: SysSettings): void => {
     if (sys !== undefined) sys.change(settings)
     else if (settings.intervalMillis > 0) sys = startActor(core, clusteredNode, settings)
   }
   change(core.services.settings.sys)
-  return { change, bridgeChanged: (...state) => sys?.bridgeChanged(...state) }
+  core.live.onChange((settings) => change(settings.sys))
+  return { bridgeChanged: (...state) => sys?.bridgeChanged(...state) }
 }
 
 const startActor = (

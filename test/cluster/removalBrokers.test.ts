@@ -62,7 +62,7 @@ describe("the removal of a dead member", { timeout: 120_000 }, () => {
     await killAndWait(cluster, "c")
     await publish(a, "t", "1", "2")
     const { bytes } = await remove(a, "c", { dry_run: true })
-    a.broker.clusteredNode.membership.table.get("c").since -= a.broker.settings.cluster.forgetAfterMillis
+    a.broker.clusteredNode.membership.table.get("c").since -= a.broker.services.settings.cluster.forgetAfterMillis
     await until("c is forgotten", () => dropLine(a) !== undefined)
     assert.deepStrictEqual(dropLine(a), { node: "c", messages: 2, kept: 2, bytes, delivered: 0 })
   })

@@ -15,6 +15,7 @@ import type { ChildSpec } from "../../otp/Supervisor.ts"
 import { admitsBy } from "../../platform/network.ts"
 import { applyChangedRules } from "../../session/access/applyRules.ts"
 import type { Sessions } from "../../session/Sessions.ts"
+import type { LiveSettings } from "../LiveSettings.ts"
 
 export interface CheckedBroker {
   readonly services: Pick<ConnectionServices, "authentication" | "counters" | "log" | "rules" | "scheduler">
@@ -116,13 +117,15 @@ export const countRevoked = Effect.fnUntraced(function* (
  * A child of the supervision tree. If several changes come at once, the clients are checked once, after the last
  * change.
  */
-export const clientRecheck = (broker: CheckedBroker, settings: () => Settings): ChildSpec => {
+export const clientRecheck = (broker: CheckedBroker, live: LiveSettings): ChildSpec => {
+  const recheck = () => recheckClients(broker, live.current)
+  live.afterChange(recheck)
   const changes = Effect.runSync(Queue.sliding<true>(1))
   broker.services.rules.replaced = () => void Queue.offerUnsafe(changes, true)
   return {
     id: "rejudging",
     kind: "worker",
     restart: "permanent",
-    start: Effect.forever(Effect.andThen(Queue.take(changes), Effect.suspend(() => recheckClients(broker, settings()))))
+    start: Effect.forever(Effect.andThen(Queue.take(changes), recheck))
   }
 }

@@ -6,10 +6,12 @@ import { Bans } from "../../access/bans/Bans.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
 import { makeRulesReader, type ReadRules } from "../../access/rules/makeRulesReader.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { lockReason } from "../../store/Losses.ts"
 import type { StoredState } from "../../store/StoredState.ts"
+import type { LiveSettings } from "../LiveSettings.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { ProgramParts } from "../ProgramParts.ts"
 import type { DurableStore } from "../store/openStore.ts"
@@ -27,6 +29,8 @@ export interface AccessControl {
   readonly builtIn: BuiltInAccess
   readonly authentication: ReloadableAuthentication
   readonly bans: Bans
+  /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
+  readonly replaceRules: (settings: Settings) => Effect.Effect<void, RulesInvalid>
 }
 
 export const readAccessRules = Effect.fn("readAccessRules")(function* (
@@ -39,6 +43,7 @@ export const readAccessRules = Effect.fn("readAccessRules")(function* (
 /** Security fails closed: if access records or stored settings are lost, the node is locked. */
 export const startAccess = Effect.fn("startAccess")(function* (
   foundation: Foundation,
+  live: LiveSettings,
   rules: AccessRules,
   store: DurableStore,
   storedSettings: StoredState
@@ -55,5 +60,13 @@ export const startAccess = Effect.fn("startAccess")(function* (
   }
   const authentication = yield* startAuthentication(settings, { log, counters, now, users: builtIn.users })
   builtIn.users.onChange = authentication.forget
-  return { rules, builtIn, authentication, bans }
+  const replaceRules = (next: Settings) =>
+    Effect.map(rules.read(next), (read) => void (rules.inForce.authorization = read.replacing(builtIn.rules.set)))
+  live.beforeChange(Effect.fnUntraced(function* ({ next, refuse }) {
+    yield* Effect.catch(replaceRules(next), ({ errors }) => refuse("access rules", errors))
+    builtIn.change(next)
+    yield* Effect.catch(authentication.reload(next), ({ errors }) => refuse("authentication", errors))
+  }))
+  live.onChange((_, { next }) => bans.change(next.bans))
+  return { rules, builtIn, authentication, bans, replaceRules }
 })

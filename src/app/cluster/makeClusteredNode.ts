@@ -64,6 +64,15 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   for (const { name } of lease?.watch.members ?? []) if (name !== membership.self) routes.expect(name)
   const outboxes = outboxState(store, routes)
   yield* outboxes.restore
+  core.live.beforeChange(({ isReload, next, refuse }) =>
+    isReload
+      ? Effect.catch(node.reload(next.cluster), ({ message }) => refuse("cluster secret and certificates", [message]))
+      : Effect.void
+  )
+  core.live.onChange((settings) => {
+    routes.changeStrategy(settings.shared.strategy)
+    node.shareSettings(settings)
+  })
   return {
     ...node,
     get state() {

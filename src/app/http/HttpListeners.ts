@@ -12,7 +12,10 @@ import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import { type HealthChecks, healthResponse } from "../../web/health.ts"
 import { errorResponse } from "../../web/responses.ts"
 import { statusResponse } from "../../web/status.ts"
+import type { AccessControl } from "../access/startAccess.ts"
+import type { LiveSettings } from "../LiveSettings.ts"
 import type { Foundation } from "../makeFoundation.ts"
+import { loadKeysFile } from "./loadKeysFile.ts"
 import { type HttpSite, type OpenHttpListener, openHttpListener, rulesOf } from "./openHttpListener.ts"
 
 /** The interval between two checks of the certificate files, in ms. */
@@ -41,7 +44,7 @@ export class HttpListeners {
   private readonly recognize: HttpSite["recognize"] = (head, address) => this.site?.recognize(head, address)
   private site: HttpSite | undefined
   /** Bans are read from the store, after the listeners have opened. */
-  bans: Pick<Bans, "keepsOut"> | undefined
+  private bans: Pick<Bans, "keepsOut"> | undefined
 
   private constructor(foundation: Foundation, health: HealthChecks) {
     this.foundation = foundation
@@ -80,6 +83,18 @@ export class HttpListeners {
       path: settings.path,
       expiries: transport.expiries
     }))
+  }
+
+  /** Applies bans and changed settings from now on. A reload also reads `http.keys_file` again. */
+  follow(live: LiveSettings, { bans, builtIn }: AccessControl): void {
+    this.bans = bans
+    live.afterChange(({ errors, isReload, next, refuse }) =>
+      Effect.gen({ self: this }, function* () {
+        const keys = Effect.map(loadKeysFile(next), (found) => builtIn.keys.useFile(found))
+        if (isReload) yield* Effect.catch(keys, ({ message }) => refuse("API keys", [message]))
+        errors.push(...yield* this.apply(live.current))
+      })
+    )
   }
 
   /** Serves the whole site until the scope ends. The parts of the broker that the site uses end with the same scope. */
