@@ -1,11 +1,12 @@
-// Counts the failures in a row of one hook, and switches the hook off for a while if it fails for everybody.
+// The circuit breaker of one hook. It counts the failures in a row, and switches the hook off for a while if it fails for everybody.
 // Invariant: only failures for several senders switch a hook off, so nobody can do it with input of their own.
 import { Effect } from "effect"
 import type { Origin } from "../mqtt/Message.ts"
 import { networkKey } from "../platform/addresses.ts"
+import { backoffMillis } from "../std/backoff.ts"
 
-/** The time until a plugin is tried again. It doubles with each pause in a row, from a second to a minute. */
-export const pauseMillis = (pausesBefore: number): number => Math.min(60_000, 1_000 * 2 ** pausesBefore)
+/** The exponential back-off until a plugin is tried again. */
+export const pluginBackoffMillis = (retries: number): number => backoffMillis(1_000, 60_000, retries)
 
 /**
  * Names the party behind a call of a hook by attributes that it cannot choose: its checked user name, or else its
@@ -30,7 +31,7 @@ export class HookFailures {
   private readonly senders = new Set<string>()
   private inARow = 0
   private lastReason = ""
-  private pauses = 0
+  private retries = 0
 
   constructor(maxFailures: number, events: HookEvents) {
     this.maxFailures = maxFailures
@@ -46,7 +47,7 @@ export class HookFailures {
 
   responded(): void {
     if (this.inARow === 0 || this.isOff) return
-    this.inARow = this.pauses = 0
+    this.inARow = this.retries = 0
     this.senders.clear()
   }
 
@@ -60,7 +61,7 @@ export class HookFailures {
   }
 
   private switchOff(): void {
-    const millis = pauseMillis(this.pauses++)
+    const millis = pluginBackoffMillis(this.retries++)
     this.isOff = true
     this.senders.clear()
     const switchOn = Effect.sync(() => {

@@ -3,6 +3,7 @@
 // Invariants: a call fails only if it is known to be the cause; all others run again in the next thread. There the calls
 // of the sender that was to blame come last. The calls of one publisher stay in their order.
 import type { Origin } from "../mqtt/Message.ts"
+import { increment } from "../std/collections.ts"
 import type { Call } from "./batch.ts"
 import type { Hook, Outcome, Question } from "./calls.ts"
 import { senderOf } from "./HookFailures.ts"
@@ -111,7 +112,7 @@ export class OpenCalls {
     this.accused = isGuilty ? undefined : found
     if (!isGuilty) return undefined
     if (this.suspects.size >= mostSuspects) this.suspects.clear()
-    for (const key of [senderKey(found), clientKey(found)]) this.suspects.set(key, (this.suspects.get(key) ?? 0) + 1)
+    for (const key of [senderKey(found), clientKey(found)]) increment(this.suspects, key)
     return found
   }
 

@@ -3,6 +3,7 @@
 // Invariants: each question gets one result, unless the hook keeps the thread busy for ever. An asynchronous hook gets
 // the next message of a publisher only when it has responded to the last one, or is late.
 import { Buffer } from "node:buffer"
+import { sumOf } from "../std/collections.ts"
 import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"
 import { HookMessage } from "./HookMessage.ts"
 import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
@@ -113,7 +114,7 @@ const publication = ({ payload, qos = 0, retain = false, topic }: NewMessage): D
 const stateOf = (values: Map<string, string>, maxBytes: number, deed: (deed: Deed) => void): Context["state"] => {
   const sizeOf = (key: string, json: string | undefined): number =>
     json === undefined ? 0 : Buffer.byteLength(key) + Buffer.byteLength(json)
-  let bytes = [...values].reduce((sum, [key, json]) => sum + sizeOf(key, json), 0)
+  let bytes = sumOf(values, ([key, json]) => sizeOf(key, json))
   return {
     get: (key) => {
       const json = values.get(key)

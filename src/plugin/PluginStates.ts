@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import type { ExtensionHost } from "../extension/Extension.ts"
+import { getOrInsert } from "../std/collections.ts"
 import type { StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 
@@ -57,8 +58,7 @@ export class PluginStates {
   }
 
   private keep(plugin: string, key: string, json: string | null): void {
-    let values = this.values.get(plugin)
-    if (values === undefined) this.values.set(plugin, values = new Map())
+    const values = getOrInsert(this.values, plugin, () => new Map())
     if (json === null) values.delete(key)
     else values.set(key, json)
   }

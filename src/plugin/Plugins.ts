@@ -10,6 +10,7 @@ import { reasonName } from "../mqtt/ReasonCode.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../publish/Source.ts"
+import { ascending } from "../std/collections.ts"
 import { type Deed, startOf } from "./calls.ts"
 import { openGuardWarning } from "./checkPlugins.ts"
 import { HostedPlugin } from "./HostedPlugin.ts"
@@ -264,4 +265,4 @@ export class Plugins implements Extension {
   }
 }
 
-const byName = (one: Entry, other: Entry): number => one.name < other.name ? -1 : 1
+const byName = (one: Entry, other: Entry): number => ascending(one.name, other.name)

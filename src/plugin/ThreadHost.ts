@@ -19,7 +19,7 @@ import {
   type PluginStart,
   type Question
 } from "./calls.ts"
-import { pauseMillis } from "./HookFailures.ts"
+import { pluginBackoffMillis } from "./HookFailures.ts"
 import { PluginError } from "./loadPlugin.ts"
 import { OpenCalls } from "./OpenCalls.ts"
 import type { HostEvents, PluginHost } from "./PluginHost.ts"
@@ -145,14 +145,14 @@ export class ThreadHost implements PluginHost {
 
   private keepRunning(timeLimitMillis: number): Effect.Effect<never> {
     return Effect.gen({ self: this }, function* () {
-      for (let pauses = 0;;) {
+      for (let retries = 0;;) {
         const loss = yield* Effect.raceFirst(Deferred.await(this.threadEnded), this.untilLate(timeLimitMillis))
         const wasUsed = this.calls.wereSent
         this.blame(loss)
-        if (wasUsed) pauses = 0
+        if (wasUsed) retries = 0
         // A plugin that ends by itself must not keep the broker busy with starts. The next call starts it earlier.
-        else yield* Effect.timeoutOption(this.untilCalled(), pauseMillis(pauses++))
-        while (!(yield* this.restart())) yield* Effect.sleep(pauseMillis(pauses++))
+        else yield* Effect.timeoutOption(this.untilCalled(), pluginBackoffMillis(retries++))
+        while (!(yield* this.restart())) yield* Effect.sleep(pluginBackoffMillis(retries++))
       }
     })
   }

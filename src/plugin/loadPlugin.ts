@@ -3,6 +3,7 @@
 import { access } from "node:fs/promises"
 import { pathToFileURL } from "node:url"
 import { validateTopicFilter } from "../mqtt/Topic.ts"
+import { errorMessage } from "../std/errors.ts"
 import { allHooks, type Hook, type PluginInfo } from "./calls.ts"
 import { shown } from "./readOutcome.ts"
 
@@ -19,7 +20,7 @@ export class PluginError extends Error {
   readonly _tag = "PluginError"
 
   static of(error: unknown): PluginError {
-    return new PluginError(error instanceof Error ? error.message : String(error))
+    return new PluginError(errorMessage(error))
   }
 
   /** Names the plugin, for the operator. */

@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { readdir } from "node:fs/promises"
 import { join, resolve } from "node:path"
+import { errorCode } from "../std/errors.ts"
 import { PluginError } from "./loadPlugin.ts"
 
 const isPlugin = /^([A-Za-z0-9][A-Za-z0-9_-]*)\.(?:ts|js|mjs)$/
@@ -20,7 +21,7 @@ const readDirectory = (directory: string): Effect.Effect<ReadonlyArray<string>, 
   Effect.tryPromise({
     try: () => readdir(directory),
     catch: (error) => {
-      const reason = error instanceof Error && "code" in error && error.code === "ENOENT" ? "it does not exist" : error
+      const reason = errorCode(error) === "ENOENT" ? "it does not exist" : error
       return new PluginError(`plugins.directory: cannot read ${directory}: ${reason}`)
     }
   })

@@ -9,6 +9,7 @@ import type { Message } from "../mqtt/Message.ts"
 import { overlaps } from "../mqtt/topicRelations.ts"
 import type { Subscriber } from "../router/Route.ts"
 import { TopicTrie } from "../router/TopicTrie.ts"
+import { sum, sumOf } from "../std/collections.ts"
 import { newLogRow, tombstoneOf } from "./log/records.ts"
 import { keptAt, type LogParts, StreamLog } from "./log/StreamLog.ts"
 
@@ -84,7 +85,7 @@ export class Stream implements Subscriber {
   }
 
   get bytes(): number {
-    return [...this.logs.values()].reduce((sum, { bytes }) => sum + bytes, 0)
+    return sumOf(this.logs.values(), ({ bytes }) => bytes)
   }
 
   /** Readers that begin get no message from before this time of the broker's clock. */
@@ -287,7 +288,7 @@ export class Stream implements Subscriber {
     this.sizeSegments()
     const { graceBytes, maxBytes } = this.limits
     if (graceBytes > this.bytesWithRoom) this.lowerGrace(this.bytesWithRoom)
-    const unused = [...this.bytesOfWorkers.values()].reduce((left, bytes) => left - bytes, maxBytes)
+    const unused = maxBytes - sum(this.bytesOfWorkers.values())
     const isOver = () => this.bytes + this.headRoom > Math.max(this.share, unused, this.limits.graceBytes)
     for (let left = deletionsAtOnce; left > 0 && isOver(); left--) {
       const oldest = this.oldestLog((log) => log.segments.length > (log === this.own ? 1 : 0))

@@ -9,6 +9,7 @@ import type { EventLog } from "../metrics/EventLog.ts"
 import { covers, overlaps } from "../mqtt/topicRelations.ts"
 import type { Router } from "../router/Router.ts"
 import type { Subscription } from "../router/Subscription.ts"
+import { getOrInsert, sumOf } from "../std/collections.ts"
 import type { Engine, StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 import { awaitBatch } from "../store/whenCommitted.ts"
@@ -83,7 +84,7 @@ export class Streams {
   }
 
   get bytes(): number {
-    return this.all().reduce((sum, { bytes }) => sum + bytes, 0)
+    return sumOf(this.byName.values(), ({ bytes }) => bytes)
   }
 
   /** See `SpaceUser`. The largest stream gives way first, so a busy stream does not erase a quiet one. */
@@ -104,9 +105,7 @@ export class Streams {
 
   /** Makes the stream if this node does not know it. */
   streamOf(name: string): Stream {
-    const stream = this.byName.get(name) ?? new Stream(name, this.parts)
-    this.byName.set(name, stream)
-    return stream
+    return getOrInsert(this.byName, name, () => new Stream(name, this.parts))
   }
 
   /** The streams that keep all messages of a topic filter. */

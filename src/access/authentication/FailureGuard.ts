@@ -4,6 +4,7 @@
 // its network. Both tables are bounded, and the oldest entry goes first.
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import { networkKey } from "../../platform/addresses.ts"
+import { evictOldest } from "../../std/BoundedMap.ts"
 import type { Credentials } from "./Authenticator.ts"
 
 export type FailureLimits = Pick<
@@ -50,7 +51,8 @@ class FailureTable {
     if (found === undefined || (now - found.since >= limits.failureWindowMillis && now >= found.pausedUntil)) {
       found = { since: now, guesses: new Set(), pausedUntil: 0 }
       this.entries.delete(key)
-      if (this.entries.size >= limits.failuresRemembered) this.dropOldest()
+      // After a reload with a lower limit, a new entry still displaces only one, so running pauses stay.
+      evictOldest(this.entries, Math.max(limits.failuresRemembered, this.size) - 1)
       this.entries.set(key, found)
     }
     found.guesses.add(guess)
@@ -63,13 +65,6 @@ class FailureTable {
 
   delete(key: string): void {
     this.entries.delete(key)
-  }
-
-  private dropOldest(): void {
-    for (const oldest of this.entries.keys()) {
-      this.entries.delete(oldest)
-      return
-    }
   }
 }
 

@@ -1,6 +1,7 @@
 // Finds bans by client id, user name or address with a few map look-ups, however many there are. Bans.ts owns the list,
 // stores it and informs the operator.
 // Invariants: a ban that has ended has no effect, even before it is removed. There is at most one ban for each value.
+import { getOrInsert } from "../../std/collections.ts"
 import { addressBytes, AddressRange } from "../rules/AddressRange.ts"
 import { type Ban, banKey, type BanKind, maskedBytes } from "./Ban.ts"
 
@@ -44,9 +45,7 @@ export class BanList {
     const rangeKey = rangeKeyOf(ban)
     if (rangeKey === undefined) return
     const [size, network] = rangeKey
-    const there = this.networks.get(size)
-    if (there === undefined) this.networks.set(size, new Map([[network, ban]]))
-    else there.set(network, ban)
+    getOrInsert(this.networks, size, () => new Map()).set(network, ban)
   }
 
   /** Returns undefined if there was none. */

@@ -1,6 +1,7 @@
 // Counts how often client ids have disconnected lately, to find clients that connect and disconnect all the time.
 // Bans.ts asks it at each disconnect.
 // Invariant: the number of client ids is bounded. The client id with the oldest window is forgotten first.
+import { evictOldest } from "../../std/BoundedMap.ts"
 
 export interface FlappingLimits {
   /** This number of disconnects within the window counts as flapping. 0 turns the detection off. */
@@ -21,7 +22,7 @@ export class Flapping {
   change(limits: FlappingLimits): void {
     this.limits = limits
     if (limits.disconnects === 0) this.counts.clear()
-    this.shrink()
+    evictOldest(this.counts, this.limits.tracked)
   }
 
   /** Counts a disconnect. Returns true if there were too many, and starts again from 0. */
@@ -34,19 +35,12 @@ export class Flapping {
       this.counts.delete(clientId)
       if (disconnects === 1) return true
       this.counts.set(clientId, { since: now, count: 1 })
-      this.shrink()
+      evictOldest(this.counts, this.limits.tracked)
       return false
     }
     known.count++
     if (known.count < disconnects) return false
     this.counts.delete(clientId)
     return true
-  }
-
-  private shrink(): void {
-    for (const oldest of this.counts.keys()) {
-      if (this.counts.size <= this.limits.tracked) return
-      this.counts.delete(oldest)
-    }
   }
 }

@@ -2,6 +2,7 @@
 // kept for a while. This object belongs to the Permissions object of a connection.
 // Invariants: an expired result is never used. The number of kept results is bounded. A result that the connection
 // waits for is kept until it was used, whatever the limit.
+import { evictOldest } from "../../std/BoundedMap.ts"
 import type { Action, Decision, Subject } from "./Rule.ts"
 
 export interface RuleQuestion {
@@ -104,13 +105,8 @@ export class AskedRules {
     this.taken.set(key, decision)
     if (!keeps || cacheMillis === 0 || cacheSize === 0) return
     this.kept.delete(key)
-    if (this.kept.size >= cacheSize) {
-      for (const oldest of this.kept.keys()) {
-        this.kept.delete(oldest)
-        break
-      }
-    }
     this.kept.set(key, { decision, until: this.source.now() + cacheMillis })
+    evictOldest(this.kept, cacheSize)
   }
 }
 

@@ -2,6 +2,7 @@
 // with %u or %c is compared with the names of the client in question.
 // Invariants: with the same entries, it finds the same rule as TopicList (test/property/accessRules.test.ts). It skips
 // branches that cannot have an earlier rule than the best match so far.
+import { getOrInsert } from "../../std/collections.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
 import { type Entry, isConditional } from "./Entry.ts"
 import type { TopicSpec } from "./Rule.ts"
@@ -268,13 +269,7 @@ const beginsAlike = (template: string, text: string): boolean => {
 
 const noLevels: ReadonlyMap<string, Level> = new Map()
 
-const below = (levels: Map<string, Level>, text: string): Level => {
-  const present = levels.get(text)
-  if (present !== undefined) return present
-  const made = new Level()
-  levels.set(text, made)
-  return made
-}
+const below = (levels: Map<string, Level>, text: string): Level => getOrInsert(levels, text, () => new Level())
 
 /** The number of topics whose result is remembered for all clients, besides what each connection remembers. */
 const rememberedTopics = 2_048

@@ -1,5 +1,6 @@
 // The sets of bytes that regular expressions name, such as `\d` and `[:alpha:]`. They are those of PCRE without
 // Unicode, which EMQX uses. Pure.
+import { getOrInsert } from "../../std/collections.ts"
 
 /** An entry is 1 if its byte belongs to the set. It has 256 entries, or fewer if texts have a smaller alphabet. */
 export type ByteSet = Uint8Array
@@ -58,7 +59,5 @@ const categories = new Map<string, ByteSet>()
 /** The set of `\p{Lu}`. PCRE reads each byte as a character of Latin-1. Undefined: there is no such category. */
 export const categoryOf = (name: string): ByteSet | undefined => {
   if (!/^(?:L[ultmo]?|M[nce]?|N[dlo]?|P[cdseifo]?|S[mcko]?|Z[slp]?|C[cfson]?)$/.test(name)) return undefined
-  const set = categories.get(name) ?? matching(new RegExp(`\\p{${name}}`, "u"))
-  categories.set(name, set)
-  return set
+  return getOrInsert(categories, name, () => matching(new RegExp(`\\p{${name}}`, "u")))
 }

@@ -2,6 +2,7 @@
 // Invariant: a missing run or segment becomes a gap in its log, and a missing record of a log costs no message.
 import { Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow } from "../../store/Engine.ts"
 import { Head } from "./Head.ts"
@@ -46,9 +47,7 @@ export const readLogRecords = Effect.fnUntraced(
     const byLog = new Map<string, Records>()
     const read = (kind: string, take: (records: Records, row: RecordRow) => void) =>
       eachRecord(engine, kind, (row) => {
-        const id = parseKey(row.key).log
-        const records = byLog.get(id) ?? { segments: [], runs: [] }
-        byLog.set(id, records)
+        const records = getOrInsert(byLog, parseKey(row.key).log, () => ({ segments: [], runs: [] }))
         try {
           take(records, row)
         } catch (error) {

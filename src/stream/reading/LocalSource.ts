@@ -2,6 +2,7 @@
 // Invariant: one response reads about one segment's worth of blocks, and lets other work run between its steps.
 import { Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
+import { sumOf } from "../../std/collections.ts"
 import { firstIndex, firstWhere } from "../../std/SortedMap.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -174,7 +175,7 @@ export class LocalSource implements LogSource {
       ? []
       : yield* this.partsOfPage(log, start, range, { ...asked, from: next })
 
-    const count = parts.reduce((sum, { selection }) => sum + selection.count, 0)
+    const count = sumOf(parts, ({ selection }) => selection.count)
     const to = new RecordWriter(Math.min(bytes + usualItemBytes, count * usualItemBytes))
     const clock = { now: this.nowOf(span), correction: range.of(span).correction }
     const page = (isAtEnd: boolean, isFinal: boolean) => {

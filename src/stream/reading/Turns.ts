@@ -1,6 +1,7 @@
 // Limits how much work runs at the same time for each key. The others wait in their order.
 // Invariant: a key takes no memory while it has no work, and the end of a work wakes only its successor.
 import { Effect } from "effect"
+import { getOrInsert } from "../../std/collections.ts"
 
 interface Line {
   running: number
@@ -17,8 +18,7 @@ export class Turns {
 
   take<A, E>(key: string, work: Effect.Effect<A, E>): Effect.Effect<A, E> {
     return Effect.suspend(() => {
-      const line = this.lines.get(key) ?? { running: 0, waiting: new Set() }
-      this.lines.set(key, line)
+      const line = getOrInsert(this.lines, key, () => ({ running: 0, waiting: new Set<() => void>() }))
       let hasTurn = false
       let goOn = (): void => {}
       const begin = (): void => {

@@ -1,6 +1,7 @@
 // Parses the original emqttd's clients.config. Each line has a client id that may connect, and optionally its address
 // or network: `sensor1`, `sensor2 10.0.0.0/8`.
 // Invariant: a client id with addresses is let in from these addresses only.
+import { getOrInsert } from "../../../std/collections.ts"
 import { AddressRange } from "../../rules/AddressRange.ts"
 import { type FileError, type LineParser } from "./passwordFileParser.ts"
 
@@ -24,10 +25,9 @@ export const clientIdsParser = (): LineParser<ParsedClientIds> => {
     }
     // One line without an address allows any address.
     if (range === undefined) open.add(clientId)
-    const ranges = clients.get(clientId) ?? []
+    const ranges = getOrInsert(clients, clientId, () => [])
     if (range !== undefined) ranges.push(range)
     if (open.has(clientId)) ranges.length = 0
-    clients.set(clientId, ranges)
   }
   return { take, parsed: { clients, errors } }
 }

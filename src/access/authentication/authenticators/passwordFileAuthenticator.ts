@@ -3,6 +3,7 @@
 // both.
 import { Effect } from "effect"
 import type { EventLog } from "../../../metrics/EventLog.ts"
+import { getOrInsert } from "../../../std/collections.ts"
 import {
   type Authenticator,
   type AuthenticatorFailure,
@@ -30,9 +31,7 @@ const usual = (users: Users): PasswordHash => {
     if (++seen > lookedAt) break
     const cost = Object.entries(hash).filter(([name]) => name !== "salt" && name !== "hash" && name !== "text")
     const key = hash._tag === "Bcrypt" ? hash.text.slice(0, 7) : JSON.stringify(cost)
-    const kind = kinds.get(key)
-    if (kind === undefined) kinds.set(key, { count: 1, hash })
-    else kind.count++
+    getOrInsert(kinds, key, () => ({ count: 0, hash })).count++
   }
   const [first] = [...kinds.values()].toSorted((a, b) => b.count - a.count)
   return decoyOf(first?.hash ?? { _tag: "Sha512", salt: new Uint8Array(12), hash: new Uint8Array(64) })

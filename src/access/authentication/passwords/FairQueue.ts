@@ -1,6 +1,7 @@
 // A queue of passwords to check, by the address that they came from.
 // Invariant: addresses take turns, so one that sends many passwords delays only its own clients. If the queue is full,
 // the address with the most waiting items makes room for others.
+import { getOrInsert } from "../../../std/collections.ts"
 
 export class FairQueue<A> {
   /** The first address has the next turn. */
@@ -17,9 +18,7 @@ export class FairQueue<A> {
 
   push(address: string, item: A): void {
     this.count++
-    const there = this.byAddress.get(address)
-    if (there === undefined) this.byAddress.set(address, [item])
-    else there.push(item)
+    getOrInsert(this.byAddress, address, () => []).push(item)
   }
 
   /** Takes the next item. Addresses take turns. */
