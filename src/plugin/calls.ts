@@ -1,19 +1,12 @@
 // The questions to a plugin and its results, as plain data that can go to another thread.
 import type { Settings } from "../config/Settings.ts"
-import type { Client, Properties, Subscription } from "./PluginApi.ts"
+import type { Client, Message, MessageChange, Properties, Subscription } from "./PluginApi.ts"
 
 export type Hook = "onMessage" | "onConnect" | "onSubscribe"
 export const allHooks: ReadonlyArray<Hook> = ["onMessage", "onConnect", "onSubscribe"]
 
 /** A message without the functions `text` and `json`. */
-export interface MessageInput {
-  readonly topic: string
-  readonly payload: Uint8Array
-  readonly qos: 0 | 1 | 2
-  readonly retain: boolean
-  readonly clientId: string
-  readonly userName: string | undefined
-  readonly receivedAt: number
+export interface MessageInput extends Omit<Message, "text" | "json" | "properties"> {
   /** Null: there are none. */
   readonly properties: Properties | null
 }
@@ -23,13 +16,8 @@ export type Question =
   | { readonly hook: "onConnect"; readonly input: Client }
   | { readonly hook: "onSubscribe"; readonly input: Subscription }
 
-/** `payload` is bytes here. */
-export interface Change {
-  readonly topic?: string
+export interface Change extends MessageChange {
   readonly payload?: Uint8Array
-  readonly qos?: 0 | 1 | 2
-  readonly retain?: boolean
-  readonly properties?: Properties
 }
 
 export type Outcome =

@@ -10,11 +10,12 @@ import { covers, overlaps } from "../mqtt/topicRelations.ts"
 import type { Router } from "../router/Router.ts"
 import type { Subscription } from "../router/Subscription.ts"
 import { getOrInsert, sumOf } from "../std/collections.ts"
+import { firstWhere } from "../std/SortedMap.ts"
 import type { Engine, StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 import { awaitBatch } from "../store/whenCommitted.ts"
-import { freeOrphans } from "./freeOrphans.ts"
 import { BlockStore } from "./log/BlockStore.ts"
+import { blockKind, parseKey, partKey } from "./log/records.ts"
 import { readLogRecords, restoreLogs } from "./log/restoreLogs.ts"
 import { SegmentReader } from "./log/SegmentReader.ts"
 import type { StreamLog } from "./log/StreamLog.ts"
@@ -263,4 +264,40 @@ const subscriptionOf = (filter: string): Subscription => ({
   retainAsPublished: true,
   retainHandling: 2,
   subscriptionIdentifier: 0
+})
+
+/**
+ * Deletes the blocks whose segment the store has lost. It runs once after the start, beside the traffic, and reads one
+ * small record of each intact segment.
+ */
+export const freeOrphans = Effect.fnUntraced(function* (streams: Streams, engine: Pick<Engine, "readRecords">) {
+  const { journal, log } = streams.parts
+  const locateBlock = (key: string) => {
+    const { first, log: id } = parseKey(key)
+    const owner = streams.arriving.get(id) ?? streams.all().find(({ logs }) => logs.has(id))?.logs.get(id)
+    const segment = owner?.segments[firstWhere(owner.segments, ({ end }) => end > first)]
+    const lastKey = segment?.first === first && segment.blocks > 0 ? partKey(id, first, segment.blocks) : ""
+    // Retention may have deleted the block while it was read.
+    return { owner, lastKey, isExpired: first < (owner?.row.expiredBefore ?? 0) }
+  }
+  let bytes = 0
+  for (let after = "";;) {
+    const [row] = yield* engine.readRecords(blockKind, after, 1)
+    if (row === undefined) break
+    const { isExpired, lastKey, owner } = locateBlock(row.key)
+    after = row.key <= lastKey ? lastKey : row.key
+    if (row.key <= lastKey) continue
+    journal.deleteRecordLazily(blockKind, row.key)
+    if (isExpired) continue
+    bytes += row.value.length
+    // An earlier release has lost the segment, and has left no gap.
+    const stream = owner && streams.find(owner.row.stream)
+    const hasGap = [...stream?.logs.values() ?? []].some(({ segments }) =>
+      segments.some(({ gap }) => gap === "damaged")
+    )
+    if (!hasGap && stream?.moving === undefined) stream?.ownLog().appendDamage(0)
+  }
+  if (bytes === 0) return
+  yield* awaitBatch(journal, journal.barrier())
+  log.info("stream: orphaned blocks deleted", { bytes })
 })

@@ -58,6 +58,7 @@ export type AuthResult = Allow | Deny | Ignore
 /** The result of the chain. `by` names the authenticator that gave it, for the log. It is "" if none did. */
 export type Verdict = (Allow | Deny) & { readonly by: string }
 
+export const deny = (reasonCode: number, reason: string): Deny => ({ _tag: "Deny", reasonCode, reason })
 export const ignore: Ignore = { _tag: "Ignore" }
 /** An allow without a user name, because none was checked. */
 export const allow: Allow = { _tag: "Allow", superuser: false }
@@ -105,8 +106,4 @@ export interface Authenticator {
   stillAllows?(who: AdmittedClient): boolean
 }
 
-export const wrongPassword: Deny = {
-  _tag: "Deny",
-  reasonCode: ReasonCode.BadUserNameOrPassword,
-  reason: "wrong password"
-}
+export const wrongPassword = deny(ReasonCode.BadUserNameOrPassword, "wrong password")

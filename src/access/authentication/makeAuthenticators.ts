@@ -18,37 +18,26 @@ export { AuthenticationInvalid, type AuthenticatorParts } from "./AuthenticatorF
 
 const databases = Effect.promise(() => import("./authenticators/databaseAuthenticator.ts"))
 
+const lazily = (load: () => Promise<AuthenticatorFactory>): AuthenticatorFactory => (settings, parts) =>
+  Effect.flatMap(Effect.promise(load), (make) => make(settings, parts))
+
 /** Types that need a library are loaded only where they are used. */
 const makers: { readonly [Type in AuthenticatorType]: AuthenticatorFactory } = {
   client_id_file: ({ auth_client_id_file }) => makeClientIdFileAuthenticator(auth_client_id_file),
   password_file: ({ auth_password_file: { path } }, { log, passwords }) =>
     makePasswordFileAuthenticator(path, passwords, log),
-  dynamic_security: (settings, parts) =>
-    Effect.flatMap(
-      Effect.promise(() => import("./authenticators/dynamicSecurityAuthenticator.ts")),
-      (made) => made.makeDynamicSecurityAuthenticator(settings, parts)
-    ),
+  dynamic_security: lazily(async () =>
+    (await import("./authenticators/dynamicSecurityAuthenticator.ts")).makeDynamicSecurityAuthenticator
+  ),
   anonymous: (settings) => Effect.succeed(anonymousOf(settings, settings.authentication.links)),
   certificate: makeCertificateAuthenticator,
-  http: (settings, parts) =>
-    Effect.flatMap(
-      Effect.promise(() => import("./authenticators/makeHttpAuthenticator.ts")),
-      (made) => made.makeHttpAuthenticator(settings, parts)
-    ),
-  jwt: (settings, parts) =>
-    Effect.flatMap(
-      Effect.promise(() => import("./authenticators/jwt/makeJwtAuthenticator.ts")),
-      (made) => made.makeJwtAuthenticator(settings, parts)
-    ),
+  http: lazily(async () => (await import("./authenticators/makeHttpAuthenticator.ts")).makeHttpAuthenticator),
+  jwt: lazily(async () => (await import("./authenticators/jwt/makeJwtAuthenticator.ts")).makeJwtAuthenticator),
   users: ({ auth_users }, { passwords, users }) => Effect.succeed(usersAuthenticator(auth_users, users, passwords)),
   ...forEachDatabase((type): AuthenticatorFactory => (settings, parts) =>
     Effect.flatMap(databases, (made) => made.makeDatabaseAuthenticator(type, settings, parts))
   ),
-  ldap: (settings, parts) =>
-    Effect.flatMap(
-      Effect.promise(() => import("./authenticators/LdapAuthenticator.ts")),
-      (made) => made.makeLdapAuthenticator(settings, parts)
-    )
+  ldap: lazily(async () => (await import("./authenticators/LdapAuthenticator.ts")).makeLdapAuthenticator)
 }
 
 const anonymousOf = (

@@ -54,6 +54,12 @@ export const backendFailure = (kind: BackendFailure["kind"], message: string): B
   message
 })
 
+/** If the database has refused a query or command, the message names its setting. */
+export const namingSetting = (setting: string) => (failure: BackendFailure): BackendFailure =>
+  failure.kind === "refused"
+    ? backendFailure("refused", failure.message.replace(/^[^:]*: /, (name) => `${name}${setting}: `))
+    : failure
+
 export interface Backend {
   /** "postgres" */
   readonly name: string

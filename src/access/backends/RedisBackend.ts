@@ -3,7 +3,14 @@
 // arguments from the settings, and a client's names are only ever part of an argument.
 import { Effect } from "effect"
 import type { AuthRedisSettings } from "../../config/Settings.ts"
-import { type Backend, type BackendFailure, backendFailure, type MakeBackend, type UserRow } from "./Backend.ts"
+import {
+  type Backend,
+  type BackendFailure,
+  backendFailure,
+  type MakeBackend,
+  namingSetting,
+  type UserRow
+} from "./Backend.ts"
 import { argumentsOf, type CommandTemplate, parseCommandTemplate } from "./parseCommandTemplate.ts"
 import { parseTemplates } from "./parseTemplates.ts"
 import { readReachSettings } from "./transport.ts"
@@ -16,14 +23,13 @@ import { BackendPool } from "./ConnectionPool.ts"
 export type RedisCommands = { readonly [Setting in "auth_cmd" | "super_cmd" | "acl_cmd"]?: CommandTemplate }
 
 export class RedisBackend implements Backend {
-  readonly name: string
+  readonly name = "redis"
   readonly checksPassword = false
   private readonly pool: BackendPool<RedisConnection>
   private readonly commands: RedisCommands
   private readonly maxRules: number
 
-  constructor(name: string, pool: BackendPool<RedisConnection>, commands: RedisCommands, maxRules: number) {
-    this.name = name
+  constructor(pool: BackendPool<RedisConnection>, commands: RedisCommands, maxRules: number) {
     this.pool = pool
     this.commands = commands
     this.maxRules = maxRules
@@ -81,21 +87,14 @@ export class RedisBackend implements Backend {
     const template = this.commands[setting]
     const words = template === undefined ? undefined : argumentsOf(template, names)
     if (words === undefined) return Effect.succeed(null)
-    return Effect.mapError(
-      this.pool.use((connection) => connection.command(words)),
-      (failure) =>
-        failure.kind === "refused"
-          ? backendFailure("refused", failure.message.replace(/^[^:]*: /, (name) => `${name}${setting}: `))
-          : failure
-    )
+    return Effect.mapError(this.pool.use((connection) => connection.command(words)), namingSetting(setting))
   }
 }
 
 export const makeRedisBackend: MakeBackend<AuthRedisSettings> = (settings, host) =>
   Effect.gen(function* () {
     const { aclCmd: acl_cmd, authCmd: auth_cmd, superCmd: super_cmd } = settings
-    const { errors, templates } = parseTemplates("auth_redis", { auth_cmd, super_cmd, acl_cmd }, parseCommandTemplate)
-    if (errors.length > 0) return yield* Effect.fail(errors)
+    const templates = yield* parseTemplates("auth_redis", { auth_cmd, super_cmd, acl_cmd }, parseCommandTemplate)
     const reach = yield* readReachSettings("auth_redis", settings)
     const open = Effect.flatMap(
       Effect.promise(() => import("./openRedis.ts")),
@@ -103,5 +102,5 @@ export const makeRedisBackend: MakeBackend<AuthRedisSettings> = (settings, host)
     )
     const pool = new BackendPool({ name: "redis", settings, open, host })
     yield* Effect.addFinalizer(() => pool.close)
-    return new RedisBackend("redis", pool, templates, settings.maxRules)
+    return new RedisBackend(pool, templates, settings.maxRules)
   })

@@ -3,7 +3,14 @@
 // Invariant: a query is made once from the settings, and only its parameters differ between clients.
 import { Effect, type Scope } from "effect"
 import type { AuthSqlSettings } from "../../config/Settings.ts"
-import { type Backend, type BackendFailure, backendFailure, type MakeBackend, type UserRow } from "./Backend.ts"
+import {
+  type Backend,
+  type BackendFailure,
+  backendFailure,
+  type MakeBackend,
+  namingSetting,
+  type UserRow
+} from "./Backend.ts"
 import { clientIdColumn, userNameColumn, withNameColumns } from "./withNameColumns.ts"
 import { parseTemplates } from "./parseTemplates.ts"
 import type { Names } from "./placeholders.ts"
@@ -94,10 +101,7 @@ export class SqlBackend implements Backend {
           ...parameters.flatMap((value, index) => value === null ? [] : [query(parameters.with(index, null))]),
           Effect.fail(failure)
         ])),
-      (failure) =>
-        failure.kind === "refused"
-          ? backendFailure("refused", failure.message.replace(/^[^:]*: /, (name) => `${name}${setting}: `))
-          : failure
+      namingSetting(setting)
     )
   }
 }
@@ -133,12 +137,11 @@ export const makeSqlBackend = (
       })
     }
     const acl_query = aclQuery === "" ? originalAclQuery : aclQuery
-    const { errors, templates } = parseTemplates(
+    const templates = yield* parseTemplates(
       table,
       { auth_query, super_query, acl_query },
       (text) => parseSqlTemplate(text, dialect)
     )
-    if (errors.length > 0) return yield* Effect.fail(errors)
     const reach = yield* readReachSettings(table, settings)
     const pool = new BackendPool({ name: dialect, settings, open: open(reach), host })
     yield* Effect.addFinalizer(() => pool.close)

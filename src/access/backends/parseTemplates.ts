@@ -1,5 +1,6 @@
 // Parses the queries or commands that a table of settings holds for a database. Every error is one line that names its
 // setting.
+import { Effect } from "effect"
 import { InputError } from "../../std/InputError.ts"
 import type { Placeholder } from "./placeholders.ts"
 
@@ -8,7 +9,7 @@ export const parseTemplates = <T extends { readonly uses: ReadonlySet<Placeholde
   table: string,
   texts: { readonly [K in Key]: string },
   parse: (text: string) => T | InputError
-): { readonly templates: Partial<Record<Key, T>>; readonly errors: ReadonlyArray<string> } => {
+): Effect.Effect<Partial<Record<Key, T>>, ReadonlyArray<string>> => {
   const templates: Partial<Record<Key, T>> = {}
   const errors: Array<string> = []
   for (const key of Object.keys(texts) as Array<Key>) {
@@ -22,5 +23,5 @@ export const parseTemplates = <T extends { readonly uses: ReadonlySet<Placeholde
     else if (unknown !== undefined) errors.push(`${table}.${key}: ${unknown} is not known when rules are fetched`)
     else if (parsed !== undefined) templates[key] = parsed
   }
-  return { templates, errors }
+  return errors.length > 0 ? Effect.fail(errors) : Effect.succeed(templates)
 }

@@ -1,9 +1,17 @@
-// The placeholders of the original emqttd in queries, commands and DNs. %u is the user name, %c the client id, %a the
-// address and %P the password. %C and %d are the common name and the subject of the client's certificate.
+// The placeholders of the original emqttd in queries, commands and DNs, and their values for one client.
 import { isUtf8 } from "node:buffer"
 import { joinTemplate, type SplitTemplate, splitTemplate } from "../../std/template.ts"
 
-export type Placeholder = "%u" | "%c" | "%a" | "%P" | "%C" | "%d"
+const fields = {
+  "%u": "userName",
+  "%c": "clientId",
+  "%a": "address",
+  "%P": "password",
+  "%C": "certificateName",
+  "%d": "certificateSubject"
+} as const
+
+export type Placeholder = keyof typeof fields
 
 export type Template = SplitTemplate<Placeholder>
 
@@ -25,22 +33,8 @@ export const placeholdersIn = (templates: ReadonlyArray<Template>): ReadonlySet<
   new Set(templates.flatMap(({ placeholders }) => placeholders))
 
 export const valueOf = (placeholder: Placeholder, names: Names): string | undefined => {
-  switch (placeholder) {
-    case "%u":
-      return names.userName
-    case "%c":
-      return names.clientId
-    case "%a":
-      return names.address === undefined ? undefined : unmapped(names.address)
-    case "%P":
-      return names.password
-    case "%C":
-      return names.certificateName
-    case "%d":
-      return names.certificateSubject
-    default:
-      return placeholder satisfies never
-  }
+  const value = names[fields[placeholder]]
+  return placeholder === "%a" && value !== undefined ? unmapped(value) : value
 }
 
 /** Returns undefined if a value is missing or contains a NUL. */

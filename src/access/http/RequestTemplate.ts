@@ -6,24 +6,7 @@ import { HttpClientRequest } from "effect/http"
 import { InputError } from "../../std/InputError.ts"
 import { joinTemplate, type SplitTemplate, splitTemplate } from "../../std/template.ts"
 
-/** All values that a template may use. "" stands for a missing one. */
-export interface RequestValues {
-  readonly clientId: string
-  readonly userName: string
-  readonly password: string
-  readonly address: string
-  readonly listener: string
-  readonly certificateName: string
-  readonly certificateSubject: string
-  readonly topic: string
-  /** As in the original emqttd: 1 is subscribe, 2 is publish. */
-  readonly access: string
-  readonly qos: string
-  /** "true" or "false". */
-  readonly retain: string
-}
-
-const placeholders: ReadonlyMap<string, keyof RequestValues> = new Map<string, keyof RequestValues>([
+const letters = [
   ["c", "clientId"],
   ["u", "userName"],
   ["P", "password"],
@@ -35,7 +18,11 @@ const placeholders: ReadonlyMap<string, keyof RequestValues> = new Map<string, k
   ["A", "access"],
   ["q", "qos"],
   ["r", "retain"]
-])
+] as const
+const placeholders: ReadonlyMap<string, keyof RequestValues> = new Map(letters)
+
+/** A missing value becomes "". */
+export type RequestValues = { readonly [Name in typeof letters[number][1]]?: string | undefined }
 
 /** The placeholders for a client that connects. */
 export const placeholdersOfConnect = "cuPalCd"
@@ -149,7 +136,7 @@ const parseText = (text: string, allowed: string, syntax: RegExp): Text | InputE
 }
 
 const put = (text: Text, values: RequestValues, escape: (value: string) => string): string =>
-  joinTemplate(text, text.placeholders.map((name) => escape(values[name])))
+  joinTemplate(text, text.placeholders.map((name) => escape(values[name] ?? "")))
 
 const asItIs = (value: string): string => value
 

@@ -146,8 +146,6 @@ export class FetchedRules {
     return this.source.fetch(this.subject, done)
   }
 
-  settle(): void {}
-
   private known(): Known | undefined {
     const known = this.source.current(this.subject)
     if (known === undefined) this.wanting = true

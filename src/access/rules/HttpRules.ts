@@ -37,22 +37,16 @@ export class HttpRules implements AskedSource {
   readonly file = "http"
   readonly cacheSize: number
   readonly cacheMillis: number
-  private readonly backend: HttpBackend
-  private readonly template: RequestTemplate
-  private readonly onFailure: AuthHttpSettings["aclOnFailure"]
-  private readonly parts: SourceParts
+  private readonly options: HttpRulesOptions
 
-  constructor({ backend, caching, onFailure, parts, template }: HttpRulesOptions) {
-    this.backend = backend
-    this.template = template
-    this.onFailure = onFailure
-    this.cacheSize = caching.cacheSize
-    this.cacheMillis = caching.cacheTtlMillis
-    this.parts = parts
+  constructor(options: HttpRulesOptions) {
+    this.options = options
+    this.cacheSize = options.caching.cacheSize
+    this.cacheMillis = options.caching.cacheTtlMillis
   }
 
   now(): number {
-    return this.parts.now()
+    return this.options.parts.now()
   }
 
   fetch(
@@ -66,14 +60,14 @@ export class HttpRules implements AskedSource {
       (question) => Effect.map(this.ask(subject, question), (result) => onResult(question, result)),
       { concurrency: atATime, discard: true }
     )
-    return this.parts.fork(Effect.map(each, done))
+    return this.options.parts.fork(Effect.map(each, done))
   }
 
   private ask(subject: Subject, question: RuleQuestion): Effect.Effect<FetchedDecision> {
     return Effect.suspend(() => {
-      const request = this.template.fill(valuesOf(subject, question))
+      const request = this.options.template.fill(valuesOf(subject, question))
       if (request === undefined) return Effect.succeed({ decision: notInPath, keeps: true })
-      return Effect.match(this.backend.send(request), {
+      return Effect.match(this.options.backend.send(request), {
         onFailure: ({ message }) => this.failed(message),
         onSuccess: (response): FetchedDecision => {
           const verdict = verdictOf(response)
@@ -88,7 +82,7 @@ export class HttpRules implements AskedSource {
   }
 
   private failed(reason: string): FetchedDecision {
-    const { onFailure, parts } = this
+    const { onFailure, parts } = this.options
     parts.log.warning("access rules: no response", { source: this.file, reason, acl_on_failure: onFailure })
     return { decision: onFailure === "deny" ? failureDecision : undefined, keeps: false }
   }
@@ -109,13 +103,12 @@ const notInPath = decided(false, "http: a name or topic that cannot stand in the
 
 const valuesOf = (subject: Subject, { action, qos, retain, topic }: RuleQuestion) => ({
   clientId: subject.clientId,
-  userName: subject.userName ?? "",
-  password: "",
-  address: subject.address ?? "",
-  listener: subject.listener ?? "",
-  certificateName: subject.certificateName ?? "",
-  certificateSubject: "",
+  userName: subject.userName,
+  address: subject.address,
+  listener: subject.listener,
+  certificateName: subject.certificateName,
   topic,
+  // These numbers are those of the original emqttd.
   access: action === "subscribe" ? "1" : "2",
   qos: String(qos),
   retain: String(retain)

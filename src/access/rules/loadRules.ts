@@ -10,7 +10,7 @@ import { RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { readText } from "../readText.ts"
 import type { AskedSource } from "./AskedRules.ts"
 import { Authorization, ownRules, type RuleSourceInForce } from "./Authorization.ts"
-import type { FetchedSource, KnownRules } from "./FetchedRules.ts"
+import type { KnownRules } from "./FetchedRules.ts"
 import type { SourceParts } from "./HttpRules.ts"
 import { parseAclConfig } from "./parseAclConfig.ts"
 import { parseMosquittoAcl } from "./parseMosquittoAcl.ts"
@@ -53,10 +53,7 @@ export const loadRules = Effect.fn("loadRules")(function* (
   const { authorization } = settings
   const files: Array<RuleSourceInForce> = []
   const errors: Array<string> = []
-  const noted = (error: string) => {
-    errors.push(error)
-    return Effect.void
-  }
+  const noted = (error: string) => Effect.sync(() => void errors.push(error))
   for (const [index, { path, rules, type }] of authorization.sources.entries()) {
     if (type === "built_in") {
       // `Authorization.replacing` later puts the rules from the node's own store here.
@@ -73,7 +70,8 @@ export const loadRules = Effect.fn("loadRules")(function* (
       continue
     }
     if (isDatabaseType(type)) {
-      yield* fetchedRules(type, settings, known[type], parts).pipe(
+      const { makeFetchedRules } = yield* Effect.promise(() => import("./makeFetchedRules.ts"))
+      yield* makeFetchedRules(type, settings, known[type], parts).pipe(
         Effect.map((source) => files.push(source)),
         Effect.catch((all) => Effect.sync(() => errors.push(...all)))
       )
@@ -128,17 +126,6 @@ const httpRules = Effect.fnUntraced(function* (
   const { makeHttpRules } = yield* Effect.promise(() => import("./makeHttpRules.ts"))
   return yield* makeHttpRules(http, authorization, parts)
 })
-
-const fetchedRules = (
-  type: DatabaseType,
-  settings: DatabaseSettings,
-  known: KnownRules,
-  parts: SourceParts
-): Effect.Effect<FetchedSource, ReadonlyArray<string>, FileSystem.FileSystem | Scope.Scope> =>
-  Effect.flatMap(
-    Effect.promise(() => import("./makeFetchedRules.ts")),
-    ({ makeFetchedRules }) => makeFetchedRules(type, settings, known, parts)
-  )
 
 /** The name of the default rules in decisions. */
 export const defaultRulesName = "default rules"

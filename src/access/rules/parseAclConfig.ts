@@ -56,6 +56,8 @@ const write = (term: Term): string => {
   }
 }
 
+const pairOf = (term: Term) => term._tag === "Tuple" && term.items.length === 2 ? term.items : undefined
+
 const isAtom = (term: Term | undefined, name: string): boolean => term?._tag === "Atom" && term.name === name
 
 const actions: ReadonlyMap<string, Rule["action"]> = new Map([
@@ -70,7 +72,7 @@ const optionsOf = (term: Term): Pick<Rule, "qos" | "retain"> | undefined => {
   let [qos, retain]: [number, boolean | undefined] = [anyQoS, undefined]
   if (term._tag !== "List") return undefined
   for (const item of term.items) {
-    const [key, value] = item._tag === "Tuple" && item.items.length === 2 ? item.items : []
+    const [key, value] = pairOf(item) ?? []
     if (isAtom(key, "qos") && value !== undefined) {
       const levels = (value._tag === "List" ? value.items : [value]).map((one) =>
         one._tag === "Number" ? one.value : -1
@@ -132,7 +134,7 @@ class RuleReader {
   }
 
   private action(term: Term): Pick<Rule, "action" | "qos" | "retain"> {
-    const [word, options] = term._tag === "Tuple" && term.items.length === 2 ? term.items : [term]
+    const [word, options] = pairOf(term) ?? [term]
     const action = word?._tag === "Atom" ? actions.get(word.name) : undefined
     const read = options === undefined ? { qos: anyQoS, retain: undefined } : optionsOf(options)
     if (action !== undefined && read !== undefined) return { ...read, action }
@@ -142,7 +144,7 @@ class RuleReader {
 
   private who(term: Term): Who {
     if (isAtom(term, "all")) return everyone
-    const [kind, value] = term._tag === "Tuple" && term.items.length === 2 ? term.items : []
+    const [kind, value] = pairOf(term) ?? []
     if (kind?._tag !== "Atom" || value === undefined) return this.badWho(term)
     switch (kind.name) {
       case "user":
@@ -178,7 +180,7 @@ class RuleReader {
     if (value._tag === "Text") {
       return isUser ? { _tag: "User", name: value.text } : { _tag: "Client", clientId: value.text }
     }
-    const [re, source] = value._tag === "Tuple" && value.items.length === 2 ? value.items : []
+    const [re, source] = pairOf(value) ?? []
     if (!isAtom(re, "re") || source?._tag !== "Text") {
       return this.badWho(term, `expected all, a "name" or {re, "expression"}`)
     }
@@ -222,7 +224,7 @@ class RuleReader {
       this.error(term, `${show(term)} is not a topic filter`)
       return []
     }
-    const [eq, value] = term._tag === "Tuple" && term.items.length === 2 ? term.items : []
+    const [eq, value] = pairOf(term) ?? []
     if (isAtom(eq, "eq") && value?._tag === "Text" && value.text !== "") {
       return [{ filter: value.text, exact: true, placeholders: "none" }]
     }

@@ -118,12 +118,8 @@ const textConditions: ReadonlyArray<readonly [key: string, expected: string, who
   [
     ["user", "a user name", (name) => ({ _tag: "User", name })],
     ["client", "a client id", (clientId) => ({ _tag: "Client", clientId })],
-    ["user_regex", "a regular expression", (text) => patternOf(text, (pattern) => ({ _tag: "UserPattern", pattern }))],
-    [
-      "client_regex",
-      "a regular expression",
-      (text) => patternOf(text, (pattern) => ({ _tag: "ClientPattern", pattern }))
-    ],
+    ["user_regex", "a regular expression", (text) => patternOf("UserPattern", text)],
+    ["client_regex", "a regular expression", (text) => patternOf("ClientPattern", text)],
     ["address", 'an address or a range as "10.0.0.0/8"', (text) => {
       const range = AddressRange.parse(text)
       return range === undefined ? new InputError("neither an address nor a range") : { _tag: "Address", range }
@@ -132,9 +128,9 @@ const textConditions: ReadonlyArray<readonly [key: string, expected: string, who
     ["certificate_cn", "a common name", (commonName) => ({ _tag: "CertificateName", commonName })]
   ]
 
-const patternOf = (text: string, who: (pattern: NamePattern) => Who): Who | InputError => {
+const patternOf = (_tag: "UserPattern" | "ClientPattern", text: string): Who | InputError => {
   const pattern = NamePattern.parse(text)
-  return pattern instanceof InputError ? pattern : who(pattern)
+  return pattern instanceof InputError ? pattern : { _tag, pattern }
 }
 
 const knownKeys = [...textConditions.map(([key]) => key), "effect", "anonymous", "action", "topics", "qos", "retain"]

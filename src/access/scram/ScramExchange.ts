@@ -2,10 +2,11 @@
 // connection uses once.
 // Invariants: only a proof over the nonces of this exchange lets a client in. Until then the client cannot tell whether
 // the user exists.
+import { isUtf8 } from "node:buffer"
 import { timingSafeEqual } from "node:crypto"
 import { InputError } from "../../std/InputError.ts"
 import { digest, hashOf, hmac, type ScramKeys, type ScramMechanism } from "./ScramKeys.ts"
-import { type ClientFirst, readClientFinal, readClientFirst, textOf } from "./scramMessages.ts"
+import { type ClientFirst, decoder, maximumMessageSize, readClientFinal, readClientFirst } from "./scramMessages.ts"
 
 export type ScramStep =
   | { readonly _tag: "Challenge"; readonly data: Uint8Array }
@@ -38,8 +39,8 @@ export class ScramExchange {
   /** Takes the client's next message. After a success or a failure it takes no more. */
   take(message: Uint8Array | undefined): ScramStep {
     if (this.over) return failure("the exchange is over")
-    const text = message === undefined ? undefined : textOf(message)
-    const step = text === undefined ? failure("no SCRAM message") : this.step(text)
+    const isText = message !== undefined && message.length <= maximumMessageSize && isUtf8(message)
+    const step = isText ? this.step(decoder.decode(message)) : failure("no SCRAM message")
     this.over = step._tag !== "Challenge"
     return step
   }

@@ -27,17 +27,7 @@ export interface ClientFinal {
 /** The maximum size of a SCRAM message in bytes. No real name and nonce need more. */
 export const maximumMessageSize = 4_096
 
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
-
-/** Returns undefined if the message is too long or not UTF-8. */
-export const textOf = (message: Uint8Array): string | undefined => {
-  if (message.length > maximumMessageSize) return undefined
-  try {
-    return decoder.decode(message)
-  } catch {
-    return undefined
-  }
-}
+export const decoder = new TextDecoder("utf-8", { ignoreBOM: true })
 
 /** "=2C" is ",", "=3D" is "=". Returns undefined for any other "=" (RFC 5802 section 5.1). */
 const nameOf = (saslName: string): string | undefined => {
@@ -75,14 +65,14 @@ export const readClientFinal = (text: string): ClientFinal | InputError => {
   if (withoutProof === undefined || encodedProof === undefined) return otherError
   const [binding = "", nonce = ""] = withoutProof.split(",")
   if (!binding.startsWith("c=") || !nonce.startsWith("r=")) return otherError
-  const channelBinding = bytesOf(binding.slice(2))
-  const proof = bytesOf(encodedProof)
+  const channelBinding = fromBase64(binding.slice(2))
+  const proof = fromBase64(encodedProof)
   if (channelBinding === undefined || proof === undefined) return new InputError("invalid-encoding")
   return { channelBinding: channelBinding.toString("latin1"), nonce: nonce.slice(2), proof, withoutProof }
 }
 
 /** Decodes base64 as the RFC demands it, with padding and nothing else. */
-const bytesOf = (text: string): Buffer | undefined => {
+const fromBase64 = (text: string): Buffer | undefined => {
   const bytes = Buffer.from(text, "base64")
   return bytes.toString("base64") === text ? bytes : undefined
 }

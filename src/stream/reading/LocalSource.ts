@@ -1,11 +1,9 @@
 // Responds to the questions of readers about the logs of this node. The readers may be on any node.
 // Invariant: one response reads about one segment's worth of blocks, and lets other work run between its steps.
 import { Effect } from "effect"
-import type { EventLog } from "../../metrics/EventLog.ts"
 import { sumOf } from "../../std/collections.ts"
 import { firstIndex, firstWhere } from "../../std/SortedMap.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
-import type { Journal } from "../../store/Journal.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { Head } from "../log/Head.ts"
@@ -14,19 +12,15 @@ import { type Segment, tombstoneOf } from "../log/records.ts"
 import type { BlockRange, SegmentReader } from "../log/SegmentReader.ts"
 import { clockStepMillis, keptAt, type Span, type StreamLog } from "../log/StreamLog.ts"
 import { TopicChoice } from "../log/TopicChoice.ts"
-import type { Stream } from "../Stream.ts"
+import type { Stream, StreamParts } from "../Stream.ts"
 import { forever } from "../streamFilter.ts"
 import type { Absence, ListedLog, LogSource, Question, Questions, Responses, Subject } from "./LogSource.ts"
 import { Pacer } from "./Pacer.ts"
 import { TimeRange } from "./TimeRange.ts"
 
-export interface LocalSourceParts {
+export interface LocalSourceParts extends Omit<StreamParts, "blocks"> {
   readonly streamOf: (name: string) => Stream | undefined
   readonly segments: SegmentReader
-  readonly journal: Journal
-  readonly log: EventLog
-  readonly now: () => number
-  readonly steadyNow: () => number
 }
 
 /** The blocks that one response reads, unless its first segment needs more. */

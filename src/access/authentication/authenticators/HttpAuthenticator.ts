@@ -3,6 +3,7 @@
 // Invariants: the client is refused if the request cannot carry one of its values unchanged. The password goes to the
 // service and nowhere else.
 import { Effect } from "effect"
+import { isUtf8 } from "node:buffer"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { InputError } from "../../../std/InputError.ts"
 import type { HttpBackend } from "../../http/HttpBackend.ts"
@@ -17,6 +18,7 @@ import {
   checkedUserName,
   type Credentials,
   type Deny,
+  deny,
   ignore
 } from "../Authenticator.ts"
 
@@ -43,9 +45,8 @@ export class HttpAuthenticator implements Authenticator {
     const { password } = credentials
     // The client has given neither a user name nor a password, so there is nothing to ask.
     if (this.wantsNames && credentials.userName === undefined && password === undefined) return ignore
-    const secret = password === undefined ? "" : textOf(password)
-    if (secret === undefined) return denied("the password is not valid text")
-    const values = valuesOf(credentials, secret)
+    if (password !== undefined && !isUtf8(password)) return denied("the password is not valid text")
+    const values = { ...credentials, password: password && utf8.decode(password) }
     return Effect.flatMap(this.ask(this.authRequest, values), (verdict) => {
       if ("_tag" in verdict) return Effect.succeed(verdict)
       const { acl, expiresAt, result, superuser, userName } = verdict
@@ -58,7 +59,7 @@ export class HttpAuthenticator implements Authenticator {
       return Effect.map(
         superuser
           ? Effect.succeed(true)
-          : this.isSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) ?? "" }),
+          : this.isSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) }),
         (isSuperuser): AuthResult => ({ _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt })
       )
     })
@@ -87,32 +88,6 @@ export class HttpAuthenticator implements Authenticator {
   }
 }
 
-const denied = (reason: string): Deny => ({
-  _tag: "Deny",
-  reasonCode: ReasonCode.BadUserNameOrPassword,
-  reason: `http: ${reason}`
-})
+const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `http: ${reason}`)
 
-const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true })
-
-const textOf = (bytes: Uint8Array): string | undefined => {
-  try {
-    return utf8.decode(bytes)
-  } catch {
-    return undefined
-  }
-}
-
-const valuesOf = (credentials: Credentials, password: string): RequestValues => ({
-  clientId: credentials.clientId,
-  userName: credentials.userName ?? "",
-  password,
-  address: credentials.address,
-  listener: credentials.listener,
-  certificateName: credentials.certificateName ?? "",
-  certificateSubject: credentials.certificateSubject ?? "",
-  topic: "",
-  access: "",
-  qos: "",
-  retain: ""
-})
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true })

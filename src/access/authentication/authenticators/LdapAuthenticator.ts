@@ -13,17 +13,16 @@ import type { LdapConnection, LdapEntry } from "../../backends/openLdap.ts"
 import { cutTemplate, type Template } from "../../backends/placeholders.ts"
 import { readReachSettings } from "../../backends/transport.ts"
 import { BackendPool } from "../../backends/ConnectionPool.ts"
-import { type Authenticator, type AuthResult, type Credentials, type Deny, ignore } from "../Authenticator.ts"
+import { type Authenticator, type AuthResult, type Credentials, type Deny, deny, ignore } from "../Authenticator.ts"
 import { denyWhenBusy, namesOf } from "./databaseAuthenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 
-const denied = (reason: string): Deny => ({ _tag: "Deny", reasonCode: ReasonCode.BadUserNameOrPassword, reason })
+const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, reason)
 
-const otherClientId: Deny = {
-  _tag: "Deny",
-  reasonCode: ReasonCode.ClientIdentifierNotValid,
-  reason: "ldap: the directory spells this client id in another way"
-}
+const otherClientId = deny(
+  ReasonCode.ClientIdentifierNotValid,
+  "ldap: the directory spells this client id in another way"
+)
 
 type Asked<A> = Effect.Effect<A, BackendFailure>
 

@@ -4,7 +4,7 @@
 import type { AnonymousAccess } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { isLoopback } from "../../../platform/addresses.ts"
-import { allow, type Authenticator, type Deny, ignore } from "../Authenticator.ts"
+import { allow, type Authenticator, deny, ignore } from "../Authenticator.ts"
 
 /**
  * `alone` means that the chain has no other authenticator, so clients with a user name are let in too. `takesNames`
@@ -15,11 +15,7 @@ export const anonymousAuthenticator = (
   alone: boolean,
   takesNames = alone
 ): Authenticator => {
-  const keptOut: Deny = {
-    _tag: "Deny",
-    reasonCode: ReasonCode.NotAuthorized,
-    reason: addressRefusal(anonymous)
-  }
+  const keptOut = deny(ReasonCode.NotAuthorized, addressRefusal(anonymous))
   const lets = (address: string): boolean =>
     anonymous === "anywhere" || (anonymous === "loopback" && isLoopback(address))
   return {

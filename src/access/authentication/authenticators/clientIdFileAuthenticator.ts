@@ -4,19 +4,17 @@
 import { Effect } from "effect"
 import type { AuthClientIdFileSettings } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { allow, type Authenticator, type Deny, ignore } from "../Authenticator.ts"
+import { allow, type Authenticator, deny, ignore } from "../Authenticator.ts"
 import { clientIdsParser, type ParsedClientIds } from "./clientIdsParser.ts"
 import { readLineFile } from "./readLineFile.ts"
-
-const denied = (reason: string): Deny => ({ _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason })
 
 export const clientIdFileAuthenticator = (
   name: string,
   clients: ParsedClientIds["clients"],
   unknown: AuthClientIdFileSettings["unknown"]
 ): Authenticator => {
-  const elsewhere = denied("this client id may not come from this address")
-  const notThere = denied("the client id is not in the file")
+  const elsewhere = deny(ReasonCode.NotAuthorized, "this client id may not come from this address")
+  const notThere = deny(ReasonCode.NotAuthorized, "the client id is not in the file")
   /** Undefined means that the client id is not in the file. */
   const lets = (clientId: string, address: string): boolean | undefined => {
     const ranges = clients.get(clientId)

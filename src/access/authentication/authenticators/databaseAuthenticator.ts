@@ -16,15 +16,16 @@ import {
 } from "../../backends/PasswordForm.ts"
 import {
   type Authenticator,
+  type AuthenticatorFailure,
   authenticatorFailure,
   type AuthResult,
   checkedUserName,
   type Credentials,
   type Deny,
+  deny,
   ignore,
   wrongPassword
 } from "../Authenticator.ts"
-import type { AuthenticatorFailure } from "../Authenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 import { type PasswordChecks, tooBusy } from "../passwords/PasswordChecks.ts"
 
@@ -39,13 +40,7 @@ export const namesOf = (credentials: Omit<Credentials, "protocolVersion" | "list
 
 const withoutPassword: Deny = { ...wrongPassword, reason: "no password" }
 
-const otherClientId: Deny = {
-  _tag: "Deny",
-  reasonCode: ReasonCode.ClientIdentifierNotValid,
-  reason: "the database spells this client id in another way"
-}
-
-const serverBusy = (reason: string): Deny => ({ _tag: "Deny", reasonCode: ReasonCode.ServerBusy, reason })
+const otherClientId = deny(ReasonCode.ClientIdentifierNotValid, "the database spells this client id in another way")
 
 /** If the back end is busy, the client is told so. `authentication.on_failure` decides about all other failures. */
 export const denyWhenBusy = (result: Effect.Effect<AuthResult, BackendFailure | AuthenticatorFailure>) =>
@@ -55,7 +50,7 @@ export const denyWhenBusy = (result: Effect.Effect<AuthResult, BackendFailure | 
       failure._tag === "AuthenticatorFailure"
         ? Effect.fail(failure)
         : failure.kind === "busy"
-        ? Effect.succeed(serverBusy(failure.message))
+        ? Effect.succeed(deny(ReasonCode.ServerBusy, failure.message))
         : Effect.fail(authenticatorFailure(failure.message))
   )
 

@@ -5,7 +5,7 @@ import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { inTimeSlices } from "../../../otp/inSlices.ts"
 import { type Client, parseDynamicSecurity } from "../../dynamicSecurity/parseDynamicSecurity.ts"
 import { readText } from "../../readText.ts"
-import type { Authenticator, AuthResult } from "../Authenticator.ts"
+import { type Authenticator, type AuthResult, deny } from "../Authenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
 import { unsupported } from "../passwords/verifyPassword.ts"
@@ -37,10 +37,10 @@ export const dynamicSecurityAuthenticator = (
       const restrict = (result: AuthResult): AuthResult => {
         if (client === undefined || result._tag === "Deny") return result
         if (result._tag === "Ignore") {
-          return { _tag: "Deny", reasonCode: ReasonCode.BadUserNameOrPassword, reason: "the user has no password" }
+          return deny(ReasonCode.BadUserNameOrPassword, "the user has no password")
         }
         const reason = refusalOf(client, credentials.clientId)
-        return reason === undefined ? result : { _tag: "Deny", reasonCode: ReasonCode.NotAuthorized, reason }
+        return reason === undefined ? result : deny(ReasonCode.NotAuthorized, reason)
       }
       const result = byPassword.check(credentials)
       return Effect.isEffect(result) ? Effect.map(result, restrict) : restrict(result)

@@ -25,10 +25,7 @@ export const makeHttpAuthenticator: AuthenticatorFactory = ({ auth_http: authHtt
       ? undefined
       : template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
     const backend = yield* Effect.catch(makeHttpBackend(authHttp, parts), (error) =>
-      Effect.sync(() => {
-        errors.push(error)
-        return undefined
-      }))
+      Effect.sync(() => void errors.push(error)))
     if (auth === undefined || backend === undefined || errors.length > 0) {
       return yield* new AuthenticationInvalid({ errors })
     }

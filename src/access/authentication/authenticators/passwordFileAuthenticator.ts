@@ -4,13 +4,7 @@
 import { Effect } from "effect"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { getOrInsert } from "../../../std/collections.ts"
-import {
-  type Authenticator,
-  type AuthenticatorFailure,
-  type AuthResult,
-  ignore,
-  wrongPassword
-} from "../Authenticator.ts"
+import { type Authenticator, ignore, wrongPassword } from "../Authenticator.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
 import { type PasswordEntry, passwordFileParser } from "./passwordFileParser.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
@@ -46,7 +40,7 @@ export const passwordFileAuthenticator = (
   return {
     name,
     cacheable: true,
-    check: ({ address, password, userName }): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure> => {
+    check: ({ address, password, userName }) => {
       if (userName === undefined) return ignore
       const entry = users.get(userName)
       if (password === undefined) return entry === undefined ? ignore : wrongPassword

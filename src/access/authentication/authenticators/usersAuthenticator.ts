@@ -1,17 +1,10 @@
 // The authenticator "users": the users in the node's own store.
 // Invariants: checking an unknown user takes as long as checking a wrong password. The client gets the same response to
 // both.
-import { Effect } from "effect"
 import type { AuthUsersSettings } from "../../../config/Settings.ts"
 import type { UserDatabase } from "../../users/UserDatabase.ts"
 import { iterations } from "../../users/makeUser.ts"
-import {
-  type Authenticator,
-  type AuthenticatorFailure,
-  type AuthResult,
-  ignore,
-  wrongPassword
-} from "../Authenticator.ts"
+import { type Authenticator, ignore, wrongPassword } from "../Authenticator.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
 import { templateFor } from "../passwords/PasswordHash.ts"
 
@@ -25,14 +18,12 @@ export const usersAuthenticator = (
     name: "users",
     // A change of users clears the chain's cache.
     cacheable: true,
-    check: (
-      { address, clientId, password, userName }
-    ): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure> => {
+    check: ({ address, clientId, password, userName }) => {
       const name = key === "client_id" ? clientId : userName
       if (name === undefined) return ignore
       const user = users.find(name)
       if (password === undefined) return user === undefined ? ignore : wrongPassword
-      return passwords.authenticate(user?.passwordHash ?? decoy, password, address, (right): AuthResult => {
+      return passwords.authenticate(user?.passwordHash ?? decoy, password, address, (right) => {
         if (user === undefined) return ignore
         // The user was changed or removed during the check.
         if (users.find(name) !== user) return wrongPassword

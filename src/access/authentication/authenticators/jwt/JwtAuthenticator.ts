@@ -8,8 +8,15 @@ import { ReasonCode } from "../../../../mqtt/ReasonCode.ts"
 import { JsonError, readJson } from "../../../../platform/json/readJson.ts"
 import { InputError } from "../../../../std/InputError.ts"
 import { rulesFromJson } from "../../../rules/rulesFromJson.ts"
-import type { Allow, Authenticator, AuthenticatorFailure, AuthResult, Credentials, Deny } from "../../Authenticator.ts"
-import { ignore } from "../../Authenticator.ts"
+import {
+  type Authenticator,
+  type AuthenticatorFailure,
+  type AuthResult,
+  type Credentials,
+  type Deny,
+  deny,
+  ignore
+} from "../../Authenticator.ts"
 import { claimAt, type Claims } from "./claimAt.ts"
 import type { KeySet, VerifyingKey } from "./KeySet.ts"
 
@@ -127,17 +134,13 @@ export class JwtAuthenticator implements Authenticator {
       return wrong(`no claim ${claimUserName}`)
     }
     if (ownId !== undefined && assigned !== true && ownId !== clientId) {
-      return {
-        _tag: "Deny",
-        reasonCode: ReasonCode.ClientIdentifierNotValid,
-        reason: "jwt: the token is for another client id"
-      }
+      return deny(ReasonCode.ClientIdentifierNotValid, "jwt: the token is for another client id")
     }
     const acl = claimAt(claims, claimAcl)
     const rules = acl === undefined ? undefined : rulesFromJson(`jwt claim ${claimAcl}`, acl)
     if (rules instanceof InputError) return wrong(`claim ${claimAcl}: ${rules.reason}`)
     const { exp } = claims
-    const allowed: Allow = {
+    return {
       _tag: "Allow",
       superuser: claimAt(claims, claimSuperuser) === true,
       userName: typeof ownName === "string" ? ownName : undefined,
@@ -145,7 +148,6 @@ export class JwtAuthenticator implements Authenticator {
       rules,
       expiresAt: typeof exp === "number" ? exp * 1000 + leewayMillis : undefined
     }
-    return allowed
   }
 }
 
@@ -162,11 +164,7 @@ const headerOf = (token: string): ProtectedHeaderParameters | undefined => {
   }
 }
 
-const wrong = (reason: string): Deny => ({
-  _tag: "Deny",
-  reasonCode: ReasonCode.BadUserNameOrPassword,
-  reason: `jwt: ${reason}`
-})
+const wrong = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `jwt: ${reason}`)
 
 /**
  * The error messages of the jose library mention claims and algorithms, never values of the token. Other errors are not

@@ -13,7 +13,7 @@ import {
 } from "../../AuthenticatorFactory.ts"
 import { readPem, readText } from "../../../readText.ts"
 import { JwtAuthenticator } from "./JwtAuthenticator.ts"
-import { FixedKeySet, type KeySet, keySetOfPem, parseKeySet } from "./KeySet.ts"
+import { FixedKeySet, keySetOfPem, parseKeySet } from "./KeySet.ts"
 import { RemoteKeySet } from "./RemoteKeySet.ts"
 
 /** RFC 7518 section 3.2 requires this length for HS256. */
@@ -23,13 +23,14 @@ const maxKeySetBytes = 262_144
 export const makeJwtAuthenticator: AuthenticatorFactory = ({ auth_jwt: authJwt }, parts) =>
   Effect.gen(function* () {
     const errors: Array<string> = []
+    const noted = (error: string) => Effect.sync(() => void errors.push(error))
     const given = [authJwt.publicKeyFile, authJwt.jwksFile, authJwt.jwksUrl].filter((one) => one !== "")
     if (given.length > 1) errors.push("auth_jwt: give one of public_key_file, jwks_file and jwks_url")
     if (authJwt.from === "user_name" && authJwt.claimUserName === "") {
       errors.push(`auth_jwt.claim_user_name: needed with from = "user_name"`)
     }
-    const secret = yield* Effect.catch(secretOf(authJwt), (error) => noted(errors, error))
-    const keys = yield* Effect.catch(keysOf(authJwt, parts), (error) => noted(errors, error))
+    const secret = yield* Effect.catch(secretOf(authJwt), noted)
+    const keys = yield* Effect.catch(keysOf(authJwt, parts), noted)
     if (errors.length === 0 && secret === undefined && keys === undefined) {
       errors.push("auth_jwt: needs secret, public_key_file, jwks_file or jwks_url")
     }
@@ -39,12 +40,6 @@ export const makeJwtAuthenticator: AuthenticatorFactory = ({ auth_jwt: authJwt }
     }
     if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
     return authenticator
-  })
-
-const noted = (errors: Array<string>, error: string): Effect.Effect<undefined> =>
-  Effect.sync(() => {
-    errors.push(error)
-    return undefined
   })
 
 const secretOf = Effect.fnUntraced(function* ({ secret, secretBase64, secretFile }: AuthJwtSettings) {
@@ -102,7 +97,7 @@ const remoteKeys = Effect.fnUntraced(function* (settings: AuthJwtSettings, { cou
     onFailure: ({ message }) => Effect.fail(message),
     onSuccess: ({ body, status }) => status >= 400 ? Effect.fail(`status ${status}`) : Effect.succeed(body)
   })
-  const keys: KeySet = new RemoteKeySet({
+  return new RemoteKeySet({
     fetch,
     refreshMillis: settings.jwksRefreshMillis,
     cooldownMillis: settings.jwksCooldownMillis,
@@ -110,5 +105,4 @@ const remoteKeys = Effect.fnUntraced(function* (settings: AuthJwtSettings, { cou
     onFetched: (count) => log.info("keys for JWT fetched", { keys: count }),
     onFailure: (reason) => log.warning("keys for JWT not fetched", { reason })
   })
-  return keys
 })
