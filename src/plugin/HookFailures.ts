@@ -1,5 +1,5 @@
-// The circuit breaker of one hook. It counts the failures in a row, and switches the hook off for a while if it fails for everybody.
-// Invariant: only failures for several senders switch a hook off, so nobody can do it with input of their own.
+// The circuit breaker of one hook. It counts the failures in a row, and switches the hook off for a while if it fails
+// for everybody. Only failures for several senders switch a hook off, so nobody can do it with input of their own.
 import { Effect } from "effect"
 import type { Origin } from "../mqtt/Message.ts"
 import { networkKey } from "../platform/addresses.ts"

@@ -1,6 +1,5 @@
 // One plugin as the hooks of the broker see it. It counts the results and applies the configured policy if a result is
-// missing.
-// Invariants: the failures of one hook never switch another hook off. The log says when a hook goes off and on.
+// missing. The failures of one hook never switch another hook off. The log says when a hook goes off and on.
 import type { Effect } from "effect"
 import type { PluginPolicy, PluginsSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"

@@ -1,5 +1,5 @@
-// Runs a trusted plugin in the broker itself. A hook that returns at once costs a function call. Invariant: a new
-// version of the file is loaded under a new name, because the runtimes keep a module that they have loaded.
+// Runs a trusted plugin in the broker itself. A hook that returns at once costs a function call. A new version of the
+// file is loaded under a new name, because the runtimes keep a module that they have loaded.
 import { Effect } from "effect"
 import { copyFile, readFile, rm } from "node:fs/promises"
 import { basename, dirname, extname, join } from "node:path"

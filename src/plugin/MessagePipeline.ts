@@ -1,7 +1,7 @@
 // Takes messages to the plugins that want their topics, one plugin after the other. It runs in the turn of the
-// publisher, and goes on in the turn in which a plugin responds.
-// Invariants: each plugin gets the messages of a publisher in their order, because a batch goes to the next plugin only
-// when all of it is decided. Topics that no plugin wants cost only one read of a cached field.
+// publisher, and goes on in the turn in which a plugin responds. Each plugin gets the messages of a publisher in their
+// order, because a batch goes to the next plugin only when all of it is decided. Topics that no plugin wants cost only
+// one read of a cached field.
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"

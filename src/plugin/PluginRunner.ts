@@ -1,7 +1,7 @@
 // Runs one plugin: calls its hooks, checks what they return, and gives them their context. pluginThread.ts uses it in
-// the thread of a plugin, and InProcessHost.ts in the broker.
-// Invariants: each question gets one result, unless the hook keeps the thread busy for ever. An asynchronous hook gets
-// the next message of a publisher only when it has responded to the last one, or is late.
+// the thread of a plugin, and InProcessHost.ts in the broker. Each question gets one result, unless the hook keeps the
+// thread busy for ever. An asynchronous hook gets the next message of a publisher only when it has responded to the
+// last one, or is late.
 import { Buffer } from "node:buffer"
 import { sumOf } from "../std/collections.ts"
 import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"

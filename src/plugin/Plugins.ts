@@ -1,6 +1,5 @@
 // Loads all plugins of this node from their directory, at the start and after a reload. An administrator can also load
-// single plugins. Invariants: a new version is ready before the old one ends. An invalid plugin changes nothing for
-// the others.
+// single plugins. A new version is ready before the old one ends. An invalid plugin changes nothing for the others.
 import { Effect, Exit, Fiber, FiberSet, Scope, Semaphore } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"

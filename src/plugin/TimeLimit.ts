@@ -1,6 +1,5 @@
-// Ends the calls of asynchronous hooks that wait too long.
-// Invariant: the time in which other calls keep the thread busy hardly counts. Otherwise a publisher could make the calls
-// of others late with messages that take long to check.
+// Ends the calls of asynchronous hooks that wait too long. The time in which other calls keep the thread busy hardly
+// counts. Otherwise a publisher could make the calls of others late with messages that take long to check.
 
 const tickMillis = 2
 /** A longer time between two ticks means that the thread was busy. It counts as one millisecond. */

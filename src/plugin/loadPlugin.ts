@@ -1,5 +1,5 @@
-// Loads the file of a plugin and checks what it exports. Invariant: if the broker does not know a plugin's `api`, it
-// refuses the plugin and calls none of its functions.
+// Loads the file of a plugin and checks what it exports. If the broker does not know a plugin's `api`, it refuses the
+// plugin and calls none of its functions.
 import { access } from "node:fs/promises"
 import { pathToFileURL } from "node:url"
 import { validateTopicFilter } from "../mqtt/Topic.ts"

@@ -1,5 +1,5 @@
 // Checks what a hook has returned. Plain functions.
-// Invariant: an invalid result becomes a failure with its reason, so the broker never publishes a partly changed
+// An invalid result becomes a failure with its reason, so the broker never publishes a partly changed
 // message.
 // `instanceof` would miss the values of another realm, such as the sandbox of Jest.
 import { types } from "node:util"

@@ -1,5 +1,5 @@
-// Asks the plugins about clients that connect or subscribe. Invariant: after one plugin has refused, the remaining
-// plugins are not asked.
+// Asks the plugins about clients that connect or subscribe. After one plugin has refused, the remaining plugins are not
+// asked.
 import type { Subject } from "../access/rules/Rule.ts"
 import type { ClientHooks } from "../connection/ConnectionServices.ts"
 import type { SubscriptionRequest } from "../mqtt/Packet.ts"

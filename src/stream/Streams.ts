@@ -1,6 +1,5 @@
 // All streams of this node. It gives them their settings, reads their logs back at the start, and opens cursors.
-// docs/history.md describes what readers can rely on.
-// Invariant: without a stream, nothing here is on the way of a message.
+// docs/history.md describes what readers can rely on. Without a stream, nothing here is on the way of a message.
 import { Effect } from "effect"
 import type { Settings, StreamSettings } from "../config/Settings.ts"
 import type { Ledger } from "../ledger/Ledger.ts"
@@ -10,6 +9,7 @@ import { covers, overlaps } from "../mqtt/topicRelations.ts"
 import type { Router } from "../router/Router.ts"
 import type { Subscription } from "../router/Subscription.ts"
 import { getOrInsert, sumOf } from "../std/collections.ts"
+import { invariant } from "../std/invariant.ts"
 import { firstWhere } from "../std/SortedMap.ts"
 import type { Engine, StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
@@ -243,6 +243,7 @@ export class Streams {
     const stream = this.streamOf(options.subject.stream)
     const onClose = (closed: StreamCursor) => {
       this.cursors.delete(closed)
+      invariant(stream.readers > 0, "a cursor is closed once")
       stream.readers--
     }
     const { now, steadyNow } = this.parts

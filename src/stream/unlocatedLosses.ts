@@ -1,6 +1,6 @@
 // Handles the losses of the store that the records of the logs cannot show: the last commits, a whole log, or a record
-// of an earlier release. Each stream that such a loss may concern gets a gap.
-// Invariant: a loss makes its gaps once, although its record stays until the operator accepts it.
+// of an earlier release. Each stream that such a loss may concern gets a gap. A loss makes its gaps once, although its
+// record stays until the operator accepts it.
 import { Effect } from "effect"
 import { eachRecord } from "../store/eachRecord.ts"
 import type { Engine } from "../store/Engine.ts"

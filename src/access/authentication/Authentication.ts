@@ -1,7 +1,6 @@
 // The authentication chain finds out who a client is. It asks its authenticators in order, until one allows or denies.
-// A reload makes a new chain that replaces this one.
-// Invariants: if no authenticator needs time, the result is returned at once. A client that no authenticator allows is
-// refused. A failure, an exception or a time-out never counts as an allow.
+// A reload makes a new chain that replaces this one. If no authenticator needs time, the result is returned at once. A
+// client that no authenticator allows is refused. A failure, an exception or a time-out never counts as an allow.
 import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -9,6 +8,7 @@ import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Histogram } from "../../metrics/Histogram.ts"
 import { timed } from "../../metrics/timed.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { invariant } from "../../std/invariant.ts"
 import { TtlCache } from "../../std/TtlCache.ts"
 import {
   type Authenticator,
@@ -171,6 +171,7 @@ export class Authentication {
       over = true
       this.waiting--
       this.load.waiting--
+      invariant(this.waiting >= 0, "a waiting client is counted out once")
       const left = (this.waitingFor.get(clientId) ?? 1) - 1
       if (left === 0) this.waitingFor.delete(clientId)
       else this.waitingFor.set(clientId, left)
@@ -319,7 +320,7 @@ export class Authentication {
   }
 }
 
-/** The reason codes that respond to a wrong guess. */
+/** The reason codes for a wrong guess. */
 const isGuess: ReadonlySet<number> = new Set([ReasonCode.BadUserNameOrPassword, ReasonCode.NotAuthorized])
 /** Returns the type in a name such as "password_file etc/passwd". */
 const typeOf = (name: string): string => name.split(" ")[0] ?? ""

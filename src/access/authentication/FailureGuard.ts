@@ -1,7 +1,7 @@
-// Slows down clients that guess passwords. The guard counts wrong passwords by network address and by client id. After
-// too many within a window, the broker refuses that address or client id for a while. The guard outlives reloads.
-// Invariants: only different guesses count, so a device that repeats an old password does not block other clients of
-// its network. Both tables are bounded, and the oldest entry goes first.
+// Protects against brute-force guessing of passwords, by a temporary lockout. The guard counts wrong passwords by
+// network address and by client id. After too many within a window, the broker refuses that address or client id for a
+// while. The guard outlives reloads. Only different guesses count, so a device that repeats an old password does not
+// block other clients of its network. Both tables are bounded, and the oldest entry goes first.
 import type { AuthenticationSettings } from "../../config/Settings.ts"
 import { networkKey } from "../../platform/addresses.ts"
 import { evictOldest } from "../../std/BoundedMap.ts"

@@ -1,7 +1,6 @@
 // Makes a short key under which the result for a client can be cached. The key covers all claims of the client,
-// including the password, and all attributes from the listener.
-// Invariant: the key does not reveal the password, not even by guessing, because it depends on a secret of this
-// process.
+// including the password, and all attributes from the listener. The key does not reveal the password, not even by
+// guessing, because it depends on a secret of this process.
 import { createHmac, randomBytes } from "node:crypto"
 import type { Credentials } from "./Authenticator.ts"
 

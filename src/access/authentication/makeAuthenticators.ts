@@ -1,5 +1,5 @@
-// Makes the authenticators from the settings, in the order of the chain. Invariant: either all are made, or none and
-// every error is reported. Their connections and files are closed with the scope.
+// Makes the authenticators from the settings, in the order of the chain. Either all are made, or none and every error
+// is reported. Their connections and files are closed with the scope.
 import { Effect } from "effect"
 import type { AuthenticatorType, Settings } from "../../config/Settings.ts"
 import { forEachDatabase } from "../../config/sections/databases.ts"

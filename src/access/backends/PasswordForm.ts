@@ -1,7 +1,6 @@
 // The forms in which a database can store passwords: the setting `password_hash`, as in the original emqttd. Work that
-// needs much CPU runs beside the event loop.
-// Invariant: a comparison takes the same time for every wrong password. A stored value that cannot be compared is an
-// error in the table, not a match.
+// needs much CPU runs beside the event loop. A comparison takes the same time for every wrong password. A stored value
+// that cannot be compared is an error in the table, not a match.
 import { Effect } from "effect"
 import { createHash, pbkdf2, timingSafeEqual } from "node:crypto"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"

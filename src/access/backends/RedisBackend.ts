@@ -1,6 +1,6 @@
 // Users and access rules in Redis, found by the three commands of the original emqttd. auth_cmd gives the password (and
-// the salt), super_cmd gives 1 for a superuser, and acl_cmd gives a hash of topics. Invariant: a command is a list of
-// arguments from the settings, and a client's names are only ever part of an argument.
+// the salt), super_cmd gives 1 for a superuser, and acl_cmd gives a hash of topics. A command is a list of arguments
+// from the settings, and a client's names are only ever part of an argument.
 import { Effect } from "effect"
 import type { AuthRedisSettings } from "../../config/Settings.ts"
 import {

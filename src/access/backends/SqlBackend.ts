@@ -1,6 +1,5 @@
 // Users and access rules in an SQL database, found by the three queries of the original emqttd: auth_query, super_query
-// and acl_query.
-// Invariant: a query is made once from the settings, and only its parameters differ between clients.
+// and acl_query. A query is made once from the settings, and only its parameters differ between clients.
 import { Effect, type Scope } from "effect"
 import type { AuthSqlSettings } from "../../config/Settings.ts"
 import {

@@ -1,5 +1,5 @@
-// Splits the template of a Redis command into its arguments, for authentication, access rules and sinks. Pure.
-// Invariant: only a space outside of quotes, JSON and placeholders ends a word. Unclear quotes are an error.
+// Splits the template of a Redis command into its arguments, for authentication, access rules and sinks. Pure. Only a
+// space outside of quotes, JSON and placeholders ends a word. Unclear quotes are an error.
 import { InputError } from "../../std/InputError.ts"
 
 export interface CommandWord {

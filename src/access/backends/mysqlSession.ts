@@ -1,5 +1,5 @@
-// Gives a connection to MySQL or MariaDB the same behaviour on every server, for users, access rules and sinks.
-// Invariant: it sets only variables that need no privilege.
+// Gives a connection to MySQL or MariaDB the same behaviour on every server, for users, access rules and sinks. It sets
+// only variables that need no privilege.
 import { Effect } from "effect"
 import { type MysqlConnection, openMysql } from "./openMysql.ts"
 import type { ReachSettings } from "./transport.ts"

@@ -1,6 +1,5 @@
-// One connection to an LDAP server, for bind and search. Loaded only if a directory is asked.
-// Invariants: wrong credentials are a result, not a failure. After a client was bound, the connection is bound again
-// before it searches.
+// One connection to an LDAP server, for bind and search. Loaded only if a directory is asked. Wrong credentials are a
+// result, not a failure. After a client was bound, the connection is bound again before it searches.
 import { Effect, type Scope } from "effect"
 import { Client, ResultCodeError } from "ldapts"
 import type * as net from "node:net"

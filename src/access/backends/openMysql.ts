@@ -1,5 +1,5 @@
-// One connection to MySQL or MariaDB, for prepared queries. Loaded only if such a database is asked.
-// Invariant: after an error that the server reports, the connection is still usable. All other failures are "away".
+// One connection to MySQL or MariaDB, for prepared queries. Loaded only if such a database is asked. After an error
+// that the server reports, the connection is still usable. All other failures are "away".
 import { Effect, type Scope } from "effect"
 import { type Connection, createConnection, type QueryError } from "mysql2"
 import { isIP } from "node:net"

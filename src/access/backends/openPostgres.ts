@@ -1,5 +1,5 @@
-// One connection to PostgreSQL, for queries. Loaded only if such a database is asked.
-// Invariant: after an error that the server reports, the connection is still usable. All other failures are "away".
+// One connection to PostgreSQL, for queries. Loaded only if such a database is asked. After an error that the server
+// reports, the connection is still usable. All other failures are "away".
 import type { ErrorFields } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect, Exit, Scope } from "effect"

@@ -1,5 +1,5 @@
-// One connection to Redis or Valkey. This file is loaded only if such a server is used.
-// Invariant: after an error that Redis reports, the connection is still usable. All other failures count as "away".
+// One connection to Redis or Valkey. This file is loaded only if such a server is used. After an error that Redis
+// reports, the connection is still usable. All other failures count as "away".
 import { createClient, ErrorReply } from "@redis/client"
 import { Effect, type Scope } from "effect"
 import { messageWithCauses } from "../../std/errors.ts"

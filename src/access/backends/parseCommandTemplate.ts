@@ -1,5 +1,5 @@
-// Turns a Redis command with placeholders (`HGET mqtt_user:%u password`) into a list of arguments.
-// Invariant: a value is part of one argument, even if it contains spaces or line ends.
+// Turns a Redis command with placeholders (`HGET mqtt_user:%u password`) into a list of arguments. A value is part of
+// one argument, even if it contains spaces or line ends.
 import { InputError } from "../../std/InputError.ts"
 import { commandWords } from "./commandWords.ts"
 import { cutTemplate, fill, type Names, type Placeholder, placeholdersIn, type Template } from "./placeholders.ts"

@@ -1,6 +1,6 @@
 // DNs and filters of LDAP with placeholders (`uid=%u,ou=people,dc=example,dc=org`, `(&(uid=%u)(objectClass=person))`).
-// Invariant: a value stays the value of one attribute, whatever it contains (RFC 4514, RFC 4515). All characters but
-// letters, digits, ".", "_", "-", "@" and non-ASCII ones are written as codes.
+// A value stays the value of one attribute, whatever it contains (RFC 4514, RFC 4515). All characters but letters,
+// digits, ".", "_", "-", "@" and non-ASCII ones are written as codes.
 import { fill, type Names, type Template, valueOf } from "./placeholders.ts"
 
 /** Escapes a value for DNs and filters. Both use the same form. */

@@ -1,6 +1,5 @@
-// Turns rows of the original emqttd's table mqtt_acl, and its Redis hashes, into access rules.
-// Invariant: if one row cannot be read, none of the client's rows count, because the unreadable one may be the one that
-// denies.
+// Turns rows of the original emqttd's table mqtt_acl, and its Redis hashes, into access rules. If one row cannot be
+// read, none of the client's rows count, because the unreadable one may be the one that denies.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "../rules/AddressRange.ts"

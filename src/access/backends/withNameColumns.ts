@@ -1,7 +1,7 @@
 // Makes auth_query return the user name and the client id as the table spells them. A database may find "bob" for "BOB"
 // (MySQL's collations, citext). But access rules, bans and sessions compare names exactly, so the broker must use the
-// table's spelling. Many queries select only the password, as the original emqttd's did.
-// Invariant: only a plain query of one table is changed. All others stay as they are.
+// table's spelling. Many queries select only the password, as the original emqttd's did. Only a plain query of one
+// table is changed. All others stay as they are.
 import type { SqlDialect } from "./parseSqlTemplate.ts"
 
 export const userNameColumn = "emqttd_user_name"

@@ -1,5 +1,5 @@
-// A ban, and its record in the store. Plain data.
-// Invariant: every address has only one written form, so it can be banned only once and its ban can be found again.
+// A ban, and its record in the store. Plain data. Every address has only one written form, so it can be banned only
+// once and its ban can be found again.
 import { latestTime } from "../latestTime.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
 

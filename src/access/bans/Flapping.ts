@@ -1,6 +1,6 @@
 // Counts how often client ids have disconnected lately, to find clients that connect and disconnect all the time.
-// Bans.ts asks it at each disconnect.
-// Invariant: the number of client ids is bounded. The client id with the oldest window is forgotten first.
+// Bans.ts asks it at each disconnect. The number of client ids is bounded. The client id with the oldest window is
+// forgotten first.
 import { evictOldest } from "../../std/BoundedMap.ts"
 
 export interface FlappingLimits {

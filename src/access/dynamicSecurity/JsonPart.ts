@@ -1,6 +1,5 @@
 // An object within dynamic-security.json, which knows its location. Keys are found in any case of letters, as by
-// Mosquitto.
-// Invariant: a value of the wrong type is reported with its location, and is never quoted.
+// Mosquitto. A value of the wrong type is reported with its location, and is never quoted.
 
 type Report = (error: string) => void
 

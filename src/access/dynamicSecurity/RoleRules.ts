@@ -1,7 +1,6 @@
 // The source "dynamic_security" of access rules: decides by the roles of a client, as Mosquitto's plugin does. It has
 // separate rules for subscribing and for receiving, so a subscription may be granted while some of its messages are
-// held back.
-// Invariant: a subscription that could bring a message which the client may not receive is marked as `filtered`.
+// held back. A subscription that could bring a message which the client may not receive is marked as `filtered`.
 import { hasWildcard } from "../../mqtt/Topic.ts"
 import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
 import type { Decision, Subject } from "../rules/Rule.ts"

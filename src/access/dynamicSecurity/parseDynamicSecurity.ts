@@ -1,6 +1,6 @@
 // Parses the file of Mosquitto's plugin "dynamic security": clients, groups, roles and the default access. The
-// authenticator, the source of access rules and `emqttd import` use it. Pure.
-// Invariants: roles and their rules stand in the order in which Mosquitto asks them. No error quotes a password hash.
+// authenticator, the source of access rules and `emqttd import` use it. Pure. Roles and their rules stand in the order
+// in which Mosquitto asks them. No error quotes a password hash.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../otp/inSlices.ts"
 import { JsonError, readJson } from "../../platform/json/readJson.ts"

@@ -1,5 +1,5 @@
-// Stops requests to a back end that does not respond. After `failures` failures in a row, nothing is sent for
-// `restMillis`. Then one request is tried, and when it gets a response all others follow. Invariant: the log gets one
+// A circuit breaker: it stops requests to a back end that does not respond. After `failures` failures in a row, nothing
+// is sent for `restMillis`. Then one request is tried, and when it gets a response all others follow. The log gets one
 // line when the requests stop and one when they start again.
 
 export interface BreakerOptions {

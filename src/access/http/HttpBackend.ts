@@ -1,6 +1,6 @@
-// Asks one HTTP service about clients, through a breaker. It limits the number of requests, and the time and size of a
-// response. Invariants: redirects are not followed. The text of a response is never logged. A failed request counts as
-// no response.
+// Asks one HTTP service about clients, through a circuit breaker. It limits the number of requests, and the time and
+// size of a response. Redirects are not followed. The text of a response is never logged. A failed request counts as no
+// response.
 import { Effect, Exit, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
 import type { Counters } from "../../metrics/Counters.ts"

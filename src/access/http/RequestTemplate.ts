@@ -1,7 +1,7 @@
 // The request to an HTTP service: URL, method, parameters and headers. It has placeholders for attributes of a client,
-// such as %u, %c, %P, %a, %t and %A, as in the original emqttd.
-// Invariant: a value stays a value, even if it contains special characters. It cannot break out of its field in a URL,
-// form, JSON text or header. It cannot lead to another host or path. A `%` in a value is not a placeholder.
+// such as %u, %c, %P, %a, %t and %A, as in the original emqttd. A value stays a value, even if it contains special
+// characters. It cannot break out of its field in a URL, form, JSON text or header. It cannot lead to another host or
+// path. A `%` in a value is not a placeholder.
 import { HttpClientRequest } from "effect/http"
 import { InputError } from "../../std/InputError.ts"
 import { joinTemplate, type SplitTemplate, splitTemplate } from "../../std/template.ts"

@@ -1,6 +1,6 @@
 // Reads the response of an HTTP service. The modern form is JSON: {"result": "allow" | "deny" | "ignore", …}. The form
-// of the original emqttd is the status alone, with the body "ignore" for an unknown client.
-// Invariant: a response that is not understood is a failure, never an allow.
+// of the original emqttd is the status alone, with the body "ignore" for an unknown client. A response that is not
+// understood is a failure, never an allow.
 import { Predicate } from "effect"
 import { deepestJson, JsonError } from "../../platform/json/readJson.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"

@@ -1,6 +1,6 @@
 // Makes the service and the request headers from `[auth_http]`, for the authenticator "http" and the source of access
-// rules "http". Each of the two gets its own back end, so a slow one does not delay the other.
-// Invariant: the value of a header reaches no log line and no error.
+// rules "http". Each of the two gets its own back end, so a slow one does not delay the other. The value of a header
+// reaches no log line and no error.
 import { Effect, Redacted } from "effect"
 import type { AuthHttpSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"

@@ -1,6 +1,6 @@
-// A key for the HTTP API, and its record in the store. The record is JSON, so `emqttd store export` shows it.
-// Invariant: the record never contains the secret itself. A secret that the broker makes has 256 random bits, so a
-// plain hash protects it.
+// A key for the HTTP API, and its record in the store. The record is JSON, so `emqttd store export` shows it. The
+// record never contains the secret itself. A secret that the broker makes has 256 random bits, so a plain hash protects
+// it.
 import { Result, Schema } from "effect"
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto"
 import { latestTime } from "../latestTime.ts"

@@ -1,7 +1,6 @@
 // An IP address, or a range of them in CIDR notation. `effect/net` takes ten times as long for a comparison, and
-// refuses forms that users have written, such as `fe80::1%eth0`.
-// Invariant: an IPv4 address equals its IPv6-mapped form (`::ffff:10.0.0.1`). A socket for both families reports that
-// form.
+// refuses forms that users have written, such as `fe80::1%eth0`. An IPv4 address equals its IPv6-mapped form
+// (`::ffff:10.0.0.1`). A socket for both families reports that form.
 import { isIPv6 } from "node:net"
 
 export class AddressRange {

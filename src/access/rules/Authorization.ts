@@ -1,6 +1,5 @@
 // All sources of access rules in their order, and the decision if none has a matching rule. A reload makes a new object
-// that replaces this one.
-// Invariant: the first source with a matching rule decides. Superusers are always allowed.
+// that replaces this one. The first source with a matching rule decides. Superusers are always allowed.
 import type { AuthorizationSettings } from "../../config/Settings.ts"
 import { type RoleRules, RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { AskedRules, type AskedSource } from "./AskedRules.ts"

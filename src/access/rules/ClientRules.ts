@@ -1,5 +1,5 @@
-// The access rules of one file for one client: the few tables of a RuleSet that can concern it.
-// Invariant: the first matching rule in the file's order decides. A decision allocates nothing that stays.
+// The access rules of one file for one client: the few tables of a RuleSet that can concern it. The first matching rule
+// in the file's order decides. A decision allocates nothing that stays.
 import type { ClientMatcher } from "./ClientMatcher.ts"
 import { type Entry, publishBit, subscribeBit } from "./Entry.ts"
 import type { Decision } from "./Rule.ts"

@@ -1,6 +1,5 @@
 // One topic of one access rule, in the form that is looked up. RuleSet makes entries, TopicList and TopicIndex find
-// them.
-// Invariant: of two matching entries, the one with the lower order decides.
+// them. Of two matching entries, the one with the lower order decides.
 import { anyQoS, type Decision, type Rule, type TopicSpec, type Who } from "./Rule.ts"
 
 export interface Entry {

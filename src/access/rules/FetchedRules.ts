@@ -1,8 +1,7 @@
 // The access rules of one client in a database. They are fetched when the client first needs one, and kept while it is
 // connected. They are also fetched after a reload and after `acl_refresh`, if that is set. All clients share one
-// FetchedSource, and each connection has its own FetchedRules.
-// Invariants: no decision is made before the rules arrive. If a fetch fails, the former rules stay. If there are none,
-// `acl_on_failure` decides. A client has one fetch at a time.
+// FetchedSource, and each connection has its own FetchedRules. No decision is made before the rules arrive. If a fetch
+// fails, the former rules stay. If there are none, `acl_on_failure` decides. A client has one fetch at a time.
 import { Effect, Semaphore } from "effect"
 import type { ClientRules } from "./ClientRules.ts"
 import { awaited } from "./AskedRules.ts"
@@ -10,7 +9,7 @@ import type { SourceParts } from "./HttpRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
 
-/** The pause after a fetch that failed, in ms. It is longer for clients that still have former rules. */
+/** The back-off after a fetch that failed, in ms. It is longer for clients that still have former rules. */
 const askedAgainMillis = 1_000
 const renewedAgainMillis = 10_000
 

@@ -1,7 +1,6 @@
 // The source "http" of access rules: asks the service of `[auth_http]` about each action, topic, QoS and RETAIN, with
-// acl_req as in the original emqttd. All clients share one.
-// Invariants: if the service does not respond, `auth_http.acl_on_failure` decides, and this decision is not kept. A
-// client has only a few requests at a time.
+// acl_req as in the original emqttd. All clients share one. If the service does not respond, `auth_http.acl_on_failure`
+// decides, and this decision is not kept. A client has only a few requests at a time.
 import { Effect } from "effect"
 import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"

@@ -1,6 +1,6 @@
 // Checks many topic filters of one client in several turns, so that other clients are served in between. Used for the
-// subscriptions of a session and for the filters of one SUBSCRIBE.
-// Invariant: all filters of one check go through the same access rules.
+// subscriptions of a session and for the filters of one SUBSCRIBE. All filters of one check go through the same access
+// rules.
 import type { Authorization } from "./Authorization.ts"
 
 /** Most filters take microseconds. A filter with wildcards takes up to 2 ms if there are 10,000 deny rules. */

@@ -1,5 +1,5 @@
 // An access rule as plain data, the same for all file formats. The parsers make rules, ClientRules.ts evaluates them.
-// Invariant: every rule has the file and the line that it comes from, so a decision can be traced to it.
+// Every rule has the file and the line that it comes from, so a decision can be traced to it.
 import type { AddressRange } from "./AddressRange.ts"
 import type { NamePattern } from "./NamePattern.ts"
 

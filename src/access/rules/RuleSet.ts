@@ -1,8 +1,7 @@
 // The access rules of one file, ready for evaluation. Rules about one user, client id, address range, listener or
 // certificate are in a table for this kind of name. All other rules are in a common table. So a new client costs a few
-// look-ups for any number of rules. An Authorization owns the set, and only RuleDatabase changes it. Invariant: a name
-// replaces %u or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins
-// with "$".
+// look-ups for any number of rules. An Authorization owns the set, and only RuleDatabase changes it. A name replaces %u
+// or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins with "$".
 import { atOnce, type Steps } from "../../otp/inSlices.ts"
 import { ClientMatcher } from "./ClientMatcher.ts"
 import { ClientRules } from "./ClientRules.ts"

@@ -1,7 +1,7 @@
-// Finds access rules by topic among thousands: a tree of the levels of their filters, shared by all clients. A level
-// with %u or %c is compared with the names of the client in question.
-// Invariants: with the same entries, it finds the same rule as TopicList (test/property/accessRules.test.ts). It skips
-// branches that cannot have an earlier rule than the best match so far.
+// Finds access rules by topic among thousands: a trie of the levels of their filters, shared by all clients. A level
+// with %u or %c is compared with the names of the client in question. With the same entries, it finds the same rule as
+// TopicList (test/property/accessRules.test.ts). It skips branches that cannot have an earlier rule than the best match
+// so far.
 import { getOrInsert } from "../../std/collections.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
 import { type Entry, isConditional } from "./Entry.ts"
@@ -274,7 +274,7 @@ const below = (levels: Map<string, Level>, text: string): Level => getOrInsert(l
 /** The number of topics whose result is remembered for all clients, besides what each connection remembers. */
 const rememberedTopics = 2_048
 
-/** A cache of two halves. When the younger half is full, the older half is dropped. */
+/** A generational cache. When the younger generation is full, the older one is dropped. */
 class TopicCache {
   private young = new Map<string, Entry | undefined>()
   private old = this.young

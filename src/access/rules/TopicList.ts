@@ -1,5 +1,5 @@
-// Finds access rules by topic in a short list, by checking each rule in turn.
-// Invariant: with the same entries, it finds the same rule as TopicIndex.
+// Finds access rules by topic in a short list, by checking each rule in turn. With the same entries, it finds the same
+// rule as TopicIndex.
 import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
 import { type Entry, isConditional } from "./Entry.ts"

@@ -1,6 +1,5 @@
 // Reads the sources of `[authorization]` and returns the access rules, or all errors of all sources. Used at the start,
-// at a reload and by the command line.
-// Invariant: if one rule has an error, none of them comes into force.
+// at a reload and by the command line. If one rule has an error, none of them comes into force.
 import { Data, Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
 import { isDatabaseType } from "../../config/sections/databases.ts"

@@ -1,5 +1,5 @@
-// Makes the source of access rules of a database from its table of settings.
-// Invariant: if one row has an error, none of the client's rows count.
+// Makes the source of access rules of a database from its table of settings. If one row has an error, none of the
+// client's rows count.
 import { Effect, type FileSystem, type Scope } from "effect"
 import type { DatabaseSettings, DatabaseType } from "../../config/Settings.ts"
 import { InputError } from "../../std/InputError.ts"

@@ -7,7 +7,7 @@
 //
 // A filter may have %u and %c (older: $u and $c) as whole levels. The words of EMQX 4 and 5 work too: username,
 // clientid, {re, "…"}, ipaddrs, the action all, {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
-// Invariant: the parser reports every error with its line, and returns no invalid rule.
+// The parser reports every error with its line, and returns no invalid rule.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"

@@ -1,7 +1,6 @@
 // Parses the broker's own form of access rules: TOML with a list of tables `[[rules]]`. All conditions of a table have
-// to hold. If a condition is a list, one of its values has to match.
-// Invariant: every error is found, with its line. An unknown key is an error, because a misspelled condition would
-// otherwise be ignored.
+// to hold. If a condition is a list, one of its values has to match. Every error is found, with its line. An unknown
+// key is an error, because a misspelled condition would otherwise be ignored.
 import { Predicate, Result } from "effect"
 import { parseToml } from "../../config/parseToml.ts"
 import { nearest } from "../../config/suggest.ts"

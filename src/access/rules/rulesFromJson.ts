@@ -1,6 +1,6 @@
 // Access rules for one client that come with a response: a claim of a JWT, or the "acl" of an HTTP response. There are
-// two forms: lists of topics by action, and a list of rules in the broker's own form or in EMQX's words.
-// Invariant: if one part cannot be read, the result is an error, never fewer rules.
+// two forms: lists of topics by action, and a list of rules in the broker's own form or in EMQX's words. If one part
+// cannot be read, the result is an error, never fewer rules.
 import { Predicate } from "effect"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { InputError } from "../../std/InputError.ts"

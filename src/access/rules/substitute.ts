@@ -1,6 +1,6 @@
-// Replaces %u and %c in an access rule's topic with the names of a client.
-// Invariant: a name becomes one level without a wildcard, and never grants access to a topic that begins with "$". If
-// that is impossible, the rule has no such topic for the client.
+// Replaces %u and %c in an access rule's topic with the names of a client. A name becomes one level without a wildcard,
+// and never grants access to a topic that begins with "$". If that is impossible, the rule has no such topic for the
+// client.
 import type { Subject, TopicSpec } from "./Rule.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 

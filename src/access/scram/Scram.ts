@@ -1,6 +1,6 @@
 // SCRAM as the node offers it: its mechanisms, the keys of users, and keys for unknown users. All connections share
-// one, and a reload changes its settings.
-// Invariant: a user who is changed or removed during an exchange cannot complete that exchange.
+// one, and a reload changes its settings. A user who is changed or removed during an exchange cannot complete that
+// exchange.
 import type { Settings } from "../../config/Settings.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import type { User } from "../users/User.ts"

@@ -1,7 +1,6 @@
 // The server's side of one SCRAM exchange (RFC 5802, RFC 7677): two messages in, two out. A plain state machine that a
-// connection uses once.
-// Invariants: only a proof over the nonces of this exchange lets a client in. Until then the client cannot tell whether
-// the user exists.
+// connection uses once. Only a proof over the nonces of this exchange lets a client in. Until then the client cannot
+// tell whether the user exists.
 import { isUtf8 } from "node:buffer"
 import { timingSafeEqual } from "node:crypto"
 import { InputError } from "../../std/InputError.ts"

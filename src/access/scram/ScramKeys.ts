@@ -1,6 +1,5 @@
 // The keys that a server stores for a password with SCRAM (RFC 5802 section 3). They are enough to check a proof, but
-// not to make one. Invariant: the many iterations run beside the event loop. Only a few hashes are computed on the
-// event loop.
+// not to make one. The many iterations run beside the event loop. Only a few hashes are computed on the event loop.
 import { Effect } from "effect"
 import { createHash, createHmac, pbkdf2, randomBytes } from "node:crypto"
 import type { ScramMechanism } from "../../config/sections/scramMechanisms.ts"

@@ -1,5 +1,5 @@
-// An uploaded file with certificates, keys or revocation lists, and its form in the store. Pure.
-// Invariant: the name ends with a digest of the content, so a name means the same content on every node and for ever.
+// An uploaded file with certificates, keys or revocation lists, and its form in the store. Pure. The name ends with a
+// digest of the content, so a name means the same content on every node and for ever.
 import { Result } from "effect"
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
 import { isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"

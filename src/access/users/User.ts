@@ -1,6 +1,5 @@
 // A user that the node keeps itself, and its record in the store. The record is JSON, so `emqttd store export` shows
-// it.
-// Invariant: the record never contains the password itself.
+// it. The record never contains the password itself.
 import { Result, Schema } from "effect"
 import { formatPasswordHash, parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
 import { type ScramKeys, type ScramMechanism, scramMechanisms } from "../scram/ScramKeys.ts"

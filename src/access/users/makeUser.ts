@@ -1,5 +1,5 @@
-// Makes a user from a password: the hash, and the keys for each SCRAM mechanism that is offered.
-// Invariant: the CPU time is spent beside the event loop, and the password is neither stored nor passed on.
+// Makes a user from a password: the hash, and the keys for each SCRAM mechanism that is offered. The CPU time is spent
+// beside the event loop, and the password is neither stored nor passed on.
 import { Effect } from "effect"
 import { isDotName } from "../../platform/isDotName.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"

@@ -1,5 +1,5 @@
-// Reads a regular expression in the syntax of PCRE into a tree. The expression is a row of bytes, as in EMQX. Pure.
-// Invariant: a form has the meaning that it has in PCRE, or it is refused with a RegexRefused.
+// Reads a regular expression in the syntax of PCRE into a tree. The expression is a row of bytes, as in EMQX. Pure. A
+// form has the meaning that it has in PCRE, or it is refused with a RegexRefused.
 import {
   addTo,
   allButNewline,

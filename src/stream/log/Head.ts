@@ -3,6 +3,7 @@
 // Invariant: nobody keeps a selection beyond the present turn, because a later head may get the same buffer.
 import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
+import { invariant } from "../../std/invariant.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { Items, mostItems, type Selection, writeItem } from "./items.ts"
 import type { TopicChoice } from "./TopicChoice.ts"
@@ -54,6 +55,7 @@ export class Head {
   }
 
   append(message: Message, time: number): void {
+    invariant(this.starts.length < mostItems, "a full head is sealed before its next message")
     const start = this.to.length
     writeItem(this.to, this.end - this.first, time, message)
     this.note(start, this.to.length - start, message.topic, time)

@@ -1,6 +1,6 @@
 // Finds the messages of a topic filter in a segment. It reads only the blocks in which their topics can be, a few at a
-// time, and keeps the results for the next pages. All streams of a node share one reader.
-// Invariant: the cache never has much more than `cacheBytes`, however large the streams are.
+// time, and keeps the results for the next pages. All streams of a node share one reader. The cache never has much more
+// than `cacheBytes`, however large the streams are.
 import { Effect } from "effect"
 import { firstWhere } from "../../std/SortedMap.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
@@ -27,7 +27,7 @@ export interface BlockRange {
   readonly count: number
 }
 
-/** A least recently used cache, bounded by the sizes that its user gives. */
+/** An LRU cache, bounded by the sizes that its user gives. */
 class Cache<Value> {
   private readonly entries = new Map<string, { readonly value: Value; readonly bytes: number }>()
   private readonly mostBytes: number

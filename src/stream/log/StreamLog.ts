@@ -1,6 +1,6 @@
-// The messages of one stream that one node has received: segments in the store, and the head. New messages join the
-// journal's batch as a run. When the head becomes a segment, the same batch deletes its runs. Plain code on the packet
-// path, owned by a Stream.
+// A segmented append-only log with the messages of one stream that one node has received: segments in the store, and
+// the head. New messages join the journal's batch as a run. When the head becomes a segment, the same batch deletes its
+// runs. Plain code on the packet path, owned by a Stream.
 // Invariants: readers see only committed messages. An offset is never used twice, not even after a backup was restored,
 // because each start continues at the present time in microseconds.
 // Timestamps ascend within a segment, and a step of the system clock begins a new one.

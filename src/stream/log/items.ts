@@ -3,7 +3,7 @@
 //   size (4)  index in its segment (2)  time in ms (6)  QoS and RETAIN (1)  topic  publisher  properties  payload
 //
 // Texts and properties have their length before them, as a varint. The properties are those of MQTT 5.
-// Invariant: every later version can read these bytes.
+// Every later version can read these bytes.
 import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"

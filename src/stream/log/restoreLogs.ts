@@ -1,5 +1,5 @@
-// Reads the logs of all streams back at the start. It reads no block.
-// Invariant: a missing run or segment becomes a gap in its log, and a missing record of a log costs no message.
+// Reads the logs of all streams back at the start. It reads no block. A missing run or segment becomes a gap in its
+// log, and a missing record of a log costs no message.
 import { Effect } from "effect"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { getOrInsert } from "../../std/collections.ts"

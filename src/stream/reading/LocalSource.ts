@@ -1,5 +1,5 @@
-// Responds to the questions of readers about the logs of this node. The readers may be on any node.
-// Invariant: one response reads about one segment's worth of blocks, and lets other work run between its steps.
+// Responds to the questions of readers about the logs of this node. The readers may be on any node. One response reads
+// about one segment's worth of blocks, and lets other work run between its steps.
 import { Effect } from "effect"
 import { sumOf } from "../../std/collections.ts"
 import { firstIndex, firstWhere } from "../../std/SortedMap.ts"

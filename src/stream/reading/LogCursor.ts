@@ -1,5 +1,5 @@
 // Reads one log for a StreamCursor, a page at a time. At the end of the log it waits for the next matching message.
-// Invariant: `notePosition` notes the offset of the first message that the reader has not taken.
+// `notePosition` notes the offset of the first message that the reader has not taken.
 import type { Owner } from "../../ledger/Owner.ts"
 import { Items } from "../log/items.ts"
 import type { LossCause, LossReason, Question, Questions, Responses, Subject } from "./LogSource.ts"

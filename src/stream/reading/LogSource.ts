@@ -1,6 +1,6 @@
 // The questions that a reader asks a node about its logs of a stream. LocalSource responds to them for this node, and
-// cluster/streams/ carries them to the others.
-// Invariant: each response needs a bounded amount of work. It says where the next question has to go on.
+// cluster/streams/ carries them to the others. Each response needs a bounded amount of work. It says where the next
+// question has to go on.
 import type { Effect } from "effect"
 
 export interface Subject {

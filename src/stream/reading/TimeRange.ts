@@ -1,6 +1,5 @@
-// Decides which messages of one log are in a reader's range of time. Pure.
-// Invariant: a message is in the range if its timestamp is. If the timestamp comes from a wrong clock, the message is
-// also in the range that has its corrected time.
+// Decides which messages of one log are in a reader's range of time. Pure. A message is in the range if its timestamp
+// is. If the timestamp comes from a wrong clock, the message is also in the range that has its corrected time.
 import { clockStepMillis, type Span, type StreamLog } from "../log/StreamLog.ts"
 import { forever } from "../streamFilter.ts"
 

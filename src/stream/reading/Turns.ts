@@ -1,7 +1,8 @@
-// Limits how much work runs at the same time for each key. The others wait in their order.
+// A FIFO semaphore for each key.
 // Invariant: a key takes no memory while it has no work, and the end of a work wakes only its successor.
 import { Effect } from "effect"
 import { getOrInsert } from "../../std/collections.ts"
+import { invariant } from "../../std/invariant.ts"
 
 interface Line {
   running: number
@@ -23,6 +24,7 @@ export class Turns {
       let goOn = (): void => {}
       const begin = (): void => {
         hasTurn = true
+        invariant(line.running < this.most, "a work begins only when a turn is free")
         line.running++
         goOn()
       }

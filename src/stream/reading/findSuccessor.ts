@@ -1,5 +1,5 @@
-// Finds where a reader goes on in the stream that has taken its topics over.
-// Invariant: it skips only messages that are older than the last one of the former stream from the same node.
+// Finds where a reader goes on in the stream that has taken its topics over. It skips only messages that are older than
+// the last one of the former stream from the same node.
 import { Effect } from "effect"
 import { type Search, searchNode } from "./findLast.ts"
 import { Position } from "./Position.ts"

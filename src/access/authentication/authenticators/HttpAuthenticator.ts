@@ -1,7 +1,6 @@
 // Asks an HTTP service whether a client may connect and whether it is a superuser, with the requests auth_req and
-// super_req of the original emqttd.
-// Invariants: the client is refused if the request cannot carry one of its values unchanged. The password goes to the
-// service and nowhere else.
+// super_req of the original emqttd. The client is refused if the request cannot carry one of its values unchanged. The
+// password goes to the service and nowhere else.
 import { Effect } from "effect"
 import { isUtf8 } from "node:buffer"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"

@@ -1,8 +1,7 @@
 // The authenticator "ldap": a password is right if the directory accepts a bind with it. The entry's name is made from
-// a template or found by a search.
-// Invariants: an empty password is never right, whatever the directory says. A client's name is escaped, so it is a
-// value in a DN or filter, never a part of its syntax. If a search finds two entries, the client is refused. The broker
-// uses the directory's spelling of the user name.
+// a template or found by a search. An empty password is never right, whatever the directory says. A client's name is
+// escaped, so it is a value in a DN or filter, never a part of its syntax. If a search finds two entries, the client is
+// refused. The broker uses the directory's spelling of the user name.
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { AuthLdapSettings } from "../../../config/Settings.ts"

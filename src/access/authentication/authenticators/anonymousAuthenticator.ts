@@ -1,6 +1,6 @@
-// The authenticator "anonymous" lets clients in without a password if `access.anonymous` allows their address.
-// Invariant: if the chain has other authenticators, this one allows only clients without a user name. The other
-// authenticators check the clients that give a name.
+// The authenticator "anonymous" lets clients in without a password if `access.anonymous` allows their address. If the
+// chain has other authenticators, this one allows only clients without a user name. The other authenticators check the
+// clients that give a name.
 import type { AnonymousAccess } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { isLoopback } from "../../../platform/addresses.ts"

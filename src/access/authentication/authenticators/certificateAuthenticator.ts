@@ -1,6 +1,6 @@
 // The authenticator "certificate" allows a client if the listener has verified its certificate. The client gets the
-// name in the certificate as its user name. Invariant: it allows no client without a verified certificate, and gives no
-// other user name.
+// name in the certificate as its user name. It allows no client without a verified certificate, and gives no other user
+// name.
 import { Effect } from "effect"
 import { InputError } from "../../../std/InputError.ts"
 import { NamePattern } from "../../rules/NamePattern.ts"

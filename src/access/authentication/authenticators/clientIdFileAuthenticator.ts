@@ -1,6 +1,6 @@
 // The authenticator "client_id_file" allows the client ids that a file lists, as the original emqttd did. Each client
-// id may connect only from its own addresses. Invariant: it allows no other client id and no other address. It checks
-// no user name, so the client's user name does not count.
+// id may connect only from its own addresses. It allows no other client id and no other address. It checks no user
+// name, so the client's user name does not count.
 import { Effect } from "effect"
 import type { AuthClientIdFileSettings } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"

@@ -1,6 +1,5 @@
 // Parses the original emqttd's clients.config. Each line has a client id that may connect, and optionally its address
-// or network: `sensor1`, `sensor2 10.0.0.0/8`.
-// Invariant: a client id with addresses is let in from these addresses only.
+// or network: `sensor1`, `sensor2 10.0.0.0/8`. A client id with addresses is let in from these addresses only.
 import { getOrInsert } from "../../../std/collections.ts"
 import { AddressRange } from "../../rules/AddressRange.ts"
 import { type FileError, type LineParser } from "./passwordFileParser.ts"

@@ -1,6 +1,6 @@
 // The authenticators "postgres", "mysql" and "redis": the database finds the user, and this code compares the password.
-// Invariants: checking an unknown user takes as long as checking a wrong password. The next authenticator then decides
-// about that user. An empty password is never right. The superuser query runs only after the right password.
+// Checking an unknown user takes as long as checking a wrong password. The next authenticator then decides about that
+// user. An empty password is never right. The superuser query runs only after the right password.
 import { Effect } from "effect"
 import type { DatabaseType } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"

@@ -1,5 +1,5 @@
-// The authenticator "dynamic_security": the clients in the file of Mosquitto's plugin of that name.
-// Invariant: only a client with the right password learns that its user is disabled or bound to another client id.
+// The authenticator "dynamic_security": the clients in the file of Mosquitto's plugin of that name. Only a client with
+// the right password learns that its user is disabled or bound to another client id.
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { inTimeSlices } from "../../../otp/inSlices.ts"

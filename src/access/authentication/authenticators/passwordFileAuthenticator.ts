@@ -1,6 +1,5 @@
-// The authenticator "password_file": users and password hashes of a file.
-// Invariants: checking an unknown user takes as long as checking a wrong password. The client gets the same response to
-// both.
+// The authenticator "password_file": users and password hashes of a file. Checking an unknown user takes as long as
+// checking a wrong password. The client gets the same response to both.
 import { Effect } from "effect"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { getOrInsert } from "../../../std/collections.ts"

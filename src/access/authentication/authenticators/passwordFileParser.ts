@@ -1,6 +1,6 @@
 // Parses a file of users and password hashes, one a line: `user:hash`, as mosquitto_passwd and `emqttd passwd` write
-// it. `:superuser` may follow.
-// Invariants: an error names its line and never quotes what follows the name. An invalid file is not used.
+// it. `:superuser` may follow. An error names its line and never quotes what follows the name. An invalid file is not
+// used.
 import { parsePasswordHash, type PasswordHash } from "../passwords/PasswordHash.ts"
 
 export interface PasswordEntry {

@@ -1,6 +1,5 @@
-// The authenticator "users": the users in the node's own store.
-// Invariants: checking an unknown user takes as long as checking a wrong password. The client gets the same response to
-// both.
+// The authenticator "users": the users in the node's own store. Checking an unknown user takes as long as checking a
+// wrong password. The client gets the same response to both.
 import type { AuthUsersSettings } from "../../../config/Settings.ts"
 import type { UserDatabase } from "../../users/UserDatabase.ts"
 import { iterations } from "../../users/makeUser.ts"

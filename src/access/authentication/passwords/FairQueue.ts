@@ -1,7 +1,8 @@
-// A queue of passwords to check, by the address that they came from.
-// Invariant: addresses take turns, so one that sends many passwords delays only its own clients. If the queue is full,
-// the address with the most waiting items makes room for others.
+// A round-robin queue of passwords to check, by the address that they came from. Addresses take turns, so one that
+// sends many passwords delays only its own clients. If the queue is full, the address with the most waiting items makes
+// room for others.
 import { getOrInsert } from "../../../std/collections.ts"
+import { invariant } from "../../../std/invariant.ts"
 
 export class FairQueue<A> {
   /** The first address has the next turn. */
@@ -24,6 +25,7 @@ export class FairQueue<A> {
   /** Takes the next item. Addresses take turns. */
   take(): A | undefined {
     for (const [address, items] of this.byAddress) {
+      invariant(items.length > 0, "only an address with items has a turn")
       const item = items.shift()
       this.byAddress.delete(address)
       if (items.length > 0) this.byAddress.set(address, items)

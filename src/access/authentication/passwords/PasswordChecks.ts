@@ -6,6 +6,7 @@ import type { AuthenticationSettings } from "../../../config/Settings.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { networkKey } from "../../../platform/addresses.ts"
+import { invariant } from "../../../std/invariant.ts"
 import type { AuthenticatorFailure, AuthResult, Deny } from "../Authenticator.ts"
 import { FairQueue } from "./FairQueue.ts"
 import type { PasswordHash } from "./PasswordHash.ts"
@@ -128,6 +129,7 @@ export class PasswordChecks {
   }
 
   private done(): void {
+    invariant(this.running > 0, "a password check frees its slot once")
     this.running--
     this.beginNext()
   }

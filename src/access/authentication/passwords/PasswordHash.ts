@@ -1,6 +1,5 @@
-// Password hashes: parses them, writes them and makes new ones. `verifyPassword` compares.
-// Invariants: the cost of a hash is bounded, so a file cannot block the broker. Text that is not a hash never counts as
-// a password in plain text.
+// Password hashes: parses them, writes them and makes new ones. `verifyPassword` compares. The cost of a hash is
+// bounded, so a file cannot block the broker. Text that is not a hash never counts as a password in plain text.
 import { randomBytes } from "node:crypto"
 
 export type PasswordHash =

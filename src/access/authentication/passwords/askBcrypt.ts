@@ -1,6 +1,6 @@
 // Checks bcrypt hashes in a thread of its own, because bcrypt is computed in JavaScript and would block the event loop.
-// The thread starts with the first question, and the process does not wait for it to end.
-// Invariant: every question gets a response, even if the thread dies.
+// The thread starts with the first question, and the process does not wait for it to end. Every question gets a
+// response, even if the thread dies.
 import { Effect } from "effect"
 import type { Worker } from "node:worker_threads"
 import { threads } from "../../../platform/threads.ts"

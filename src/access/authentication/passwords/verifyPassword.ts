@@ -1,6 +1,5 @@
 // Derives and compares password hashes beside the event loop: bcrypt in a thread of the broker, all others in threads
-// of the runtime. Only cheap hashes are computed at once.
-// Invariant: hashes are compared in constant time.
+// of the runtime. Only cheap hashes are computed at once. Hashes are compared in constant time.
 import * as crypto from "node:crypto"
 import { Effect } from "effect"
 import { type AuthenticatorFailure, authenticatorFailure } from "../Authenticator.ts"

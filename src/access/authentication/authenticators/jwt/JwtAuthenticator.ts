@@ -1,6 +1,6 @@
 // Lets in clients with a token (JWT) that one of the configured keys has signed. The token is in the password or in the
-// user name. Its claims give the names, the superuser flag, access rules and the end of the connection.
-// Invariant: nothing in a token counts before its signature and its times are verified.
+// user name. Its claims give the names, the superuser flag, access rules and the end of the connection. Nothing in a
+// token counts before its signature and its times are verified.
 import { Clock, Effect } from "effect"
 import { decodeProtectedHeader, errors, jwtVerify, type JWTVerifyOptions, type ProtectedHeaderParameters } from "jose"
 import { type AuthJwtSettings, keyAlgorithms, secretAlgorithms } from "../../../../config/sections/authJwt.ts"

@@ -1,7 +1,6 @@
 // The public keys that verify tokens, chosen by the token's header. Keys of a file are fixed. RemoteKeySet.ts has the
-// keys of a URL.
-// Invariant: only public keys of the types RSA, EC and OKP are used. There are no shared secrets here, so a public key
-// cannot be used as one.
+// keys of a URL. Only public keys of the types RSA, EC and OKP are used. There are no shared secrets here, so a public
+// key cannot be used as one.
 import { createPublicKey } from "node:crypto"
 import { Data, Effect, Predicate } from "effect"
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWK, type JWSHeaderParameters } from "jose"

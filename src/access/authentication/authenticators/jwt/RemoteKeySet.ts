@@ -1,7 +1,7 @@
 // The public keys of a URL, kept for a while. Each JWT authenticator has its own. A known key is used at once, even
-// while the set is fetched again. An unknown key causes a new fetch, at most once in `cooldownMillis`, however often
-// clients ask.
-// Invariants: there is one request at a time, and keys older than `maxAgeMillis` verify nothing.
+// while the set is fetched again (stale-while-revalidate). An unknown key causes a new fetch, at most once in
+// `cooldownMillis`, however often clients ask. There is one request at a time, and keys older than `maxAgeMillis`
+// verify nothing.
 import { Deferred, Effect } from "effect"
 import type { JWSHeaderParameters } from "jose"
 import { monotonicMillis } from "../../../../otp/monotonicMillis.ts"

@@ -1,5 +1,4 @@
-// Finds a claim in a token.
-// Invariant: only properties of the token itself count, not those that every object inherits.
+// Finds a claim in a token. Only properties of the token itself count, not those that every object inherits.
 import { Predicate } from "effect"
 
 export type Claims = { readonly [name: string]: unknown }

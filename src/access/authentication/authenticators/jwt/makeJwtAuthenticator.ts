@@ -1,5 +1,5 @@
-// Makes the authenticator "jwt" from `[auth_jwt]`: reads the secret and the keys, and reports all their errors.
-// Invariant: there is always a secret or a key. A secret is accepted only if it is long enough to resist guessing.
+// Makes the authenticator "jwt" from `[auth_jwt]`: reads the secret and the keys, and reports all their errors. There
+// is always a secret or a key. A secret is accepted only if it is long enough to resist guessing.
 import { Effect, Redacted } from "effect"
 import { HttpClientRequest } from "effect/http"
 import type { AuthJwtSettings } from "../../../../config/Settings.ts"
