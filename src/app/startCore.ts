@@ -1,7 +1,7 @@
 // Makes the core of the broker, the parts that move messages: router, retained messages and sessions. Starts their
 // actors in the supervision tree. No client and no other node is connected yet.
 import { Effect, type Scope } from "effect"
-import { superuserCheck } from "../access/authentication/superuserCheck.ts"
+import { superuserCheck } from "../access/authentication/Authentication.ts"
 import { tickMillis } from "../config/crowding.ts"
 import { type ConnectionServices, publishLimitsOf } from "../connection/ConnectionServices.ts"
 import { OwnerRates } from "../connection/publish/PublishRate.ts"

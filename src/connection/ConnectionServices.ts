@@ -64,7 +64,7 @@ export const outletFor = (
 
 /**
  * A connection calls these hooks before it accepts a client or grants subscriptions. The plugins of this node implement
- * them (plugin/useForClients.ts).
+ * them (plugin/Plugins.ts).
  */
 export interface ClientHooks {
   /** Calls `done` exactly once, now or later. Null: no plugin has this hook. */

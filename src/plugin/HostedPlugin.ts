@@ -1,13 +1,39 @@
 // One plugin as the hooks of the broker see it. It counts the results and applies the configured policy if a result is
 // missing. The failures of one hook never switch another hook off. The log says when a hook goes off and on.
-import type { Effect } from "effect"
+import { Effect } from "effect"
 import type { PluginPolicy, PluginsSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Origin } from "../mqtt/Message.ts"
-import { type Hook, type Outcome, pass, type PluginInfo, type Question } from "./calls.ts"
-import { HookFailures, senderOf } from "./HookFailures.ts"
-import type { PluginHost } from "./PluginHost.ts"
+import { networkKey } from "../platform/addresses.ts"
+import { backoffMillis } from "../std/backoff.ts"
+import { type Deed, type Hook, type Outcome, pass, type PluginInfo, type Question } from "./calls.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
+
+/**
+ * Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (InProcessHost.ts). A host ends with the
+ * scope that it was opened in. Its pending calls then fail.
+ */
+export interface PluginHost {
+  readonly info: PluginInfo
+  /** True if many calls at once cost much less than each of them alone. */
+  readonly takesBatches: boolean
+  /** Calls `done` exactly once, either immediately or later. `origin` is the publisher or the client. */
+  ask(question: Question, done: (outcome: Outcome) => void, origin: Origin): void
+  /** The calls of this hook that have not begun fail. */
+  cancel(hook: Hook): void
+  /** Waits until every call has its result. */
+  readonly drained: Effect.Effect<void>
+}
+
+export interface HostEvents {
+  readonly deed: (deed: Deed) => void
+  /** The plugin has ended, and no call is known to be the cause. The host starts it again. */
+  readonly crashed: (reason: string) => void
+  /** The plugin has ended and cannot be started again. The host goes on trying. */
+  readonly gone: (reason: string) => void
+  /** The plugin runs again after it was gone. */
+  readonly back: () => void
+}
 
 /** The decision about a message, a client or a subscription. */
 export type Verdict = Exclude<Outcome, { readonly _tag: "Failed" | "Late" }>
@@ -140,5 +166,76 @@ export class HostedPlugin {
     // Only a message can be dropped. Connections and subscriptions need a result, so they are refused.
     if (policy === "drop" && hook === "onMessage") return { _tag: "Drop" }
     return { _tag: "Refuse", reason: `the plugin ${this.parts.name} has no result`, reasonCode: undefined }
+  }
+}
+
+/** The exponential back-off until a plugin is tried again. */
+export const pluginBackoffMillis = (retries: number): number => backoffMillis(1_000, 60_000, retries)
+
+/**
+ * Names the party behind a call of a hook by attributes that it cannot choose: its checked user name, or else its
+ * network. Undefined for bridges, message rules and the broker, which pass on the input of others.
+ */
+export const senderOf = (origin: Origin): string | undefined => {
+  if (typeof origin === "string" || origin.address === undefined) return undefined
+  const { address, by = "anonymous", userName } = origin
+  return userName === undefined || by === "anonymous" ? `address ${networkKey(address)}` : `user ${userName}`
+}
+
+interface HookEvents {
+  /** The listener has to run `pause`, which switches the hook on again. */
+  readonly switchedOff: (reason: string, millis: number, pause: Effect.Effect<void>) => void
+  readonly switchedOn: () => void
+}
+
+/**
+ * The circuit breaker of one hook. It counts the failures in a row, and switches the hook off for a while if it fails
+ * for everybody. Only failures for several senders switch a hook off, so nobody can do it with input of their own.
+ */
+export class HookFailures {
+  isOff = false
+  private readonly maxFailures: number
+  private readonly events: HookEvents
+  private readonly senders = new Set<string>()
+  private inARow = 0
+  private lastReason = ""
+  private retries = 0
+
+  constructor(maxFailures: number, events: HookEvents) {
+    this.maxFailures = maxFailures
+    this.events = events
+  }
+
+  /** Undefined unless the hook has failed `maxFailures` times since its last result. */
+  get failure(): string | undefined {
+    return this.inARow < this.maxFailures
+      ? undefined
+      : `${this.inARow} failures in a row, the last one: ${this.lastReason}`
+  }
+
+  responded(): void {
+    if (this.inARow === 0 || this.isOff) return
+    this.inARow = this.retries = 0
+    this.senders.clear()
+  }
+
+  /** `sender` is the result of `senderOf`. */
+  failed(sender: string | undefined, reason: string): void {
+    if (this.isOff) return
+    this.inARow++
+    this.lastReason = reason
+    if (sender !== undefined) this.senders.add(sender)
+    if (this.senders.size >= Math.max(2, this.maxFailures)) this.switchOff()
+  }
+
+  private switchOff(): void {
+    const millis = pluginBackoffMillis(this.retries++)
+    this.isOff = true
+    this.senders.clear()
+    const switchOn = Effect.sync(() => {
+      this.isOff = false
+      this.events.switchedOn()
+    })
+    this.events.switchedOff(this.failure ?? "", millis, Effect.delay(switchOn, millis))
   }
 }

@@ -5,8 +5,8 @@ import { copyFile, readFile, rm } from "node:fs/promises"
 import { basename, dirname, extname, join } from "node:path"
 import { withOwnBytes } from "./batch.ts"
 import { failed, type Outcome, type PluginInfo, type PluginStart, type Question } from "./calls.ts"
+import type { HostEvents, PluginHost } from "./HostedPlugin.ts"
 import { PluginError } from "./loadPlugin.ts"
-import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import { PluginRunner } from "./PluginRunner.ts"
 
 /** The version of each file that this process loaded last, and the name under which the runtime knows it. */

@@ -6,7 +6,7 @@ import type { Origin } from "../mqtt/Message.ts"
 import { increment } from "../std/collections.ts"
 import type { Call } from "./batch.ts"
 import type { Hook, Outcome, Question } from "./calls.ts"
-import { senderOf } from "./HookFailures.ts"
+import { senderOf } from "./HostedPlugin.ts"
 
 /** Further calls wait for the next batch. Unpacking a much larger one would look like a thread that hangs. */
 export const callsPerBatch = 2_048

@@ -1,27 +1,28 @@
 // Loads all plugins of this node from their directory, at the start and after a reload. An administrator can also load
 // single plugins. A new version is ready before the old one ends. An invalid plugin changes nothing for the others.
 import { Effect, Exit, Fiber, FiberSet, Scope, Semaphore } from "effect"
+import type { Subject } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
-import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import type { ClientHooks, ConnectionServices } from "../connection/ConnectionServices.ts"
 import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import { Message } from "../mqtt/Message.ts"
-import { reasonName } from "../mqtt/ReasonCode.ts"
+import type { SubscriptionRequest } from "../mqtt/Packet.ts"
+import { ReasonCode, reasonName, type Refusal } from "../mqtt/ReasonCode.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../publish/Source.ts"
 import { ascending } from "../std/collections.ts"
-import { type Deed, startOf } from "./calls.ts"
+import { type Deed, type Question, startOf } from "./calls.ts"
 import { openGuardWarning } from "./checkPlugins.ts"
-import { HostedPlugin } from "./HostedPlugin.ts"
+import { HostedPlugin, type HostEvents, type PluginHost, type Verdict } from "./HostedPlugin.ts"
 import { InProcessHost } from "./InProcessHost.ts"
 import type { PluginError } from "./loadPlugin.ts"
 import { MessagePipeline } from "./MessagePipeline.ts"
+import type { Client } from "./PluginApi.ts"
 import { findPlugins } from "./pluginFiles.ts"
-import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import { PluginStates } from "./PluginStates.ts"
 import { newTally, type PluginStatus, type PluginTally } from "./PluginStatus.ts"
 import { ThreadHost } from "./ThreadHost.ts"
-import { useForClients } from "./useForClients.ts"
 
 interface Entry {
   readonly name: string
@@ -265,3 +266,82 @@ export class Plugins implements Extension {
 }
 
 const byName = (one: Entry, other: Entry): number => ascending(one.name, other.name)
+
+// --- clients that connect or subscribe -------------------------------------------------------------------------------
+// After one plugin has refused, the remaining plugins are not asked.
+
+type Refused = Extract<Verdict, { readonly _tag: "Refuse" }>
+
+const clientOf = ({ address = "", clientId, listener = "", userName }: Subject): Client => ({
+  clientId,
+  userName,
+  address,
+  listener
+})
+
+/** `done` gets the refusal and the name of the plugin. */
+const askEach = (
+  plugins: ReadonlyArray<HostedPlugin>,
+  client: Subject,
+  question: Question,
+  done: (refused: Refused | undefined, plugin: string) => void
+): void => {
+  const [plugin, ...others] = plugins
+  if (plugin === undefined) return done(undefined, "")
+  plugin.ask(question, client, (verdict) => {
+    if (verdict._tag === "Refuse") return done(verdict, plugin.parts.name)
+    askEach(others, client, question, done)
+  })
+}
+
+/** Puts the hooks of the plugins into `hooks`. */
+const useForClients = (
+  hooks: ClientHooks,
+  all: ReadonlyArray<HostedPlugin>,
+  refusedFilter: (plugin: string, client: Subject, topicFilter: string, reason: string) => void
+): void => {
+  const connecting = all.filter((plugin) => plugin.has("onConnect"))
+  const subscribing = all.filter((plugin) => plugin.has("onSubscribe"))
+  hooks.connecting = connecting.length === 0
+    ? null
+    : (client, done) =>
+      askEach(connecting, client, { hook: "onConnect", input: clientOf(client) }, (refused, plugin) =>
+        done(refused === undefined ? undefined : refusalOf(refused, plugin)))
+  hooks.subscribing = subscribing.length === 0
+    ? null
+    : (client, subscriptions, done) => askForAll(subscribing, client, subscriptions, done, refusedFilter)
+}
+
+const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, plugin: string): Refusal => ({
+  reasonCode,
+  reason: `refused by the plugin ${plugin}: ${reason}`,
+  reasonForClient: reason
+})
+
+/** Asks about all filters of a packet at once. It does not wait for one result before it asks the next question. */
+const askForAll = (
+  plugins: ReadonlyArray<HostedPlugin>,
+  client: Subject,
+  subscriptions: ReadonlyArray<Pick<SubscriptionRequest, "denied" | "qos" | "topicFilter">>,
+  done: (refused: ReadonlySet<number>) => void,
+  refusedFilter: (plugin: string, client: Subject, topicFilter: string, reason: string) => void
+): void => {
+  const refused = new Set<number>()
+  let left = 1
+  const onResult = (): void => {
+    if (--left === 0) done(refused)
+  }
+  subscriptions.forEach(({ denied, qos, topicFilter }, index) => {
+    if (denied === true) return
+    left++
+    const input = { ...clientOf(client), topicFilter, qos }
+    askEach(plugins, client, { hook: "onSubscribe", input }, (refusal, plugin) => {
+      if (refusal !== undefined) {
+        refused.add(index)
+        refusedFilter(plugin, client, topicFilter, refusal.reason)
+      }
+      onResult()
+    })
+  })
+  onResult()
+}

@@ -19,10 +19,9 @@ import {
   type PluginStart,
   type Question
 } from "./calls.ts"
-import { pluginBackoffMillis } from "./HookFailures.ts"
+import { type HostEvents, pluginBackoffMillis, type PluginHost } from "./HostedPlugin.ts"
 import { PluginError } from "./loadPlugin.ts"
 import { OpenCalls } from "./OpenCalls.ts"
-import type { HostEvents, PluginHost } from "./PluginHost.ts"
 import type { FromThread, ThreadData } from "./pluginThread.ts"
 
 /** A plugin may open connections while it is loaded. */

@@ -3,9 +3,13 @@
 // Invariant: no response says whether the name or the secret was wrong.
 import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
-import { type Authentication, type AuthenticationInForce, chainFor } from "../access/authentication/Authentication.ts"
+import {
+  type Authentication,
+  type AuthenticationInForce,
+  chainFor,
+  credentialsKey
+} from "../access/authentication/Authentication.ts"
 import { checkedUserName, type Credentials, type Verdict } from "../access/authentication/Authenticator.ts"
-import { credentialsKey } from "../access/authentication/credentialsKey.ts"
 import type { Bans } from "../access/bans/Bans.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
 import { nobodyKnown, type RuleFile } from "../access/rules/Rule.ts"

@@ -2,8 +2,8 @@
 // first lines of the structure's file after every step.
 import { describe } from "vitest"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
-import { FairQueue } from "../../src/access/authentication/passwords/FairQueue.ts"
-import { Flapping } from "../../src/access/bans/Flapping.ts"
+import { FairQueue } from "../../src/access/authentication/passwords/PasswordChecks.ts"
+import { Flapping } from "../../src/access/bans/Bans.ts"
 import { Breaker } from "../../src/access/http/Breaker.ts"
 import { linkMinutes, LoginLinks } from "../../src/access/keys/LoginLinks.ts"
 import { AskedRules, awaited } from "../../src/access/rules/AskedRules.ts"

@@ -1,5 +1,5 @@
 // Reads a whole file of users, client ids or access rules at once. The broker does the same in slices.
-import { clientIdsParser } from "../../src/access/authentication/authenticators/clientIdsParser.ts"
+import { clientIdsParser } from "../../src/access/authentication/authenticators/clientIdFileAuthenticator.ts"
 import {
   type FileError,
   type LineParser,

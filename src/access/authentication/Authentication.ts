@@ -2,7 +2,8 @@
 // A reload makes a new chain that replaces this one. If no authenticator needs time, the result is returned at once. A
 // client that no authenticator allows is refused. A failure, an exception or a time-out never counts as an allow.
 import { Effect } from "effect"
-import type { AuthenticationSettings } from "../../config/Settings.ts"
+import { createHmac, randomBytes } from "node:crypto"
+import type { AuthenticationSettings, AuthUsersSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Histogram } from "../../metrics/Histogram.ts"
@@ -10,16 +11,19 @@ import { timed } from "../../metrics/timed.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { invariant } from "../../std/invariant.ts"
 import { TtlCache } from "../../std/TtlCache.ts"
+import type { Subject } from "../rules/Rule.ts"
+import type { Scram } from "../scram/Scram.ts"
 import {
+  type AdmittedClient,
   type Authenticator,
+  type AuthenticatorFailure,
   authenticatorFailure,
   type AuthResult,
   type Credentials,
   type Deny,
-  ignore
+  ignore,
+  type Verdict
 } from "./Authenticator.ts"
-import type { AdmittedClient, AuthenticatorFailure, Verdict } from "./Authenticator.ts"
-import { credentialsKey } from "./credentialsKey.ts"
 import type { FailureGuard } from "./FailureGuard.ts"
 
 export type { Verdict } from "./Authenticator.ts"
@@ -343,3 +347,38 @@ export interface AuthenticationInForce {
 /** Returns the chain for clients of this listener. */
 export const chainFor = ({ byListener, chain }: AuthenticationInForce, listener: string): Authentication =>
   byListener?.get(listener) ?? chain
+
+const secret = randomBytes(32)
+
+/**
+ * The key under which the result for a client is cached. It covers all claims of the client and all attributes from
+ * the listener. It does not reveal the password, not even by guessing, because it depends on a secret of this process.
+ * Each field is written with its length, so different clients never get the same key. Takes 4 µs, and has 44
+ * characters.
+ */
+export const credentialsKey = (credentials: Credentials): string => {
+  const { address, assigned, certificateName, certificateSubject, listener, password, protocolVersion, userName } =
+    credentials
+  // A client id that the server has chosen differs each time, so it does not count.
+  const clientId = assigned === true ? undefined : credentials.clientId
+  const fields = [clientId, userName, address, listener, certificateName, certificateSubject]
+    .map((field) => field === undefined ? "-;" : `${field.length}:${field};`)
+  const end = password === undefined ? "-" : "+"
+  const hmac = createHmac("sha256", secret).update(`${fields.join("")}${protocolVersion}${end}`)
+  return (password === undefined ? hmac : hmac.update(password)).digest("base64")
+}
+
+/**
+ * Checks whether a superuser still is one, because a will may be published long after its CONNECT. `userKey` returns
+ * `auth_users.key` of the settings in force.
+ */
+export const superuserCheck =
+  (authentication: AuthenticationInForce, scram: Scram, userKey: () => AuthUsersSettings["key"]) =>
+  ({ address = "", by, certificateName, clientId, listener = "", superuser, userName }: Subject): boolean => {
+    if (!superuser) return false
+    if (by === undefined) return true
+    // SCRAM is not an authenticator of the chain. It uses the users of the authenticator "users".
+    if (by.startsWith("SCRAM-")) return scram.isSuperuser((userKey() === "client_id" ? clientId : userName) ?? "")
+    const client = { address, certificateName, clientId, listener, superuser, userName }
+    return chainFor(authentication, listener).stillAllows(by, client)
+  }

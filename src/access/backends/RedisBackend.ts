@@ -3,6 +3,7 @@
 // from the settings, and a client's names are only ever part of an argument.
 import { Effect } from "effect"
 import type { AuthRedisSettings } from "../../config/Settings.ts"
+import { InputError } from "../../std/InputError.ts"
 import {
   type Backend,
   type BackendFailure,
@@ -11,13 +12,42 @@ import {
   namingSetting,
   type UserRow
 } from "./Backend.ts"
-import { argumentsOf, type CommandTemplate, parseCommandTemplate } from "./parseCommandTemplate.ts"
-import { parseTemplates } from "./parseTemplates.ts"
-import { readReachSettings } from "./transport.ts"
-import type { Names } from "./placeholders.ts"
-import type { RedisConnection } from "./openRedis.ts"
-import { type AclRow, rowsOfHash } from "./rulesOfRows.ts"
+import { commandWords } from "./commandWords.ts"
 import { BackendPool } from "./ConnectionPool.ts"
+import type { RedisConnection } from "./openRedis.ts"
+import {
+  cutTemplate,
+  fill,
+  type Names,
+  parseTemplates,
+  type Placeholder,
+  placeholdersIn,
+  type Template
+} from "./placeholders.ts"
+import { type AclRow, rowsOfHash } from "./rulesOfRows.ts"
+import { readReachSettings } from "./transport.ts"
+
+interface CommandTemplate {
+  readonly words: ReadonlyArray<Template>
+  readonly uses: ReadonlySet<Placeholder>
+}
+
+/** Reads a command such as `HGET mqtt_user:%u password`. A value stays in its argument, even with spaces. */
+export const parseCommandTemplate = (template: string): CommandTemplate | InputError => {
+  const split = commandWords(template)
+  if (split instanceof InputError) return split
+  const words = split.map(({ text }) => cutTemplate(text))
+  const [name] = words
+  if (name === undefined) return new InputError("empty")
+  if (name.placeholders.length > 0) return new InputError("the command's name cannot be a placeholder")
+  return { words, uses: placeholdersIn(words) }
+}
+
+/** Returns undefined if a value is missing, so there is nothing to ask for. */
+export const argumentsOf = ({ words }: CommandTemplate, names: Names): ReadonlyArray<string> | undefined => {
+  const filled = words.map((word) => fill(word, names))
+  return filled.every((word) => word !== undefined) ? filled : undefined
+}
 
 /** A command that is missing is never sent. */
 export type RedisCommands = { readonly [Setting in "auth_cmd" | "super_cmd" | "acl_cmd"]?: CommandTemplate }

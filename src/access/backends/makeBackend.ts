@@ -16,7 +16,7 @@ const makers: { readonly [Type in DatabaseType]: MakeBackend<SettingsOf<Type>> }
     )),
   mysql: makeSqlBackend("mysql", (reach) =>
     Effect.flatMap(
-      Effect.promise(() => import("./mysqlSession.ts")),
+      Effect.promise(() => import("./openMysql.ts")),
       ({ openMysqlSession }) => openMysqlSession("mysql", reach)
     )),
   redis: makeRedisBackend

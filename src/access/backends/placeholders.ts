@@ -1,5 +1,7 @@
 // The placeholders of the original emqttd in queries, commands and DNs, and their values for one client.
+import { Effect } from "effect"
 import { isUtf8 } from "node:buffer"
+import { InputError } from "../../std/InputError.ts"
 import { joinTemplate, type SplitTemplate, splitTemplate } from "../../std/template.ts"
 
 const fields = {
@@ -51,3 +53,25 @@ const unmapped = (address: string): string => /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i.e
 /** Returns undefined if the bytes are not text. Such a password cannot equal one that is stored as text. */
 export const passwordText = (password: Uint8Array | undefined): string | undefined =>
   password !== undefined && isUtf8(password) ? Buffer.from(password).toString("utf8") : undefined
+
+/** Parses the queries or commands in a table of settings. "" stands for none. Each error names its setting. */
+export const parseTemplates = <T extends { readonly uses: ReadonlySet<Placeholder> }, Key extends string>(
+  table: string,
+  texts: { readonly [K in Key]: string },
+  parse: (text: string) => T | InputError
+): Effect.Effect<Partial<Record<Key, T>>, ReadonlyArray<string>> => {
+  const templates: Partial<Record<Key, T>> = {}
+  const errors: Array<string> = []
+  for (const key of Object.keys(texts) as Array<Key>) {
+    const text = texts[key]
+    const parsed = text === "" ? undefined : parse(text)
+    // Access rules are fetched after the CONNECT, when these values are no longer known.
+    const unknown = parsed === undefined || parsed instanceof InputError || !key.startsWith("acl_")
+      ? undefined
+      : ["%P" as const, "%d" as const].find((placeholder) => parsed.uses.has(placeholder))
+    if (parsed instanceof InputError) errors.push(`${table}.${key}: ${parsed.reason}`)
+    else if (unknown !== undefined) errors.push(`${table}.${key}: ${unknown} is not known when rules are fetched`)
+    else if (parsed !== undefined) templates[key] = parsed
+  }
+  return errors.length > 0 ? Effect.fail(errors) : Effect.succeed(templates)
+}

@@ -5,11 +5,11 @@ import type { BansSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { evictOldest } from "../../std/BoundedMap.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type Ban, banKey, type BanKind, banKinds, decodeBan, encodeBan } from "./Ban.ts"
 import { BanList } from "./BanList.ts"
-import { Flapping } from "./Flapping.ts"
 
 /** The kind of these records in the store. */
 export const banRecords = "ban"
@@ -168,3 +168,46 @@ export class Bans extends ReplicatedRecords<Ban> {
 }
 
 const timeText = (until: number): string => until === Infinity ? "for ever" : new Date(until).toISOString()
+
+interface FlappingLimits {
+  /** This number of disconnects within the window counts as flapping. 0 turns the detection off. */
+  readonly disconnects: number
+  readonly windowMillis: number
+  /** The highest number of client ids that are counted. */
+  readonly tracked: number
+}
+
+/** Counts how often client ids have disconnected lately. The client id with the oldest window is evicted first. */
+export class Flapping {
+  private limits: FlappingLimits
+  private readonly counts = new Map<string, { since: number; count: number }>()
+
+  constructor(limits: FlappingLimits) {
+    this.limits = limits
+  }
+
+  change(limits: FlappingLimits): void {
+    this.limits = limits
+    if (limits.disconnects === 0) this.counts.clear()
+    evictOldest(this.counts, this.limits.tracked)
+  }
+
+  /** Counts a disconnect. Returns true if there were too many, and starts again from 0. */
+  disconnected(clientId: string, now: number): boolean {
+    const { disconnects, windowMillis } = this.limits
+    if (disconnects === 0) return false
+    const known = this.counts.get(clientId)
+    if (known === undefined || now - known.since >= windowMillis || now < known.since) {
+      // The map is ordered by the beginning of the windows.
+      this.counts.delete(clientId)
+      if (disconnects === 1) return true
+      this.counts.set(clientId, { since: now, count: 1 })
+      evictOldest(this.counts, this.limits.tracked)
+      return false
+    }
+    known.count++
+    if (known.count < disconnects) return false
+    this.counts.delete(clientId)
+    return true
+  }
+}

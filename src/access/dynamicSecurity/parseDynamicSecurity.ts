@@ -5,7 +5,6 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../otp/inSlices.ts"
 import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
-import { JsonPart } from "./JsonPart.ts"
 
 const aclTypes = [
   "publishClientSend",
@@ -178,4 +177,71 @@ const hashOf = (client: JsonPart, warnings: Array<string>): PasswordHash | undef
   const hash = parsePasswordHash(encoded ?? `$7$${client.whole("iterations")}$${client.text("salt")}$${password}`)
   if (hash === undefined) warnings.push(`${client.location}: no password fits, because the hash is damaged or unknown`)
   return hash
+}
+
+type Report = (error: string) => void
+
+/**
+ * An object within dynamic-security.json, which knows its location. Keys are found in any case of letters, as by
+ * Mosquitto. A value of the wrong type is reported with its location, and is never quoted.
+ */
+class JsonPart {
+  /** Such as "roles[2].acls[0]". */
+  readonly location: string
+  readonly #values = new Map<string, unknown>()
+  readonly #report: Report
+
+  constructor(value: unknown, location: string, report: Report) {
+    this.location = location
+    this.#report = report
+    if (typeof value !== "object" || value === null || Array.isArray(value)) {
+      report(`${location === "" ? "" : `${location}: `}expected an object`)
+      return
+    }
+    for (const [key, below] of Object.entries(value).toReversed()) this.#values.set(key.toLowerCase(), below)
+  }
+
+  error(key: string, message: string): void {
+    this.#report(`${this.#locationOf(key)}: ${message}`)
+  }
+
+  text(key: string): string | undefined {
+    return this.#typed(key, "a text", (value) => typeof value === "string")
+  }
+
+  /** A text that must be there and must not be empty. */
+  name(key: string): string | undefined {
+    const value = this.#values.get(key)
+    if (typeof value === "string" && value !== "") return value
+    this.error(key, "expected a text that is not empty")
+    return undefined
+  }
+
+  boolean(key: string): boolean | undefined {
+    return this.#typed(key, "true or false", (value) => typeof value === "boolean")
+  }
+
+  whole(key: string): number | undefined {
+    return this.#typed(key, "a whole number", (value): value is number => Number.isInteger(value))
+  }
+
+  table(key: string): JsonPart {
+    return new JsonPart(this.#values.get(key.toLowerCase()) ?? {}, this.#locationOf(key), this.#report)
+  }
+
+  list(key: string): ReadonlyArray<JsonPart> {
+    const items = this.#typed(key, "a list", (value): value is ReadonlyArray<unknown> => Array.isArray(value)) ?? []
+    return items.map((item, index) => new JsonPart(item, `${this.#locationOf(key)}[${index}]`, this.#report))
+  }
+
+  #typed<A>(key: string, expected: string, is: (value: unknown) => value is A): A | undefined {
+    const value = this.#values.get(key.toLowerCase())
+    if (is(value)) return value
+    if (value !== undefined && value !== null) this.error(key, `expected ${expected}`)
+    return undefined
+  }
+
+  #locationOf(key: string): string {
+    return this.location === "" ? key : `${this.location}.${key}`
+  }
 }

@@ -1,14 +1,17 @@
 // Asks one HTTP service about clients, through a circuit breaker. It limits the number of requests, and the time and
 // size of a response. Redirects are not followed. The text of a response is never logged. A failed request counts as no
 // response.
-import { Effect, Exit, Semaphore, Stream } from "effect"
+import { Effect, Exit, Redacted, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
+import type { AuthHttpSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
 import { isNearby } from "../../platform/addresses.ts"
 import { type Dialling, DialRefused } from "../../platform/outbound/addressGuard.ts"
 import { fetchTrusting, type Trusting } from "../../platform/outbound/fetchTrusting.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
+import { readPem } from "../readText.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
 
 export interface HttpBackendOptions extends Dialling {
@@ -192,3 +195,33 @@ const errorOf = ({ reason }: HttpClientError.HttpClientError): string => {
   const code = typeof cause === "object" && cause !== null && "code" in cause ? cause.code : undefined
   return typeof code === "string" && /^[A-Z0-9_]+$/i.test(code) ? code : `no connection (${reason._tag})`
 }
+
+interface Parts {
+  readonly log: EventLog
+  readonly counters: Counters
+}
+
+/** The values must reach no log line and no error. */
+export const headersOf = ({ headers }: AuthHttpSettings): ReadonlyArray<string> =>
+  headers.map((one) => Redacted.value(one))
+
+/** The authenticator and the source of access rules each get their own, so a slow one does not delay the other. */
+export const makeHttpBackend = Effect.fnUntraced(function* (settings: AuthHttpSettings, { counters, log }: Parts) {
+  return yield* HttpBackend.make({
+    name: "auth_http",
+    ca: yield* readPem("auth_http.ca", settings.ca),
+    dialLimits: settings.dialLimits,
+    timeoutMillis: settings.timeoutMillis,
+    connections: settings.poolSize,
+    waiting: settings.maxWaiting,
+    maxResponse: settings.maxAnswerBytes,
+    proxyNearby: settings.proxyNearby,
+    counters,
+    breaker: {
+      failures: settings.breakerFailures,
+      restMillis: settings.breakerRestMillis,
+      onOpen: (reason) => log.error("auth_http does not respond, requests stop for a while", { reason }),
+      onClose: () => log.info("auth_http responds again", {})
+    }
+  })
+})

@@ -3,10 +3,9 @@
 import type { AuthorizationSettings } from "../../config/Settings.ts"
 import { type RoleRules, RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { AskedRules, type AskedSource } from "./AskedRules.ts"
-import type { ClientRules } from "./ClientRules.ts"
 import { type FetchedRules, FetchedSource } from "./FetchedRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
-import { RuleSet } from "./RuleSet.ts"
+import { type ClientRules, RuleSet } from "./RuleSet.ts"
 
 export type RuleOptions = Pick<AuthorizationSettings, "noMatch" | "denyCovers">
 

@@ -1,7 +1,6 @@
 // Evaluates access rules for one client: whether a condition is true for it, and which texts replace %u and %c. The
 // results are cached, because thousands of conditions may be checked for each new topic. The cache is bounded.
-import type { Entry } from "./Entry.ts"
-import { concerns, type Subject, type TopicSpec, type Who } from "./Rule.ts"
+import { concerns, type Entry, type Subject, type TopicSpec, type Who } from "./Rule.ts"
 import { hasPlainNames, putLevel, substitute } from "./substitute.ts"
 
 const rememberedAtMost = 1_024

@@ -3,11 +3,10 @@
 // FetchedSource, and each connection has its own FetchedRules. No decision is made before the rules arrive. If a fetch
 // fails, the former rules stay. If there are none, `acl_on_failure` decides. A client has one fetch at a time.
 import { Effect, Semaphore } from "effect"
-import type { ClientRules } from "./ClientRules.ts"
 import { awaited } from "./AskedRules.ts"
 import type { SourceParts } from "./HttpRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
-import { RuleSet } from "./RuleSet.ts"
+import { type ClientRules, RuleSet } from "./RuleSet.ts"
 
 /** The back-off after a fetch that failed, in ms. It is longer for clients that still have former rules. */
 const askedAgainMillis = 1_000

@@ -6,9 +6,9 @@ import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Setti
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { InputError } from "../../std/InputError.ts"
-import type { HttpBackend } from "../http/HttpBackend.ts"
+import { headersOf, type HttpBackend, makeHttpBackend } from "../http/HttpBackend.ts"
 import { verdictOf } from "../http/httpResponse.ts"
-import type { RequestTemplate } from "../http/RequestTemplate.ts"
+import { placeholdersOfAction, RequestTemplate } from "../http/RequestTemplate.ts"
 import type { AskedSource, FetchedDecision, RuleQuestion } from "./AskedRules.ts"
 import type { Decision, Subject } from "./Rule.ts"
 
@@ -111,4 +111,16 @@ const valuesOf = (subject: Subject, { action, qos, retain, topic }: RuleQuestion
   access: action === "subscribe" ? "1" : "2",
   qos: String(qos),
   retain: String(retain)
+})
+
+export const makeHttpRules = Effect.fnUntraced(function* (
+  settings: AuthHttpSettings,
+  authorization: AuthorizationSettings,
+  parts: SourceParts
+) {
+  const { aclOnFailure, aclReq: url, aclReqMethod: method, aclReqParams: params } = settings
+  const template = RequestTemplate.parse({ url, method, params }, headersOf(settings), placeholdersOfAction)
+  if (template instanceof InputError) return yield* Effect.fail(`auth_http.acl_req: ${template.reason}`)
+  const backend = yield* makeHttpBackend(settings, parts)
+  return new HttpRules({ backend, template, onFailure: aclOnFailure, caching: authorization, parts })
 })

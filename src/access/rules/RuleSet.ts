@@ -3,11 +3,22 @@
 // look-ups for any number of rules. An Authorization owns the set, and only RuleDatabase changes it. A name replaces %u
 // or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins with "$".
 import { atOnce, type Steps } from "../../otp/inSlices.ts"
+import { addressBytes } from "./AddressRange.ts"
 import { ClientMatcher } from "./ClientMatcher.ts"
-import { ClientRules } from "./ClientRules.ts"
-import { type Entry, everyPacket, packetsOf } from "./Entry.ts"
-import { NamedTables, tableNamesOf } from "./NamedTables.ts"
-import { type Decision, nobodyKnown, type Rule, type RuleFile, type Subject, type TopicSpec, type Who } from "./Rule.ts"
+import {
+  type Decision,
+  type Entry,
+  everyPacket,
+  nobodyKnown,
+  packetsOf,
+  publishBit,
+  type Rule,
+  type RuleFile,
+  type Subject,
+  subscribeBit,
+  type TopicSpec,
+  type Who
+} from "./Rule.ts"
 import { isPersonal } from "./substitute.ts"
 import { TopicIndex } from "./TopicIndex.ts"
 import { type RuleTable, TopicList } from "./TopicList.ts"
@@ -140,3 +151,154 @@ const isSaidByKey = (who: Who): boolean => {
 
 const hasWildcardName = ({ clientId, userName }: Subject): boolean =>
   /[+#]/.test(clientId) || /[+#]/.test(userName ?? "")
+
+/**
+ * The access rules of one file for one client: the few tables of a RuleSet that can concern it. The first matching
+ * rule in the file's order decides. A decision allocates nothing that stays.
+ */
+export class ClientRules {
+  /** True if the result depends on QoS or RETAIN, so it holds only for packets with the same ones. */
+  readonly conditional: boolean
+  private readonly tables: ReadonlyArray<RuleTable>
+  private readonly client: ClientMatcher
+  /** Decides if no earlier entry does. */
+  private readonly last: Entry | undefined
+  /**
+   * For Mosquitto's file: the decision about a filter that is wider than what the client may read. Undefined means that
+   * it is denied.
+   */
+  readonly wider: Decision | undefined
+
+  constructor(
+    tables: ReadonlyArray<RuleTable>,
+    client: ClientMatcher,
+    last: Entry | undefined,
+    wider: Decision | undefined
+  ) {
+    this.tables = tables
+    this.client = client
+    this.last = last
+    this.wider = wider
+    this.conditional = tables.some((table) => table.conditional(client))
+  }
+
+  /** Returns undefined if no rule of the file matches. */
+  publish(topic: string, qos: number, retain: boolean): Decision | undefined {
+    const packet = publishBit(qos, retain)
+    let best = this.last
+    for (const table of this.tables) best = table.publish(topic, packet, this.client, best)
+    return best?.decision
+  }
+
+  /** Returns undefined if no rule of the file matches. `filter` comes without `$share/…` and the like. */
+  subscribe(filter: string, qos: number, denyCovers: boolean): Decision | undefined {
+    const packet = subscribeBit(qos)
+    const covers = denyCovers || this.wider !== undefined
+    let best = this.last
+    for (const table of this.tables) best = table.subscribe(filter, packet, covers, this.client, best)
+    return best?.decision
+  }
+}
+
+// --- tables by name --------------------------------------------------------------------------------------------------
+// Finding the tables of a client takes one look-up for each kind of name that the rules use.
+
+type Key = string | number | undefined
+
+/** One kind of name. Address ranges have one kind for each length of address and prefix. */
+interface Kind {
+  readonly id: string
+  /** Undefined is a name too: it stands for a client without one. */
+  readonly keyOf: (subject: Subject) => Key
+}
+
+interface TableName {
+  readonly kind: Kind
+  readonly key: Key
+}
+
+const users: Kind = { id: "user", keyOf: ({ userName }) => userName }
+const clients: Kind = { id: "client", keyOf: ({ clientId }) => clientId }
+const listeners: Kind = { id: "listener", keyOf: ({ listener }) => listener }
+const certificates: Kind = { id: "certificate", keyOf: ({ certificateName }) => certificateName }
+
+const ranges = (length: number, bits: number): Kind => ({
+  id: `${length}/${bits}`,
+  keyOf: ({ address }) => {
+    const bytes = address === undefined ? undefined : addressBytes(address)
+    return bytes?.length === length ? prefixOf(bytes, bits) : undefined
+  }
+})
+
+const prefixOf = (bytes: ReadonlyArray<number>, bits: number): Key => {
+  let number = 0
+  let text = ""
+  for (let bit = 0; bit < bits; bit += 8) {
+    const byte = (bytes[bit >> 3] ?? 0) & (0xff00 >> Math.min(8, bits - bit))
+    if (bits <= 32) number = number << 8 | byte
+    else text += String.fromCharCode(byte)
+  }
+  return bits <= 32 ? number : text
+}
+
+class NamedTables {
+  private readonly kinds: Array<Kind & { readonly tables: Map<Key, RuleTable> }> = []
+
+  get({ key, kind }: TableName): RuleTable | undefined {
+    return this.tablesOf(kind).get(key)
+  }
+
+  set({ key, kind }: TableName, table: RuleTable): void {
+    this.tablesOf(kind).set(key, table)
+  }
+
+  delete({ key, kind }: TableName): void {
+    this.tablesOf(kind).delete(key)
+  }
+
+  /** Adds the tables that are about this client. */
+  find(subject: Subject, found: Array<RuleTable>): void {
+    for (const { keyOf, tables } of this.kinds) {
+      const table = tables.get(keyOf(subject))
+      if (table !== undefined) found.push(table)
+    }
+  }
+
+  private tablesOf(kind: Kind): Map<Key, RuleTable> {
+    const known = this.kinds.find(({ id }) => id === kind.id)
+    if (known !== undefined) return known.tables
+    const tables = new Map<Key, RuleTable>()
+    this.kinds.push({ ...kind, tables })
+    return tables
+  }
+}
+
+/** Returns the tables of the clients that a rule can be about. Undefined means that it can be about any client. */
+const tableNamesOf = (who: Who): ReadonlyArray<TableName> | undefined => {
+  switch (who._tag) {
+    case "User":
+      return [{ kind: users, key: who.name }]
+    case "Anonymous":
+      return [{ kind: users, key: undefined }]
+    case "Client":
+      return [{ kind: clients, key: who.clientId }]
+    case "Address": {
+      const { bits, bytes } = who.range
+      return [{ kind: ranges(bytes.length, bits), key: prefixOf(bytes, bits) }]
+    }
+    case "Listener":
+      return [{ kind: listeners, key: who.name }]
+    case "CertificateName":
+      return [{ kind: certificates, key: who.commonName }]
+    case "And":
+      return who.all.map(tableNamesOf).find((found) => found !== undefined)
+    case "Or": {
+      const found = who.any.map(tableNamesOf)
+      if (found.includes(undefined)) return undefined
+      const names = found.flatMap((one) => one ?? [])
+      return [...new Map(names.map((name) => [JSON.stringify([name.kind.id, name.key]), name])).values()]
+    }
+    default:
+      return undefined
+  }
+}

@@ -4,8 +4,7 @@
 // so far.
 import { getOrInsert } from "../../std/collections.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
-import { type Entry, isConditional } from "./Entry.ts"
-import type { TopicSpec } from "./Rule.ts"
+import { type Entry, isConditional, type TopicSpec } from "./Rule.ts"
 import { isPersonal, isPersonalLevel } from "./substitute.ts"
 import { insert, type RuleTable, takeOut, TopicList } from "./TopicList.ts"
 

@@ -2,8 +2,7 @@
 // rule as TopicIndex.
 import { covers, matchesName, overlaps } from "../../mqtt/topicRelations.ts"
 import type { ClientMatcher } from "./ClientMatcher.ts"
-import { type Entry, isConditional } from "./Entry.ts"
-import type { TopicSpec } from "./Rule.ts"
+import { type Entry, isConditional, type TopicSpec } from "./Rule.ts"
 
 /** Entries that are evaluated in their order. */
 export interface RuleTable {

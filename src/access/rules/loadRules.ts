@@ -122,7 +122,7 @@ const httpRules = Effect.fnUntraced(function* (
     return yield* Effect.fail(`auth_http.acl_req: needed by authorization.sources { type = "http" }`)
   }
   // An HTTP client costs start-up time, so it is loaded only for this source.
-  const { makeHttpRules } = yield* Effect.promise(() => import("./makeHttpRules.ts"))
+  const { makeHttpRules } = yield* Effect.promise(() => import("./HttpRules.ts"))
   return yield* makeHttpRules(http, authorization, parts)
 })
 

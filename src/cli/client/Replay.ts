@@ -1,15 +1,15 @@
 // `emqttd sub --since`: makes the topic filters that read a stream, and understands the broker's responses and notices.
 // Invariant: a history that is refused or incomplete never ends with exit code 0.
+import type { BrokerClient } from "../../bridge/client/BrokerClient.ts"
+import { reasonText } from "../../bridge/client/BrokerFailed.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import type { PropertyList } from "../../mqtt/propertyList.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
 import { isNotice } from "../../session/streams/notices.ts"
-import { lossText } from "../../stream/reading/lossText.ts"
+import { lossText } from "../../stream/reading/LogSource.ts"
 import { isStreamFilter, parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
-import type { BrokerClient } from "../../bridge/client/BrokerClient.ts"
-import { reasonText } from "../../bridge/client/BrokerFailed.ts"
 import { UsageError } from "./ClientArguments.ts"
 import type { Warn } from "./printError.ts"
 

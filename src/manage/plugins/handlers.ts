@@ -25,7 +25,7 @@ export const handlers: Handlers<typeof PluginsApi> = (node) => ({
 
 const noPlugin = (name: string): string => `plugins.directory has no plugin ${name}`
 
-/** plugin/HookFailures.ts puts this before the text of an error. */
+/** plugin/HostedPlugin.ts puts this before the text of an error. */
 const lastError = /, the last one: .*/s
 
 export const listPlugins = ({ plugins }: ManagedNode, withErrors: boolean): ReadonlyArray<ListedPlugin> =>

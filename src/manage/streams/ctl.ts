@@ -3,7 +3,7 @@
 import { Console, Effect, Stream } from "effect"
 import { Command } from "effect/cli"
 import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
-import { lossText } from "../../stream/reading/lossText.ts"
+import { lossText } from "../../stream/reading/LogSource.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
 import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"

@@ -3,7 +3,7 @@
 // any other gap the response has all readable messages, but breaks off at its end, and the log says why.
 import { Effect, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { lossText } from "../../stream/reading/lossText.ts"
+import { lossText } from "../../stream/reading/LogSource.ts"
 import type { CursorPage } from "../../stream/reading/StreamCursor.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { missingHeaders } from "../server/jointResponse.ts"

@@ -2,8 +2,7 @@
 // Invariant: NOW() and times without a zone stay in the time zone of the server.
 import { Effect } from "effect"
 import { type BackendFailure, backendFailure, type ServerError } from "../../access/backends/Backend.ts"
-import { ask, openMysqlSession } from "../../access/backends/mysqlSession.ts"
-import type { MysqlConnection } from "../../access/backends/openMysql.ts"
+import { ask, type MysqlConnection, openMysqlSession } from "../../access/backends/openMysql.ts"
 import type { SqlRow } from "../../access/backends/SqlBackend.ts"
 import { type OpenSink, SinkFailed, type Verdict } from "../Sink.ts"
 import { databaseFailure } from "./databaseFailure.ts"

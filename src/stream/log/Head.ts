@@ -5,8 +5,7 @@ import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import { invariant } from "../../std/invariant.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
-import { Items, mostItems, type Selection, writeItem } from "./items.ts"
-import type { TopicChoice } from "./TopicChoice.ts"
+import { Items, mostItems, type Selection, type TopicChoice, writeItem } from "./items.ts"
 
 /** A block ends with the item that brings it to this size. */
 export const blockBytes = 16 * 1024

@@ -8,10 +8,9 @@ import type { Journal } from "../../store/Journal.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import type { BlockStore } from "./BlockStore.ts"
 import { blockBytes } from "./Head.ts"
-import { Items, type Selection } from "./items.ts"
+import { Items, type Selection, type TopicChoice } from "./items.ts"
 import { readTopics, type Segment } from "./records.ts"
 import type { StreamLog } from "./StreamLog.ts"
-import type { TopicChoice } from "./TopicChoice.ts"
 
 const cacheBytes = 24 * 1024 * 1024
 const blocksAtOnce = 32

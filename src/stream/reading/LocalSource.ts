@@ -1,22 +1,20 @@
 // Responds to the questions of readers about the logs of this node. The readers may be on any node. One response reads
 // about one segment's worth of blocks, and lets other work run between its steps.
 import { Effect } from "effect"
+import { setImmediate } from "node:timers"
 import { sumOf } from "../../std/collections.ts"
 import { firstIndex, firstWhere } from "../../std/SortedMap.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import type { Head } from "../log/Head.ts"
-import type { Selection } from "../log/items.ts"
+import { type Selection, TopicChoice } from "../log/items.ts"
 import { type Segment, tombstoneOf } from "../log/records.ts"
 import type { BlockRange, SegmentReader } from "../log/SegmentReader.ts"
 import { clockStepMillis, keptAt, type Span, type StreamLog } from "../log/StreamLog.ts"
-import { TopicChoice } from "../log/TopicChoice.ts"
 import type { Stream, StreamParts } from "../Stream.ts"
 import { forever } from "../streamFilter.ts"
 import type { Absence, ListedLog, LogSource, Question, Questions, Responses, Subject } from "./LogSource.ts"
-import { Pacer } from "./Pacer.ts"
-import { TimeRange } from "./TimeRange.ts"
 
 export interface LocalSourceParts extends Omit<StreamParts, "blocks"> {
   readonly streamOf: (name: string) => Stream | undefined
@@ -354,4 +352,104 @@ const headPart = (
   const selection = head.select(choice, from, before, most)
   const end = selection.count === most ? selection.offset(most - 1) + 1 : Math.min(head.end, before)
   return { span, end, selection, gap: undefined }
+}
+
+const stepsAtOnce = 64
+
+/**
+ * Lets many readers go on a few at a time, with a look at the sockets in between. One message may wake thousands of
+ * them.
+ */
+class Pacer {
+  private readonly waiting = new Set<() => void>()
+
+  /** Never runs `step` within this call. */
+  soon(step: () => void): void {
+    if (this.waiting.size === 0) setImmediate(() => this.run())
+    this.waiting.add(step)
+  }
+
+  readonly turn = Effect.callback<void>((resume) => this.soon(() => resume(Effect.void)))
+
+  private run(): void {
+    const steps: Array<() => void> = []
+    for (const step of this.waiting) if (this.waiting.delete(step) && steps.push(step) === stepsAtOnce) break
+    if (this.waiting.size > 0) setImmediate(() => this.run())
+    for (const step of steps) step()
+  }
+}
+
+/** A timestamp from the future stays in doubt this long after its time has come, so a long read sees one range. */
+const doubtMillis = 3_600_000
+/** Both clocks show whole ms, and tick at different moments. So a corrected time can be this much too late. */
+const roundingMillis = 2
+
+interface RangeOptions {
+  readonly since: number
+  readonly until: number
+  /** The time of the reader's node, and how far that is ahead of this node's. */
+  readonly now: number
+  readonly skew: number
+  readonly steadyNow: number
+  /** The cluster's time jumps to its fastest clock. Recent messages from before a jump keep their age. */
+  readonly hasClusterTime: boolean
+}
+
+/** The range in the timestamps of one span. */
+interface SpanRange {
+  /** True if the range has some time from `first` to `last`. */
+  readonly has: (first: number, last?: number) => boolean
+  /** No later timestamp is in the range. */
+  readonly latest: number
+  /** Corrects a timestamp that cannot be right. Otherwise 0. */
+  readonly correction: number
+}
+
+/**
+ * Decides which messages of one log are in a reader's range of time. A message is in the range if its timestamp is. If
+ * the timestamp comes from a wrong clock, the message is also in the range that has its corrected time.
+ */
+class TimeRange {
+  private readonly log: StreamLog
+  private readonly options: RangeOptions
+
+  constructor(log: StreamLog, options: RangeOptions) {
+    this.log = log
+    this.options = options
+  }
+
+  of(span: Span): SpanRange {
+    const { now, skew, until } = this.options
+    const since = this.options.since || -Infinity
+    const shift = this.shiftOf(span)
+    // Otherwise each reader without an end would begin at a timestamp from the future.
+    const end = until === forever && shift < 0 ? now : until
+    const shiftedEnd = shift === 0 ? until : until - shift + roundingMillis
+    return {
+      has: (first, last = first) => (last >= since && first <= end) || (last + shift >= since && first <= shiftedEnd),
+      latest: Math.max(until, shiftedEnd),
+      correction: !span.isDated || skew !== 0 || span.lastTime > now ? shift : 0
+    }
+  }
+
+  overlaps(span: Span): boolean {
+    return span.end > span.first && this.of(span).has(span.firstTime, span.lastTime)
+  }
+
+  /** The messages from this offset on are all too late. */
+  get end(): number {
+    const { headSpan, segments } = this.log
+    const isInTime = (span: Span) => span.end > span.first && span.firstTime <= this.of(span).latest
+    return isInTime(headSpan) ? headSpan.end : segments.findLast(isInTime)?.end ?? 0
+  }
+
+  private shiftOf({ behind, first, isDated, lastTime }: Span): number {
+    const { hasClusterTime, now, skew, steadyNow } = this.options
+    const shift = now - steadyNow - behind
+    if (Math.abs(shift) < 2 * clockStepMillis) return 0
+    if (isDated) return skew !== 0 || ((shift < 0 || hasClusterTime) && lastTime > now - doubtMillis) ? shift : 0
+    // The broker's clock may have missed downtime since. So the next clock that was set is the better one.
+    const next = this.log.segments.find((one) => one.isDated && one.first > first)
+    return Math.min(shift, (next?.behind ?? Infinity) - behind)
+  }
 }

@@ -114,3 +114,11 @@ export interface RemoteSources {
   readonly settled: Effect.Effect<void>
   readonly onSecond: () => void
 }
+
+/** Completes "the messages …", for the broker and the command line. */
+export const lossText = ({ cause, reason }: { readonly reason: string; readonly cause?: string | undefined }): string =>
+  cause === "not_kept"
+    ? "were not kept while the store was full or failed"
+    : cause === "gone"
+    ? "are gone with the store of that node"
+    : `are ${reason}`

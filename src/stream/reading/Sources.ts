@@ -4,8 +4,9 @@
 import { Effect } from "effect"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
+import { getOrInsert } from "../../std/collections.ts"
+import { invariant } from "../../std/invariant.ts"
 import type { Absence, LogSource, Question, Questions, RemoteSources, Responses } from "./LogSource.ts"
-import { Turns } from "./Turns.ts"
 
 /** Questions to one node that are under way: of all owners, and of one. A `watch` only waits, so it does not count. */
 const turnsPerNode = 8
@@ -91,5 +92,54 @@ export class Sources {
   release(page: HeldPage): void {
     this.heldBytes.add(page.owner, -(this.held.get(page) ?? 0))
     this.held.delete(page)
+  }
+}
+
+interface Line {
+  running: number
+  readonly waiting: Set<() => void>
+}
+
+/**
+ * A FIFO semaphore for each key. Invariant: a key takes no memory while it has no work, and the end of a work wakes
+ * only its successor.
+ */
+class Turns {
+  private readonly most: number
+  private readonly lines = new Map<string, Line>()
+
+  constructor(most: number) {
+    this.most = most
+  }
+
+  take<A, E>(key: string, work: Effect.Effect<A, E>): Effect.Effect<A, E> {
+    return Effect.suspend(() => {
+      const line = getOrInsert(this.lines, key, () => ({ running: 0, waiting: new Set<() => void>() }))
+      let hasTurn = false
+      let goOn = (): void => {}
+      const begin = (): void => {
+        hasTurn = true
+        invariant(line.running < this.most, "a work begins only when a turn is free")
+        line.running++
+        goOn()
+      }
+      if (line.running < this.most) begin()
+      else line.waiting.add(begin)
+      const turn = Effect.callback<void>((resume) => {
+        goOn = () => resume(Effect.void)
+        if (hasTurn) goOn()
+      })
+      return Effect.ensuring(
+        Effect.andThen(turn, work),
+        Effect.sync(() => hasTurn ? this.end(key, line) : line.waiting.delete(begin))
+      )
+    })
+  }
+
+  private end(key: string, line: Line): void {
+    line.running--
+    const [next] = line.waiting
+    if (next !== undefined && line.waiting.delete(next)) next()
+    else if (line.running === 0) this.lines.delete(key)
   }
 }

@@ -1,11 +1,12 @@
-// Finds the position at which the last so many messages of a topic filter begin, on all nodes that respond.
+// Finds positions by reading backwards on all nodes that respond: where the last so many messages of a topic filter
+// begin, and where a reader goes on in another stream.
 import { Effect } from "effect"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Items } from "../log/items.ts"
 import { forever } from "../streamFilter.ts"
 import { offsetBytes } from "./LogCursor.ts"
 import type { Responses, Subject } from "./LogSource.ts"
-import type { Position } from "./Position.ts"
+import { Position } from "./Position.ts"
 import type { Sources } from "./Sources.ts"
 import { clockOfPage, type Clocks, StreamMessage } from "./StreamMessage.ts"
 
@@ -94,4 +95,25 @@ const delivered = Effect.fnUntraced(function* (search: Search, node: string, log
     from = page.isAtEnd ? Infinity : page.next
   }
   return entries.filter(([offset]) => !refused.has(offset))
+})
+
+/**
+ * Finds where a reader goes on in the stream that has taken its topics over. It skips only messages that are older
+ * than the last one of the former stream from the same node. `search` describes the reader at the end of that stream.
+ */
+export const findSuccessor = Effect.fnUntraced(function* (search: Search, stream: string) {
+  const { owner, position: former, sources, subject, until } = search
+  const position = new Position(former.since > search.now() ? former.floor : former.since)
+  position.floor = former.floor
+  const seek = Effect.fnUntraced(function* (node: string) {
+    const last = yield* searchNode({ ...search, position: new Position(0, 1) }, node)
+    const times = last.flatMap(({ found, origin }) => origin === "" ? found.map(([, time]) => time) : [])
+    const since = Math.max(position.since, ...times)
+    const { logs } = yield* sources.ask({ owner, node }, "seek", { ...subject, stream, since, until, known: [] })
+    // The writer of an inherited log has changed its stream at another time, so the reader gets all of that log.
+    for (const { log, origin = "", start } of logs) if (origin === "") position.move(log, start)
+  })
+  // A node that does not respond later gives its messages from the reader's start on.
+  yield* Effect.forEach(sources.nodes, (node) => Effect.ignore(seek(node)), { concurrency: "unbounded" })
+  return position
 })

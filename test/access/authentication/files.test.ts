@@ -10,11 +10,13 @@ import {
   type AuthResult,
   type Credentials
 } from "../../../src/access/authentication/Authenticator.ts"
-import { AuthenticationInvalid, makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
-import { clientIdsParser } from "../../../src/access/authentication/authenticators/clientIdsParser.ts"
-import { readLineFile } from "../../../src/access/authentication/authenticators/readLineFile.ts"
+import {
+  clientIdFileAuthenticator,
+  clientIdsParser
+} from "../../../src/access/authentication/authenticators/clientIdFileAuthenticator.ts"
 import { passwordFileAuthenticator } from "../../../src/access/authentication/authenticators/passwordFileAuthenticator.ts"
-import { clientIdFileAuthenticator } from "../../../src/access/authentication/authenticators/clientIdFileAuthenticator.ts"
+import { readLineFile } from "../../../src/access/authentication/authenticators/readLineFile.ts"
+import { AuthenticationInvalid, makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
 import { PasswordChecks } from "../../../src/access/authentication/passwords/PasswordChecks.ts"
 import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"

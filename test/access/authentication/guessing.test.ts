@@ -1,9 +1,13 @@
 // What is remembered of those who came in, and of those who guessed.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { Authentication, type Verdict, VerifiedCache } from "../../../src/access/authentication/Authentication.ts"
+import {
+  Authentication,
+  credentialsKey,
+  type Verdict,
+  VerifiedCache
+} from "../../../src/access/authentication/Authentication.ts"
 import type { Authenticator, AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
-import { credentialsKey } from "../../../src/access/authentication/credentialsKey.ts"
 import { FailureGuard, type FailureLimits } from "../../../src/access/authentication/FailureGuard.ts"
 import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"

@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { type Ban, banKinds, banValue, decodeBan, encodeBan } from "../../../src/access/bans/Ban.ts"
 import { BanList, type Banned } from "../../../src/access/bans/BanList.ts"
-import { Flapping } from "../../../src/access/bans/Flapping.ts"
+import { Flapping } from "../../../src/access/bans/Bans.ts"
 import { AddressRange } from "../../../src/access/rules/AddressRange.ts"
 import { randomOf } from "../../router/recorder.ts"
 

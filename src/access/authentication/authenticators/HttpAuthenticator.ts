@@ -5,9 +5,14 @@ import { Effect } from "effect"
 import { isUtf8 } from "node:buffer"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { InputError } from "../../../std/InputError.ts"
-import type { HttpBackend } from "../../http/HttpBackend.ts"
+import { headersOf, type HttpBackend, makeHttpBackend } from "../../http/HttpBackend.ts"
 import { type HttpVerdict, verdictOf } from "../../http/httpResponse.ts"
-import type { RequestTemplate, RequestValues } from "../../http/RequestTemplate.ts"
+import {
+  placeholdersOfConnect,
+  type RequestSettings,
+  RequestTemplate,
+  type RequestValues
+} from "../../http/RequestTemplate.ts"
 import { rulesFromJson } from "../../rules/rulesFromJson.ts"
 import {
   type Authenticator,
@@ -20,6 +25,7 @@ import {
   deny,
   ignore
 } from "../Authenticator.ts"
+import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 
 export class HttpAuthenticator implements Authenticator {
   readonly name = "http"
@@ -90,3 +96,29 @@ export class HttpAuthenticator implements Authenticator {
 const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `http: ${reason}`)
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true })
+
+export const makeHttpAuthenticator: AuthenticatorFactory = ({ auth_http: authHttp }, parts) =>
+  Effect.gen(function* () {
+    const { authReq, authReqMethod, authReqParams, superReq, superReqMethod, superReqParams } = authHttp
+    const headers = headersOf(authHttp)
+    const errors: Array<string> = []
+    const template = (key: string, request: RequestSettings): RequestTemplate | undefined => {
+      const parsed = RequestTemplate.parse(request, headers, placeholdersOfConnect)
+      if (!(parsed instanceof InputError)) return parsed
+      errors.push(`auth_http.${key}: ${parsed.reason}`)
+      return undefined
+    }
+    if (authReq === "") errors.push("auth_http.auth_req: needed by the authenticator")
+    const auth = authReq === ""
+      ? undefined
+      : template("auth_req", { url: authReq, method: authReqMethod, params: authReqParams })
+    const superuser = superReq === ""
+      ? undefined
+      : template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
+    const backend = yield* Effect.catch(makeHttpBackend(authHttp, parts), (error) =>
+      Effect.sync(() => void errors.push(error)))
+    if (auth === undefined || backend === undefined || errors.length > 0) {
+      return yield* new AuthenticationInvalid({ errors })
+    }
+    return new HttpAuthenticator(backend, auth, superuser)
+  })

@@ -3,18 +3,16 @@
 // escaped, so it is a value in a DN or filter, never a part of its syntax. If a search finds two entries, the client is
 // refused. The broker uses the directory's spelling of the user name.
 import { Effect } from "effect"
-import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import type { AuthLdapSettings } from "../../../config/Settings.ts"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { type BackendFailure, backendFailure } from "../../backends/Backend.ts"
-import { attributeOf, spelledAs, valuesOfName } from "../../backends/directoryNames.ts"
-import { directoryText, directoryValue } from "../../backends/parseDirectoryTemplate.ts"
-import type { LdapConnection, LdapEntry } from "../../backends/openLdap.ts"
-import { cutTemplate, type Template } from "../../backends/placeholders.ts"
-import { readReachSettings } from "../../backends/transport.ts"
 import { BackendPool } from "../../backends/ConnectionPool.ts"
+import type { LdapConnection, LdapEntry } from "../../backends/openLdap.ts"
+import { cutTemplate, fill, type Names, type Template, valueOf } from "../../backends/placeholders.ts"
+import { readReachSettings } from "../../backends/transport.ts"
 import { type Authenticator, type AuthResult, type Credentials, type Deny, deny, ignore } from "../Authenticator.ts"
-import { denyWhenBusy, namesOf } from "./databaseAuthenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
+import { denyWhenBusy, namesOf } from "./databaseAuthenticator.ts"
 
 const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, reason)
 
@@ -206,3 +204,58 @@ export const makeLdapAuthenticator: AuthenticatorFactory = ({ auth_ldap: setting
     yield* Effect.addFinalizer(() => pool.close)
     return new LdapAuthenticator(settings, reach.password, pool)
   })
+
+/** Escapes a value for DNs and filters alike, so it stays the value of one attribute (RFC 4514, RFC 4515). */
+const directoryValue = (value: string): string =>
+  value.replace(/[^A-Za-z0-9._@\u0080-\u{10ffff}-]/gu, (c) => `\\${c.charCodeAt(0).toString(16).padStart(2, "0")}`)
+
+/** Returns undefined if a value is missing or empty, because then it names nobody. */
+export const directoryText = (template: Template, names: Names): string | undefined => {
+  const missing = template.placeholders.some((placeholder) => valueOf(placeholder, names) === "")
+  return missing ? undefined : fill(template, names, directoryValue)
+}
+
+// --- spelling of names -----------------------------------------------------------------------------------------------
+// Directories ignore case and repeated spaces. Access rules, bans and sessions compare names exactly, so they must get
+// only one spelling.
+
+/** Splits a DN (RFC 4514) into its pairs `attribute=value`, and unescapes the values. */
+const valuesOfName = (dn: string): ReadonlyArray<readonly [attribute: string, value: string]> =>
+  (dn.match(/(?:\\.|[^\\,+])+/gs) ?? []).flatMap((pair) => {
+    const [, attribute, value = ""] = /^\s*([^=\s]+)\s*=\s*(.*)$/s.exec(pair) ?? []
+    return attribute === undefined ? [] : [[attribute.toLowerCase(), unescaped(value)] as const]
+  })
+
+const unescaped = (value: string): string =>
+  value.replace(
+    /(?:\\[0-9a-f]{2})+|\\(.)/gis,
+    (escape, character?: string) => character ?? Buffer.from(escape.replaceAll("\\", ""), "hex").toString("utf8")
+  )
+
+/**
+ * Searches the template of a DN or filter for an attribute whose whole value is `placeholder`, such as uid in "uid=%u".
+ * Returns undefined if there is none.
+ */
+const attributeOf = (template: string, placeholder: "%u" | "%c"): string | undefined => {
+  for (const [, attribute, value = ""] of template.matchAll(/([A-Za-z0-9.-]+)\s*=\s*([^,+()]*)/g)) {
+    if (value.trim() === placeholder) return attribute?.toLowerCase()
+  }
+  return undefined
+}
+
+/**
+ * Looks for `given` in `texts`, whatever its case, and returns the spelling found there. Otherwise it returns `given` in
+ * lower case, so that a user still has one spelling.
+ */
+const spelledAs = (texts: ReadonlyArray<string>, given: string): string => {
+  const folded = fold(given)
+  const whole = texts.find((text) => fold(text) === folded)
+  if (whole !== undefined) return whole
+  for (const text of texts) {
+    const at = text.toLowerCase().indexOf(given.toLowerCase())
+    if (at >= 0) return text.slice(at, at + given.length)
+  }
+  return folded
+}
+
+const fold = (text: string): string => text.normalize("NFKC").toLowerCase().replace(/\s+/g, " ").trim()

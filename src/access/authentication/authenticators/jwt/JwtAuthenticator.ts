@@ -1,12 +1,23 @@
 // Lets in clients with a token (JWT) that one of the configured keys has signed. The token is in the password or in the
 // user name. Its claims give the names, the superuser flag, access rules and the end of the connection. Nothing in a
 // token counts before its signature and its times are verified.
-import { Clock, Effect } from "effect"
-import { decodeProtectedHeader, errors, jwtVerify, type JWTVerifyOptions, type ProtectedHeaderParameters } from "jose"
+import { Clock, Effect, Predicate, Redacted } from "effect"
+import { HttpClientRequest } from "effect/http"
+import {
+  decodeProtectedHeader,
+  errors as joseErrors,
+  jwtVerify,
+  type JWTVerifyOptions,
+  type ProtectedHeaderParameters
+} from "jose"
+import { readSecret } from "../../../../config/Secret.ts"
 import { type AuthJwtSettings, keyAlgorithms, secretAlgorithms } from "../../../../config/sections/authJwt.ts"
 import { ReasonCode } from "../../../../mqtt/ReasonCode.ts"
+import { isLoopback } from "../../../../platform/addresses.ts"
 import { JsonError, readJson } from "../../../../platform/json/readJson.ts"
 import { InputError } from "../../../../std/InputError.ts"
+import { HttpBackend } from "../../../http/HttpBackend.ts"
+import { readPem, readText } from "../../../readText.ts"
 import { rulesFromJson } from "../../../rules/rulesFromJson.ts"
 import {
   type Authenticator,
@@ -17,8 +28,12 @@ import {
   deny,
   ignore
 } from "../../Authenticator.ts"
-import { claimAt, type Claims } from "./claimAt.ts"
-import type { KeySet, VerifyingKey } from "./KeySet.ts"
+import {
+  AuthenticationInvalid,
+  type AuthenticatorFactory,
+  type AuthenticatorParts
+} from "../../AuthenticatorFactory.ts"
+import { FixedKeySet, type KeySet, keySetOfPem, parseKeySet, RemoteKeySet, type VerifyingKey } from "./KeySet.ts"
 
 export interface JwtOptions extends
   Pick<
@@ -171,11 +186,128 @@ const wrong = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `
  * shown.
  */
 const reasonOf = (error: unknown): string => {
-  if (error instanceof errors.JWTExpired) return "expired"
-  if (error instanceof errors.JWTClaimValidationFailed) {
+  if (error instanceof joseErrors.JWTExpired) return "expired"
+  if (error instanceof joseErrors.JWTClaimValidationFailed) {
     return `claim ${error.claim}: ${error.reason.replaceAll("_", " ")}`
   }
-  if (error instanceof errors.JWSSignatureVerificationFailed) return "the signature is not by a configured key"
-  if (error instanceof errors.JOSEError) return error.code
+  if (error instanceof joseErrors.JWSSignatureVerificationFailed) return "the signature is not by a configured key"
+  if (error instanceof joseErrors.JOSEError) return error.code
   return "the key for this token cannot be used"
 }
+
+type Claims = { readonly [name: string]: unknown }
+
+const isClaims = (value: unknown): value is Claims => Predicate.isObject(value) && !Array.isArray(value)
+
+/**
+ * `name` is a claim, or a path such as "/realm_access/acl". Returns undefined if the name is "" or the token has no
+ * such claim.
+ */
+const claimAt = (claims: Claims, name: string): unknown => {
+  if (name === "") return undefined
+  if (!name.startsWith("/")) return own(claims, name)
+  let at: unknown = claims
+  for (const key of name.slice(1).split("/")) {
+    if (!isClaims(at)) return undefined
+    at = own(at, key)
+  }
+  return at
+}
+
+/** Only properties of the token itself count, not those that every object inherits. */
+const own = (claims: Claims, name: string): unknown => Object.hasOwn(claims, name) ? claims[name] : undefined
+
+/** RFC 7518 section 3.2 requires this length for HS256. */
+const leastSecret = 32
+const maxKeySetBytes = 262_144
+
+/**
+ * Makes the authenticator "jwt" from `[auth_jwt]`: reads the secret and the keys, and reports all their errors. There
+ * is always a secret or a key. A secret is accepted only if it is long enough to resist guessing.
+ */
+export const makeJwtAuthenticator: AuthenticatorFactory = ({ auth_jwt: authJwt }, parts) =>
+  Effect.gen(function* () {
+    const errors: Array<string> = []
+    const noted = (error: string) => Effect.sync(() => void errors.push(error))
+    const given = [authJwt.publicKeyFile, authJwt.jwksFile, authJwt.jwksUrl].filter((one) => one !== "")
+    if (given.length > 1) errors.push("auth_jwt: give one of public_key_file, jwks_file and jwks_url")
+    if (authJwt.from === "user_name" && authJwt.claimUserName === "") {
+      errors.push(`auth_jwt.claim_user_name: needed with from = "user_name"`)
+    }
+    const secret = yield* Effect.catch(secretOf(authJwt), noted)
+    const keys = yield* Effect.catch(keysOf(authJwt, parts), noted)
+    if (errors.length === 0 && secret === undefined && keys === undefined) {
+      errors.push("auth_jwt: needs secret, public_key_file, jwks_file or jwks_url")
+    }
+    const authenticator = new JwtAuthenticator({ ...authJwt, secret, keys })
+    if (errors.length === 0 && !authenticator.verifiesAny) {
+      errors.push("auth_jwt.algorithms: there is no secret or key for any of them")
+    }
+    if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
+    return authenticator
+  })
+
+const secretOf = Effect.fnUntraced(function* ({ secret, secretBase64, secretFile }: AuthJwtSettings) {
+  const read = yield* Effect.mapError(readSecret("auth_jwt.secret", secret, secretFile), ({ message }) => message)
+  const text = Redacted.value(read)
+  if (text === "") return undefined
+  const bytes = Buffer.from(text, secretBase64 ? "base64" : "utf8")
+  if (bytes.length < leastSecret) return yield* Effect.fail(`auth_jwt.secret: shorter than ${leastSecret} bytes`)
+  return bytes
+})
+
+const keysOf = Effect.fnUntraced(function* (settings: AuthJwtSettings, parts: AuthenticatorParts) {
+  const { jwksFile, jwksUrl, publicKeyFile } = settings
+  const pem = yield* readPem("auth_jwt.public_key_file", publicKeyFile)
+  if (pem !== undefined) {
+    const set = keySetOfPem(pem)
+    if (set === undefined) {
+      return yield* Effect.fail(`${publicKeyFile}: no public key in PEM (auth_jwt.public_key_file)`)
+    }
+    return new FixedKeySet(set)
+  }
+  const document = yield* readText("auth_jwt.jwks_file", jwksFile)
+  if (document !== undefined) {
+    const set = parseKeySet(document)
+    if (set === undefined || set.keys.length === 0) {
+      return yield* Effect.fail(`${jwksFile}: no JWKS with a public key (auth_jwt.jwks_file)`)
+    }
+    return new FixedKeySet(set)
+  }
+  return jwksUrl === "" ? undefined : yield* remoteKeys(settings, parts)
+})
+
+const remoteKeys = Effect.fnUntraced(function* (settings: AuthJwtSettings, { counters, log }: AuthenticatorParts) {
+  const { jwksUrl } = settings
+  if (!URL.canParse(jwksUrl)) return yield* Effect.fail("auth_jwt.jwks_url: no address")
+  const { hostname, protocol } = new URL(jwksUrl)
+  if (protocol === "http:" && hostname !== "localhost" && !isLoopback(hostname.replace(/^\[|\]$/g, ""))) {
+    log.warning("auth_jwt.jwks_url is not https: an attacker who changes the response can let any client in", {
+      host: hostname
+    })
+  }
+  const backend = yield* HttpBackend.make({
+    name: "auth_jwt.jwks_url",
+    ca: yield* readPem("auth_jwt.jwks_ca", settings.jwksCa),
+    dialLimits: settings.dialLimits,
+    timeoutMillis: settings.jwksTimeoutMillis,
+    connections: 1,
+    waiting: 1,
+    maxResponse: maxKeySetBytes,
+    counters,
+    // No breaker is needed, because RemoteKeySet already limits the requests to the URL.
+    breaker: { failures: 0, restMillis: 0, onOpen: () => {}, onClose: () => {} }
+  })
+  const fetch = Effect.matchEffect(backend.send(HttpClientRequest.acceptJson(HttpClientRequest.get(jwksUrl))), {
+    onFailure: ({ message }) => Effect.fail(message),
+    onSuccess: ({ body, status }) => status >= 400 ? Effect.fail(`status ${status}`) : Effect.succeed(body)
+  })
+  return new RemoteKeySet({
+    fetch,
+    refreshMillis: settings.jwksRefreshMillis,
+    cooldownMillis: settings.jwksCooldownMillis,
+    maxAgeMillis: settings.jwksMaxAgeMillis,
+    onFetched: (count) => log.info("keys for JWT fetched", { keys: count }),
+    onFailure: (reason) => log.warning("keys for JWT not fetched", { reason })
+  })
+})
