@@ -1,27 +1,32 @@
 // Tells the other nodes about this node when a link comes up and after a change. They get its version, some of its
 // settings and the location of its store. A part of the cluster.
 // Invariant: only members are stored here. A member that leaves or is forgotten is removed.
-import { BodyReader } from "./BodyReader.ts"
-import { BodyWriter } from "./BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "./Bus.ts"
+import * as Layout from "./Layout.ts"
 
-export interface Introduction {
-  readonly version: string
-  readonly description: string
-}
+/** Longest version or description that is stored, and longest value of a setting that is sent, in characters. */
+const mostLength = 200
+const mostValueLength = 2_000
+
+export const Introduction = Layout.struct({
+  version: Layout.shortText(mostLength),
+  description: Layout.shortText(mostLength)
+})
+export type Introduction = Layout.Type<typeof Introduction>
 
 /** These follow the introduction in the same frame. Release 0.1.0 neither sends nor reads them. */
-export interface NodeDetails {
-  /** The settings that should be the same on all nodes. */
-  readonly settings: ReadonlyMap<string, string>
+export const NodeDetails = Layout.struct({
   /** The schema of the node's store in PostgreSQL, and a random text that is stored there. "" with other engines. */
-  readonly schema: string
-  readonly storeMark: string
+  schema: Layout.text,
+  storeMark: Layout.text,
   /** For a recovery broker: the epoch of the dead node whose store it has taken. Otherwise 0. */
-  readonly replacedEpoch: number
+  replacedEpoch: Layout.uint64,
+  /** The settings that should be the same on all nodes. */
+  settings: Layout.map(Layout.text, Layout.uint8),
   /** True while the node hands its state over. Earlier releases do not send this. */
-  readonly isLeaving: boolean
-}
+  isLeaving: Layout.optional(Layout.flag, false)
+})
+export type NodeDetails = Layout.Type<typeof NodeDetails>
 
 export interface IntroductionsOptions {
   readonly bus: Bus
@@ -31,9 +36,7 @@ export interface IntroductionsOptions {
 
 const noDetails: NodeDetails = { settings: new Map(), schema: "", storeMark: "", replacedEpoch: 0, isLeaving: false }
 
-/** Longest version or description that is stored, and longest value of a setting that is sent, in characters. */
-const mostLength = 200
-const mostValueLength = 2_000
+const Frame = Layout.struct({ introduction: Introduction, details: Layout.optional(NodeDetails, noDetails) })
 
 export class Introductions implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Introduction]
@@ -56,7 +59,7 @@ export class Introductions implements BusPart, MembersListener {
   constructor({ bus, own }: IntroductionsOptions) {
     this.bus = bus
     this.own = own
-    this.body = bodyOf(own, noDetails)
+    this.body = Frame.write({ introduction: own, details: noDetails })
   }
 
   /** Changes details of this node and tells all peers. */
@@ -65,7 +68,7 @@ export class Introductions implements BusPart, MembersListener {
     const details = { ...noDetails, ...this.details.get(self.name), ...changed }
     const settings = new Map([...details.settings].map(([key, value]) => [key, value.slice(0, mostValueLength)]))
     this.details.set(self.name, { ...details, settings })
-    this.body = bodyOf(this.own, { ...details, settings })
+    this.body = Frame.write({ introduction: this.own, details: { ...details, settings } })
     for (const peer of peers.values()) this.linkUp(peer)
   }
 
@@ -79,9 +82,7 @@ export class Introductions implements BusPart, MembersListener {
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
-    const reader = new BodyReader(body)
-    const introduction = { version: short(reader.text()), description: short(reader.text()) }
-    const details = reader.left === 0 ? noDetails : readDetails(reader)
+    const { details, introduction } = Frame.read(body)
     const before = this.known.get(name)
     this.known.set(name, introduction)
     this.details.set(name, details)
@@ -106,20 +107,3 @@ export class Introductions implements BusPart, MembersListener {
     if (this.due.has(name) && this.bus.send(name, FrameKind.Introduction, this.body)) this.due.delete(name)
   }
 }
-
-const short = (text: string): string => text.slice(0, mostLength)
-
-const bodyOf = ({ description, version }: Introduction, details: NodeDetails): Uint8Array => {
-  const writer = new BodyWriter().text(version).text(description)
-  writer.text(details.schema).text(details.storeMark).uint64(details.replacedEpoch).uint8(details.settings.size)
-  for (const [key, value] of details.settings) writer.text(key).text(value)
-  return writer.uint8(Number(details.isLeaving)).written()
-}
-
-const readDetails = (reader: BodyReader): NodeDetails => ({
-  schema: reader.text(),
-  storeMark: reader.text(),
-  replacedEpoch: reader.uint64(),
-  settings: new Map(Array.from({ length: reader.uint8() }, () => [reader.text(), reader.text()])),
-  isLeaving: reader.left > 0 && reader.uint8() === 1
-})

@@ -1,7 +1,7 @@
 // The steps before a leaving session ends on its node, also when the whole node leaves. The network is in memory.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { readWantedQuestion } from "../../src/cluster/sessions/gossip/Confirmations.ts"
+import { WantedQuestion } from "../../src/cluster/sessions/gossip/Confirmations.ts"
 import { Orders } from "../../src/cluster/sessions/gossip/Orders.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
 import { HandOver } from "../../src/cluster/sessions/HandOver.ts"
@@ -116,7 +116,7 @@ describe("Departures", () => {
     Object.assign(options.bus.peers.get("b"), { version: 2 })
     client.connected = true
     options.bus.send = (_, kind, body) => {
-      if (kind === FrameKind.AskWanted) asked.push(readWantedQuestion(Buffer.from(body)).connection)
+      if (kind === FrameKind.AskWanted) asked.push(WantedQuestion.read(Buffer.from(body)).connection)
     }
     departures.order(other)
     client.move.token = 6

@@ -5,18 +5,17 @@ import {
   agreedVersion,
   challengeBody,
   firstSight,
-  type Identity,
+  Identity,
   identityBody,
   isProof,
+  leadingVersions,
   peerOf,
   proofOf,
   readChallenge,
-  readHello,
   readRefused,
   Refusal,
   refusedBody,
-  sealingKeyOf,
-  versionsOf
+  sealingKeyOf
 } from "../../src/cluster/links/handshake.ts"
 
 const identity = (name: string, given: Partial<Identity> = {}): Identity => ({
@@ -38,7 +37,7 @@ const identity = (name: string, given: Partial<Identity> = {}): Identity => ({
 describe("the handshake", () => {
   it("each node reads the identity of the other one", () => {
     const a = identity("a@10.0.0.1", { versions: { lowest: 2, highest: 7 } })
-    assert.deepStrictEqual(readHello(identityBody(a)), a)
+    assert.deepStrictEqual(Identity.read(identityBody(a)), a)
     const said = identityBody(a)
     const proof = randomBytes(32)
     assert.deepStrictEqual(readChallenge(challengeBody(said, [proof])), { said, identity: a, proofs: [proof] })
@@ -54,7 +53,7 @@ describe("the handshake", () => {
 
   it("ignores additional fields of a later version", () => {
     const a = identity("a@h")
-    assert.deepStrictEqual(readHello(Buffer.concat([identityBody(a), Buffer.from("more")])), a)
+    assert.deepStrictEqual(Identity.read(Buffer.concat([identityBody(a), Buffer.from("more")])), a)
     const [hello, proof] = [identityBody(a), randomBytes(32)]
     const challenge = Buffer.concat([challengeBody(hello, [proof]), Buffer.from("more")])
     assert.deepStrictEqual(readChallenge(challenge).proofs, [proof])
@@ -65,13 +64,13 @@ describe("the handshake", () => {
       identityBody(identity("a@h", { versions: { lowest: 7, highest: 9 } })).subarray(0, 8),
       Buffer.alloc(3, 0xff)
     ])
-    assert.deepStrictEqual(versionsOf(later), { lowest: 7, highest: 9 })
-    assert.throws(() => readHello(later), RangeError)
+    assert.deepStrictEqual(leadingVersions.read(later), { lowest: 7, highest: 9 })
+    assert.throws(() => Identity.read(later), RangeError)
   })
 
   it("throws for invalid bytes", () => {
-    assert.throws(() => readHello(Buffer.from("GET / HTTP/1.1\r\n\r\n")), "not a Hello")
-    assert.throws(() => readHello(identityBody(identity("a@h")).subarray(0, 40)), RangeError)
+    assert.throws(() => Identity.read(Buffer.from("GET / HTTP/1.1\r\n\r\n")), "not a Hello")
+    assert.throws(() => Identity.read(identityBody(identity("a@h")).subarray(0, 40)), RangeError)
     assert.throws(() => readChallenge(Buffer.alloc(20, 0xff)), RangeError)
   })
 

@@ -1,7 +1,7 @@
 // A leaving node offers its sessions to other nodes while their clients reconnect.
 import { afterEach, expect, it } from "vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { writeNames } from "../../src/cluster/sessions/orderFrames.ts"
+import { Names } from "../../src/cluster/sessions/orderFrames.ts"
 import { BrokerCluster } from "./BrokerCluster.ts"
 
 const cluster = new BrokerCluster()
@@ -14,7 +14,7 @@ it("a late offer does not disconnect a client that has reached a third node", as
   const responded = new Promise((resolve) => {
     c.broker.clusteredNode.takeover.onTransition = (_, __, event) => resolve(event)
   })
-  a.broker.clusteredNode.links.send("c", FrameKind.Offer, writeNames(["s"]))
+  a.broker.clusteredNode.links.send("c", FrameKind.Offer, Names.write(["s"]))
   expect(await responded).toBe("no session")
   await cluster.settled()
   await (await c.durable("p")).publish("t", "still here", { qos: 1 })

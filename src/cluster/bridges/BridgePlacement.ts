@@ -15,6 +15,7 @@ import {
   type Peer
 } from "../Bus.ts"
 import type { HybridClock } from "../HybridClock.ts"
+import * as Layout from "../Layout.ts"
 import { rendezvous } from "../sessions/rendezvous.ts"
 
 /** After its start, a node waits this long for the others, in ms. Earlier versions never announce their bridges. */
@@ -26,15 +27,16 @@ const mostNodes = 10_000
  * The bridges that a node has announced. The offer with the greater epoch (a restart) is newer. Within one epoch, the
  * greater version is newer.
  */
-interface Offer {
-  readonly epoch: number
-  readonly version: number
+const Offer = Layout.struct({
+  epoch: Layout.uint64,
+  version: Layout.uint32,
   /**
    * The bridges in the settings of the node. Each has the time at which the node began to run it, or 0 if the node does
    * not run it.
    */
-  readonly bridges: ReadonlyMap<string, number>
-}
+  bridges: Layout.map(Layout.uint64, Layout.uint32)
+})
+type Offer = Layout.Type<typeof Offer>
 
 export interface BridgePlacementOptions {
   readonly bus: Bus
@@ -173,8 +175,7 @@ export class BridgePlacement implements BusPart, MembersListener {
     const news: Array<string> = []
     while (!reader.atEnd) {
       const name = reader.text()
-      const offer = { epoch: reader.uint64(), version: reader.uint32(), bridges: readBridges(reader) }
-      if (this.isNews(name, offer)) news.push(name)
+      if (this.isNews(name, Offer.readFrom(reader))) news.push(name)
     }
     if (news.length === 0) return
     // Two nodes may have no link to each other, so announcements are passed on.
@@ -215,9 +216,7 @@ export class BridgePlacement implements BusPart, MembersListener {
     const body = this.body.reset()
     for (const node of due) {
       const offer = node === this.options.bus.self.name ? this.own : this.others.get(node)
-      if (offer === undefined) continue
-      body.text(node).uint64(offer.epoch).uint32(offer.version).uint32(offer.bridges.size)
-      for (const [bridge, since] of offer.bridges) body.text(bridge).uint64(since)
+      if (offer !== undefined) Offer.writeTo(body.text(node), offer)
     }
     // The remaining announcements are sent when the link has room.
     if (this.options.bus.send(peer, FrameKind.Bridges, body.written())) this.due.delete(peer)
@@ -227,9 +226,3 @@ export class BridgePlacement implements BusPart, MembersListener {
 
 const isLater = (one: Offer, other: Offer): boolean =>
   one.epoch === other.epoch ? one.version > other.version : one.epoch > other.epoch
-
-const readBridges = (reader: BodyReader): ReadonlyMap<string, number> => {
-  const bridges = new Map<string, number>()
-  for (let left = reader.uint32(); left > 0; left--) bridges.set(reader.text(), reader.uint64())
-  return bridges
-}

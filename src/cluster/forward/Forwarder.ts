@@ -13,15 +13,7 @@ import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
 import type { PeerStores } from "../StoreStates.ts"
 import { type Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
-import {
-  messagesOf,
-  readMessages,
-  readOffer,
-  readPosition,
-  readProgress,
-  writePosition,
-  writeProgress
-} from "./forwardFrames.ts"
+import { messagesOf, Progress, readMessages, readOffer, readPosition, writePosition } from "./forwardFrames.ts"
 import type { OutboxOwner } from "./Outbox.ts"
 import { type NodeNames, outboxEntry, parseOutboxKey, positionKind, positionOf } from "./outboxRecords.ts"
 import { severalSubscriptions } from "./OutboxShares.ts"
@@ -336,7 +328,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     if (kind === FrameKind.Overtake) return this.onOffer(name, body)
     const stream = this.stream(name)
     if (kind === FrameKind.MessagesAck) stream.onAck(readPosition(body))
-    else if (kind === FrameKind.MessagesProgress) stream.onProgress(readProgress(body), this.options.now())
+    else if (kind === FrameKind.MessagesProgress) stream.onProgress(Progress.read(body), this.options.now())
     else if (kind === FrameKind.OvertakeResponse) stream.onOvertaken(readPosition(body))
     else stream.onPosition(readPosition(body))
     this.wake()
@@ -446,9 +438,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   }
 
   private reportProgress(reception: Reception): void {
-    const { bus, writer } = this
     reception.reportProgress((progress) =>
-      bus.send(reception.peer, FrameKind.MessagesProgress, writeProgress(writer, progress))
+      this.bus.send(reception.peer, FrameKind.MessagesProgress, Progress.write(progress))
     )
   }
 

@@ -9,11 +9,12 @@ import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import * as Layout from "../Layout.ts"
 import { overtakenCopies, sendEarly } from "./EarlyCopies.ts"
 import { Entry, isAfter, nowhere, type Position, type Target } from "./Entry.ts"
 import { packetAt } from "./forwardFrames.ts"
 import type { Forwarder } from "./Forwarder.ts"
-import { filledKind, type Gap, gapKey, readGaps, type Stay, writeIds } from "./gapFrames.ts"
+import { filledKind, gapKey, ReportedGap, type Stay } from "./gapFrames.ts"
 import type { NodeNames } from "./outboxRecords.ts"
 
 export interface GapFillerOptions {
@@ -41,7 +42,7 @@ interface Group {
 
 interface Job {
   readonly node: string
-  readonly gaps: ReadonlyArray<Gap>
+  readonly gaps: ReadonlyArray<ReportedGap>
   readonly groups: ReadonlyArray<Group>
   /** Nodes where the sessions were. */
   readonly sources: Array<string>
@@ -63,7 +64,7 @@ const busyAtMost = 3_000
 export class GapFiller implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Gaps, FrameKind.AllGapsReported]
   private readonly options: GapFillerOptions
-  private readonly pending = new Map<string, Array<Gap>>()
+  private readonly pending = new Map<string, Array<ReportedGap>>()
   private readonly jobs = new Map<string, Job>()
   private busySince = 0
   /** Peers that have reported all their gaps since their link came up. */
@@ -99,10 +100,10 @@ export class GapFiller implements BusPart, MembersListener {
   }
 
   /** The gaps may also belong to sessions of this node. */
-  fill(node: string, gaps: ReadonlyArray<Gap>): void {
+  fill(node: string, gaps: ReadonlyArray<ReportedGap>): void {
     const filled = this.filledBy(node)
     const again: Array<string> = []
-    const fresh: Array<Gap> = []
+    const fresh: Array<ReportedGap> = []
     for (const gap of gaps) {
       if (!filled.has(gap.id)) fresh.push(gap)
       else {
@@ -138,7 +139,7 @@ export class GapFiller implements BusPart, MembersListener {
     return node === bus.self.name || (isCurrent(node) && forwarder.stream(node).isReady)
   }
 
-  private job(node: string, gaps: ReadonlyArray<Gap>): Job {
+  private job(node: string, gaps: ReadonlyArray<ReportedGap>): Job {
     const { names } = this.options
     const groups = new Map<string, Group>()
     const sources = new Set<string>()
@@ -260,7 +261,7 @@ export class GapFiller implements BusPart, MembersListener {
     forwarder.whenSent(node, () => {
       // If the link has no room, the peer reports the gap again on the next link.
       for (let at = 0; at < ids.length; at += idsATime) {
-        bus.send(node, FrameKind.GapsFilled, writeIds(ids.slice(at, at + idsATime)))
+        bus.send(node, FrameKind.GapsFilled, Layout.texts.write(ids.slice(at, at + idsATime)))
       }
     })
   }
@@ -286,7 +287,7 @@ export class GapFiller implements BusPart, MembersListener {
   }
 
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
-    if (kind === FrameKind.Gaps) return this.fill(name, readGaps(bytes, this.options.bus.self.name))
+    if (kind === FrameKind.Gaps) return this.fill(name, Layout.list(ReportedGap).read(bytes))
     this.reporters.add(name)
     // If the peer has not reported a gap again, it knows that the gap is filled.
     for (const [id, again] of this.filledBy(name)) if (!again) this.forget(name, id)

@@ -6,7 +6,9 @@
 // session.
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import * as Layout from "../Layout.ts"
 import { nowhere, type Position } from "./Entry.ts"
 import {
   forever,
@@ -14,14 +16,11 @@ import {
   gapKey,
   gapKind,
   gapOf,
-  gapValue,
+  GapRecord,
   mostStays,
-  readIds,
-  readSeen,
-  type Stay,
-  writeGaps,
-  writeIds,
-  writeSeen
+  ReportedGap,
+  SeenBefore,
+  type Stay
 } from "./gapFrames.ts"
 
 export interface SessionGapsOptions {
@@ -42,6 +41,7 @@ const mostGaps = 100_000
 /** A session's former node may still report gaps for this long after the session has arrived, in ms. */
 const enteredMillis = 60_000
 const mostEntered = 10_000
+const frameBytes = 32 * 1024
 
 interface Entered {
   readonly at: number
@@ -157,7 +157,7 @@ export class SessionGaps implements BusPart, MembersListener {
     this.leaving.delete(clientId)
     if (this.knownOrigins.size >= mostEntered) this.knownOrigins.clear()
     this.knownOrigins.set(clientId, new Set([...this.knownOrigins.get(clientId) ?? [], ...origins.keys()]))
-    this.seen.push({ to, bytes: writeSeen({ clientId, origins }).slice() })
+    this.seen.push({ to, bytes: SeenBefore.write({ clientId, origins }) })
     for (const gaps of this.gaps.values()) {
       const gap = gaps.get(clientId)
       if (gap !== undefined) this.forget(gap)
@@ -171,7 +171,7 @@ export class SessionGaps implements BusPart, MembersListener {
 
   private onSeen(from: string, bytes: Buffer): void {
     const { bus, fill, journal, reached } = this.options
-    const { clientId, origins } = readSeen(bytes)
+    const { clientId, origins } = SeenBefore.read(bytes)
     const entered = this.entered.get(clientId)
     for (const [origin, before] of origins) {
       const known = this.gaps.get(origin)?.get(clientId)
@@ -190,7 +190,7 @@ export class SessionGaps implements BusPart, MembersListener {
         continue
       }
       const gaps = this.add(gap)
-      journal.putRecord(gapKind, id, gapValue(gap))
+      journal.putRecord(gapKind, id, GapRecord.write(gap))
       if (gaps.size > mostGaps) this.dropOldest(gaps)
       if (bus.peers.has(origin)) this.tell(origin, [gap], false)
     }
@@ -249,11 +249,15 @@ export class SessionGaps implements BusPart, MembersListener {
     if (telling === undefined) return
     while (telling.at < telling.list.length) {
       if (bus.isCongested(origin)) return
-      const { bytes, next } = writeGaps(telling.list, telling.at)
-      if (!bus.send(origin, FrameKind.Gaps, bytes)) return
+      const body = new BodyWriter()
+      let next = telling.at
+      for (let gap = telling.list[next]; gap !== undefined && body.length < frameBytes; gap = telling.list[++next]) {
+        ReportedGap.writeTo(body, gap)
+      }
+      if (!bus.send(origin, FrameKind.Gaps, body.written())) return
       telling.at = next
     }
-    if (telling.ends && !bus.send(origin, FrameKind.AllGapsReported, writeIds([]))) return
+    if (telling.ends && !bus.send(origin, FrameKind.AllGapsReported, new Uint8Array(0))) return
     this.telling.delete(origin)
   }
 
@@ -269,7 +273,7 @@ export class SessionGaps implements BusPart, MembersListener {
 
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
     if (kind === FrameKind.SessionGaps) return this.onSeen(name, bytes)
-    const filled = new Set(readIds(bytes))
+    const filled = new Set(Layout.texts.read(bytes))
     for (const gap of [...this.gaps.get(name)?.values() ?? []]) if (filled.has(gap.id)) this.forget(gap)
   }
 

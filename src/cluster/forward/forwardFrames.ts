@@ -10,6 +10,7 @@ import { Shape } from "../../mqtt/publishLayout.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { BodyReader } from "../BodyReader.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
+import * as Layout from "../Layout.ts"
 import { FrameMalformed } from "../routes/routeFrames.ts"
 import { noGroupKeys, type Position, type Run, type Target, toRoutes } from "./Entry.ts"
 
@@ -177,25 +178,11 @@ export const readPosition = (body: Buffer): Position => {
   return { epoch: reader.uint64(), sequence: reader.uint64() }
 }
 
+export const positionField = Layout.struct({ epoch: Layout.uint64, sequence: Layout.uint64 })
+
 /** The stream has arrived up to `position`. Its runs wait for a commit, except for those at the `finished` sequences. */
-export interface Progress {
-  readonly position: Position
-  readonly finished: ReadonlyArray<number>
-}
-
-export const writeProgress = (writer: BodyWriter, { finished, position }: Progress): Uint8Array => {
-  writePosition(writer, position)
-  for (const sequence of finished) writer.uint64(sequence)
-  return writer.written()
-}
-
-export const readProgress = (body: Buffer): Progress => {
-  const reader = new BodyReader(body)
-  const position = { epoch: reader.uint64(), sequence: reader.uint64() }
-  const finished: Array<number> = []
-  while (!reader.atEnd) finished.push(reader.uint64())
-  return { position, finished }
-}
+export const Progress = Layout.struct({ position: positionField, finished: Layout.list(Layout.uint64) })
+export type Progress = Layout.Type<typeof Progress>
 
 export interface OfferedRun {
   readonly ticket: Position

@@ -15,21 +15,20 @@ import {
   challengeBody,
   detailOf,
   firstSight,
-  type Identity,
+  Identity,
   identityBody,
   isProof,
+  leadingVersions,
   longestHandshakeFrame,
   peerOf,
   proofOf,
   readChallenge,
-  readHello,
   readRefused,
   Refusal,
   refusalProofOf,
   refusedBody,
   type Role,
   sealingKeyOf,
-  versionsOf,
   versionsText
 } from "./handshake.ts"
 import type { Exchange } from "./invitation.ts"
@@ -316,7 +315,7 @@ export class Link {
     const hello = Buffer.from(body)
     const version = this.commonVersion(hello)
     if (version === undefined) return
-    const theirs = readHello(hello)
+    const theirs = Identity.read(hello)
     this.theirs = theirs
     const refusal = firstSight(this.ours, theirs)
     if (refusal !== undefined) return this.refuse(refusal, this.lastHeard)
@@ -337,7 +336,7 @@ export class Link {
    * later version may use another format for everything else.
    */
   private commonVersion(identity: Buffer): number | undefined {
-    const [ours, theirs] = [this.ours.versions, versionsOf(identity)]
+    const [ours, theirs] = [this.ours.versions, leadingVersions.read(identity)]
     const version = agreedVersion(ours, theirs)
     if (version !== undefined) return version
     if (theirs.highest === 1) this.hint = upgradeHint

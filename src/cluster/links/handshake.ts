@@ -7,6 +7,7 @@ import { createHmac, timingSafeEqual } from "node:crypto"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { Peer } from "../Bus.ts"
+import * as Layout from "../Layout.ts"
 
 export interface Versions {
   readonly lowest: number
@@ -30,29 +31,40 @@ export const mostSecrets = 2
 /** Limit for each frame of a handshake, in bytes. */
 export const longestHandshakeFrame = 4096
 
-export interface Identity {
-  readonly versions: Versions
-  readonly cluster: string
-  readonly name: string
-  readonly epoch: number
+/** These bytes come first in every version of the protocol. */
+export const leadingVersions = Layout.make<Versions>((from) => {
+  if (from.take(magic.length).toString("latin1") !== magic) throw new RangeError("not a Hello of a node")
+  return { lowest: from.uint16(), highest: from.uint16() }
+}, (to, { highest, lowest }) => to.raw(Buffer.from(magic)).uint16(lowest).uint16(highest))
+
+/** The body of Hello, and the first part of Challenge. */
+export const Identity = Layout.struct({
+  versions: leadingVersions,
+  cluster: Layout.text,
+  name: Layout.text,
+  epoch: Layout.uint64,
   /** 16 random bytes of this process. They distinguish a node from another one with the same name. */
-  readonly instance: Buffer
-  readonly nonce: Buffer
+  instance: Layout.bytes(instanceBytes),
+  nonce: Layout.bytes(nonceBytes),
   /** Number of bytes that the node accepts before it confirms that it has handled them. */
-  readonly window: number
+  window: Layout.uint32,
   /** The version of the node's program, for people. "" if unknown. */
-  readonly program: string
+  program: Layout.optional(Layout.shortText(64), ""),
+  // Nodes that only support version 1 ignore the following fields.
   /** True if TLS or a Unix socket protects the connection, from this node's point of view. */
-  readonly isProtected: boolean
+  isProtected: Layout.optional(Layout.flag, false),
   /**
    * The file with the secret that this node has created, for other nodes on the machine. "" if a secret is configured.
    */
-  readonly secretFile: string
+  secretFile: Layout.optional(Layout.text, ""),
   /** The id of the shared database in which the node has its lease. "" without one. */
-  readonly database: string
+  database: Layout.optional(Layout.text, ""),
   /** Says where the data of the node comes from (JoinGuard.ts). "" from earlier releases. */
-  readonly standing: string
-}
+  standing: Layout.optional(Layout.text, "")
+})
+export type Identity = Layout.Type<typeof Identity>
+
+export const identityBody = (identity: Identity): Buffer => Buffer.from(Identity.write(identity))
 
 /** Why a node is rejected. The number is sent to the node, and the log shows a text. */
 export const Refusal = {
@@ -97,44 +109,6 @@ export const detailOf = (code: Refusal): string =>
     ? "each node of this cluster needs cluster.ownership = database, and a release that has it"
     : ""
 
-/** The body of Hello, and the first part of Challenge. */
-export const identityBody = (identity: Identity): Buffer => {
-  const { cluster, epoch, instance, isProtected, name, nonce, program, secretFile, versions, window } = identity
-  const writer = new BodyWriter(256).raw(Buffer.from(magic)).uint16(versions.lowest).uint16(versions.highest)
-  writer.text(cluster).text(name).uint64(epoch).raw(instance).raw(nonce).uint32(window).text(program)
-  // Nodes that only support version 1 ignore the following fields.
-  writer.uint8(isProtected ? 1 : 0).text(secretFile).text(identity.database).text(identity.standing)
-  return Buffer.from(writer.written())
-}
-
-const readVersions = (reader: BodyReader): Versions => {
-  if (reader.take(magic.length).toString("latin1") !== magic) throw new RangeError("not a Hello of a node")
-  return { lowest: reader.uint16(), highest: reader.uint16() }
-}
-
-/** Reads the versions. They come first in every version of the protocol. */
-export const versionsOf = (body: Buffer): Versions => readVersions(new BodyReader(body))
-
-const readIdentity = (reader: BodyReader): Identity => {
-  return {
-    versions: readVersions(reader),
-    cluster: reader.text(),
-    name: reader.text(),
-    epoch: reader.uint64(),
-    instance: Buffer.from(reader.take(instanceBytes)),
-    nonce: Buffer.from(reader.take(nonceBytes)),
-    window: reader.uint32(),
-    program: reader.atEnd ? "" : reader.text().slice(0, 64),
-    isProtected: reader.atEnd ? false : reader.uint8() === 1,
-    secretFile: reader.atEnd ? "" : reader.text(),
-    database: reader.atEnd ? "" : reader.text(),
-    standing: reader.atEnd ? "" : reader.text()
-  }
-}
-
-/** Ignores fields of later versions at the end. Throws the same errors as BodyReader. */
-export const readHello = (body: Buffer): Identity => readIdentity(new BodyReader(body))
-
 export interface Challenge {
   readonly identity: Identity
   /** The part of the body that the proofs cover. */
@@ -155,7 +129,7 @@ export const readChallenge = (body: Buffer): Challenge => {
   const said = reader.data()
   const proofs = [Buffer.from(reader.take(proofBytes))]
   while (proofs.length < mostSecrets && reader.left >= proofBytes) proofs.push(Buffer.from(reader.take(proofBytes)))
-  return { said, identity: readHello(said), proofs }
+  return { said, identity: Identity.read(said), proofs }
 }
 
 export type Role = "acceptor" | "initiator"

@@ -4,6 +4,7 @@
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { FrameKind } from "../Bus.ts"
+import * as Layout from "../Layout.ts"
 import type { PeerRequests } from "./PeerRequests.ts"
 import { type ApiRequest, type ApiResponse, longFrames, mostRequestBytes } from "./requestFrames.ts"
 import { requestKind } from "./RequestKind.ts"
@@ -36,6 +37,16 @@ export class ApiRequests {
   }
 }
 
+const RequestBody = Layout.struct<ApiRequest>({
+  method: Layout.text,
+  path: Layout.text,
+  role: Layout.text,
+  principal: Layout.text,
+  contentType: Layout.text,
+  accept: Layout.text,
+  body: Layout.data
+})
+
 /** Returns undefined if the request is too long for a frame. */
 const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
   const { accept, body, principal, contentType, method, path, role } = request
@@ -43,20 +54,7 @@ const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
   const sizes = texts.map((text) => Buffer.byteLength(text))
   const total = sizes.reduce((sum, size) => sum + size, body.length)
   if (total > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
-  return new BodyWriter().texts(texts).data(body).written()
-}
-
-const readRequest = (bytes: Buffer): ApiRequest => {
-  const reader = new BodyReader(bytes)
-  const [method, path, role, principal, contentType, accept] = [
-    reader.text(),
-    reader.text(),
-    reader.text(),
-    reader.text(),
-    reader.text(),
-    reader.text()
-  ]
-  return { method, path, role, principal, contentType, accept, body: reader.data() }
+  return RequestBody.write(request)
 }
 
 const writeResponse = ({ body, headers, status }: ApiResponse): Uint8Array => {
@@ -81,7 +79,7 @@ const refusal = (error: "busy" | "failed", message: string): ApiResponse => ({
 
 const apiRequest = requestKind<ApiRequest, ApiResponse>("api", {
   frames: longFrames(FrameKind.ApiRequest, FrameKind.ApiResponse, FrameKind.ApiCancel),
-  request: { write: writeRequest, read: readRequest },
+  request: { write: writeRequest, read: RequestBody.read },
   response: { write: writeResponse, read: readResponse },
   mostForPeer,
   mostBytes: mostResponseBytes,

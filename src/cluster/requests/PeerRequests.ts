@@ -5,12 +5,12 @@
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import {
   errorLayout,
-  type Layout,
   mostRequestBytes,
   namedFrames,
   noBytes,
   type Piece,
   pieceBytes,
+  type PieceLayout,
   readPiece,
   type RequestFrames,
   writePiece
@@ -66,7 +66,7 @@ interface Open {
 
 /** A request or response that waits for room on the link. */
 interface Unsent {
-  readonly layout: Layout
+  readonly layout: PieceLayout
   readonly id: number
   readonly limitMillis?: number
   bytes: Uint8Array
@@ -419,7 +419,7 @@ export class PeerRequests implements BusPart {
     })
   }
 
-  private sendFrame(peer: string, layout: Layout, piece: Parameters<typeof writePiece>[1]): boolean {
+  private sendFrame(peer: string, layout: PieceLayout, piece: Parameters<typeof writePiece>[1]): boolean {
     return this.options.bus.send(peer, layout.kind, writePiece(layout, piece))
   }
 }
@@ -431,6 +431,6 @@ const stopServing = (channel: Channel, id: number): void => {
   dropUnsent(channel, channel.kind.frames.response, id)
 }
 
-const dropUnsent = (channel: Channel, layout: Layout, id: number): void => {
+const dropUnsent = (channel: Channel, layout: PieceLayout, id: number): void => {
   channel.unsent = channel.unsent.filter((unsent) => unsent.id !== id || unsent.layout !== layout)
 }

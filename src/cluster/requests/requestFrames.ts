@@ -29,7 +29,7 @@ export const mostRequestBytes = 200 * 1024
 export const pieceBytes = 60 * 1024
 
 /** The fields between the number and the bytes, in this order. */
-export interface Layout {
+export interface PieceLayout {
   readonly kind: FrameKind
   readonly hasLimit?: true
   readonly hasName?: true
@@ -38,9 +38,9 @@ export interface Layout {
 }
 
 export interface RequestFrames {
-  readonly request: Layout
-  readonly response: Layout
-  readonly cancel?: Layout
+  readonly request: PieceLayout
+  readonly response: PieceLayout
+  readonly cancel?: PieceLayout
 }
 
 export interface Piece {
@@ -58,7 +58,7 @@ export const namedFrames: RequestFrames = {
 }
 
 /** The name is the error, and the bytes are its reason. */
-export const errorLayout: Layout = { kind: FrameKind.RequestError, hasName: true }
+export const errorLayout: PieceLayout = { kind: FrameKind.RequestError, hasName: true }
 
 /** The request is one frame, and the response may be long. */
 export const longFrames = (request: FrameKind, response: FrameKind, cancel: FrameKind): RequestFrames => ({
@@ -78,7 +78,7 @@ const lastPiece = 1
 const writer = new BodyWriter()
 
 /** The result is valid until the next call. */
-export const writePiece = (layout: Layout, piece: Partial<Piece> & Pick<Piece, "id">): Uint8Array => {
+export const writePiece = (layout: PieceLayout, piece: Partial<Piece> & Pick<Piece, "id">): Uint8Array => {
   const { bytes = noBytes, id, isLast = true, limitMillis = 0, name = "" } = piece
   writer.reset().uint32(id)
   if (layout.hasLimit) writer.uint32(Math.min(limitMillis, 0xffff_ffff))
@@ -88,7 +88,7 @@ export const writePiece = (layout: Layout, piece: Partial<Piece> & Pick<Piece, "
 }
 
 /** The bytes are a copy. */
-export const readPiece = (layout: Layout, frame: Buffer): Piece => {
+export const readPiece = (layout: PieceLayout, frame: Buffer): Piece => {
   const reader = new BodyReader(frame)
   return {
     id: reader.uint32(),

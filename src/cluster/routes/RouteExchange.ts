@@ -11,15 +11,13 @@ import { AnnouncedFilters } from "./AnnouncedFilters.ts"
 import { RemoteTable } from "./RemoteTable.ts"
 import {
   FrameMalformed,
-  readDigest,
-  readRequest,
   readRows,
   readRowsHead,
+  RoutesDigest,
+  RoutesRequest,
   type RowsHead,
   RowsWriter,
-  type SetVersion,
-  writeDigest,
-  writeRequest
+  type SetVersion
 } from "./routeFrames.ts"
 import { Digest, isGroupKey } from "./routeKey.ts"
 
@@ -246,7 +244,7 @@ export class RouteExchange implements BusPart, MembersListener {
     const peer = this.peer(name)
     if (kind === FrameKind.RoutesDelta) return this.onDelta(peer, body)
     if (kind === FrameKind.RoutesDigest) return this.onDigest(peer, body)
-    if (kind === FrameKind.RoutesRequest) return this.onRequest(peer, readRequest(body))
+    if (kind === FrameKind.RoutesRequest) return this.onRequest(peer, RoutesRequest.read(body))
     this.onWhole(peer, body)
   }
 
@@ -377,7 +375,7 @@ export class RouteExchange implements BusPart, MembersListener {
   }
 
   private onDigest(peer: PeerRoutes, body: Buffer): void {
-    const { a, b, epoch, rows, version } = readDigest(body)
+    const { a, b, epoch, rows, version } = RoutesDigest.read(body)
     if (peer.whole !== undefined) return
     if (peer.asked > 0) peer.asked--
     if (peer.epoch === epoch && peer.version === version) {
@@ -390,7 +388,7 @@ export class RouteExchange implements BusPart, MembersListener {
   private ask(peer: PeerRoutes, epoch: number): void {
     if (peer.asked > 0) return
     const version = peer.epoch === epoch ? peer.version : -1
-    if (this.bus.send(peer.name, FrameKind.RoutesRequest, writeRequest({ epoch, version }))) peer.asked = 2
+    if (this.bus.send(peer.name, FrameKind.RoutesRequest, RoutesRequest.write({ epoch, version }))) peer.asked = 2
   }
 
   private onRequest(peer: PeerRoutes, { epoch, version }: SetVersion): void {
@@ -485,7 +483,7 @@ export class RouteExchange implements BusPart, MembersListener {
 
   private sendDigest(name: string): void {
     const { digest: { a, b }, epoch, size, version } = this.own
-    this.bus.send(name, FrameKind.RoutesDigest, writeDigest({ epoch, version, a, b, rows: size }))
+    this.bus.send(name, FrameKind.RoutesDigest, RoutesDigest.write({ epoch, version, a, b, rows: size }))
   }
 
   private peer(name: string): PeerRoutes {

@@ -2,6 +2,7 @@
 // Received bodies are checked, although each peer has proved that it knows the secret. Invariant: a body with rows is
 // at most about `frameBytes` long.
 import { Buffer } from "node:buffer"
+import * as Layout from "../Layout.ts"
 
 /** A set that needs more is sent in several frames. */
 export const frameBytes = 200 * 1024
@@ -22,45 +23,22 @@ export interface SetVersion {
   readonly version: number
 }
 
-export interface DigestBody extends SetVersion {
-  readonly a: number
-  readonly b: number
-  readonly rows: number
-}
+const versionFields = { epoch: Layout.float64, version: Layout.float64 }
 
-export const writeDigest = ({ a, b, epoch, rows, version }: DigestBody): Buffer => {
-  const body = Buffer.allocUnsafe(28)
-  body.writeDoubleBE(epoch, 0)
-  body.writeDoubleBE(version, 8)
-  body.writeUInt32BE(a, 16)
-  body.writeUInt32BE(b, 20)
-  body.writeUInt32BE(rows, 24)
-  return body
-}
+const withSize = <A>(size: number, what: string, layout: Layout.Layout<A>) =>
+  Layout.make((from) => {
+    if (from.left < size) throw new FrameMalformed(what)
+    return layout.readFrom(from)
+  }, layout.writeTo)
 
-export const readDigest = (body: Buffer): DigestBody => {
-  if (body.length < 28) throw new FrameMalformed("a digest")
-  return {
-    epoch: body.readDoubleBE(0),
-    version: body.readDoubleBE(8),
-    a: body.readUInt32BE(16),
-    b: body.readUInt32BE(20),
-    rows: body.readUInt32BE(24)
-  }
-}
+export const RoutesDigest = withSize(
+  28,
+  "a digest",
+  Layout.struct({ ...versionFields, a: Layout.uint32, b: Layout.uint32, rows: Layout.uint32 })
+)
 
 /** Requests all changes after this version. Version -1 requests the complete set. */
-export const writeRequest = ({ epoch, version }: SetVersion): Buffer => {
-  const body = Buffer.allocUnsafe(16)
-  body.writeDoubleBE(epoch, 0)
-  body.writeDoubleBE(version, 8)
-  return body
-}
-
-export const readRequest = (body: Buffer): SetVersion => {
-  if (body.length < 16) throw new FrameMalformed("a request for routes")
-  return { epoch: body.readDoubleBE(0), version: body.readDoubleBE(8) }
-}
+export const RoutesRequest = withSize(16, "a request for routes", Layout.struct(versionFields))
 
 /**
  * The head of RoutesDelta and RoutesWhole. The rows change the set from version `from` to version `to`. In a part of a

@@ -10,7 +10,7 @@ import { Arrivals } from "./Arrivals.ts"
 import { Departures } from "./Departures.ts"
 import { HandOver, type HandOverOptions } from "./HandOver.ts"
 import type { MoveNeeds, MovesOptions } from "./Moves.ts"
-import { readNames, readSignal, writeNames, writeSignal } from "./orderFrames.ts"
+import { Names, readSignal, writeSignal } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"
 import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
 import { asksForRoom } from "./SessionSender.ts"
@@ -238,9 +238,9 @@ export class Takeover implements BusPart {
       case FrameKind.SessionPart:
         return this.onPart(peer.name, readSessionPart(bytes, this.options.now()))
       case FrameKind.Offer:
-        return readNames(bytes).forEach((clientId) => this.onOffer(peer.name, clientId))
+        return Names.read(bytes).forEach((clientId) => this.onOffer(peer.name, clientId))
       case FrameKind.OfferRefused:
-        return readNames(bytes).forEach((clientId) => this.leaving?.look(clientId))
+        return Names.read(bytes).forEach((clientId) => this.leaving?.look(clientId))
       case FrameKind.Closing:
         return void this.closing.add(peer.name)
     }
@@ -316,7 +316,7 @@ export class Takeover implements BusPart {
       clientIds: clientIds ?? sessions.clientIds(),
       takers,
       isHere: (clientId) => sessions.get(clientId) !== undefined || this.departures.has(clientId),
-      offer: (clientId, to) => bus.send(to, FrameKind.Offer, writeNames([clientId])),
+      offer: (clientId, to) => bus.send(to, FrameKind.Offer, Names.write([clientId])),
       now,
       offerMillis: moveMillis,
       done: (result) => {
@@ -330,7 +330,7 @@ export class Takeover implements BusPart {
   private onOffer(from: string, clientId: string): void {
     const { bus, isFull, sessions } = this.options
     const isNew = sessions.get(clientId) === undefined && !sessions.claiming.has(clientId)
-    if (isNew && isFull?.() === true) bus.send(from, FrameKind.OfferRefused, writeNames([clientId]))
+    if (isNew && isFull?.() === true) bus.send(from, FrameKind.OfferRefused, Names.write([clientId]))
     else this.ownership.claimOffered(clientId, from)
   }
 

@@ -3,6 +3,7 @@
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import type { FrameKind } from "../Bus.ts"
+import * as Layout from "../Layout.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import type { MoveName } from "./step.ts"
 
@@ -12,23 +13,12 @@ export const Wanted = {
   State: 0,
   /** Nothing. The former holder only ends the session, because the client has asked for a clean start. */
   End: 1,
-  /**
-   * Only the messages of the session. Both nodes have a session, and the owner keeps its own.
-   */
+  /** Only the messages of the session. Both nodes have a session, and the owner keeps its own. */
   Merge: 2,
   /** The complete session, unless its client is connected. A leaving node has offered it. Not in protocol 1. */
   Idle: 3
 } as const
 export type Wanted = (typeof Wanted)[keyof typeof Wanted]
-
-export interface Yield {
-  readonly clientId: string
-  readonly token: number
-  readonly to: string
-  readonly wanted: Wanted
-  /** The member that has given the order. It is not part of the frame. */
-  readonly by?: string
-}
 
 const body = new BodyWriter(4096)
 
@@ -37,40 +27,29 @@ export const wantedOf = (value: number): Wanted => {
   return value as Wanted
 }
 
-export const writeYield = ({ clientId, to, token, wanted }: Yield) =>
-  body.reset().uint64(token).uint8(wanted).text(to).text(clientId).written()
+const wantedField = Layout.transform(Layout.uint8, wantedOf, (wanted) => wanted)
 
-export const readYield = (bytes: Buffer): Yield => {
-  const reader = new BodyReader(bytes)
-  return { token: reader.uint64(), wanted: wantedOf(reader.uint8()), to: reader.text(), clientId: reader.text() }
-}
+export const Yield = Layout.struct({
+  token: Layout.uint64,
+  wanted: wantedField,
+  to: Layout.text,
+  clientId: Layout.text
+})
+/** `by` is the member that has given the order. It is not part of the frame. */
+export type Yield = Layout.Type<typeof Yield> & { readonly by?: string }
 
-/** AllAnnounced has the members that the sender sees. Offer and OfferRefused have client ids. */
-export const writeNames = (names: ReadonlyArray<string>) => body.reset().texts(names).written()
-
-export const readNames = (bytes: Buffer) => new BodyReader(bytes).texts()
+/** AllAnnounced has the members that the sender sees. Offer, OfferRefused and OwnerChanged have client ids. */
+export const Names = Layout.texts
 
 /** The body of OwnerOrder, and of OwnerRefused, which sends it back. */
-export interface OwnerOrder {
-  readonly clientId: string
-  readonly token: number
-  readonly wanted: Wanted
+export const OwnerOrder = Layout.struct({
+  token: Layout.uint64,
+  wanted: wantedField,
+  clientId: Layout.text,
   /** The user who must own the session (session/move/WaitingConnects.ts). Null: any user. */
-  readonly mark: string | null
-}
-
-export const writeOwnerOrder = ({ clientId, mark, token, wanted }: OwnerOrder): Uint8Array =>
-  body.reset().uint64(token).uint8(wanted).text(clientId).texts(mark === null ? [] : [mark]).written()
-
-export const readOwnerOrder = (bytes: Buffer): OwnerOrder => {
-  const reader = new BodyReader(bytes)
-  return {
-    token: reader.uint64(),
-    wanted: wantedOf(reader.uint8()),
-    clientId: reader.text(),
-    mark: reader.texts()[0] ?? null
-  }
-}
+  mark: Layout.transform(Layout.texts, ([mark]) => mark ?? null, (mark) => mark === null ? [] : [mark])
+})
+export type OwnerOrder = Layout.Type<typeof OwnerOrder>
 
 /** Sends a barrier, a confirmation or a refusal to the peer of a move. Returns false if the frame was not sent. */
 export type Signal = (kind: FrameKind, move: MoveName, node?: string, routes?: SetVersion) => boolean

@@ -6,7 +6,7 @@ import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
 import { isSuperseded } from "../../../session/move/WaitingConnects.ts"
 import { FrameKind, type Peer } from "../../Bus.ts"
-import { type OwnerOrder, readNames, readOwnerOrder, Wanted, writeOwnerOrder } from "../orderFrames.ts"
+import { Names, OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../Takeover.ts"
@@ -159,7 +159,7 @@ export class DatabaseOwnership implements Ownership {
     endOrdered.add(claim)
     this.options.reconciler.absences.unsettle()
     for (const name of others) {
-      bus.send(name, FrameKind.OwnerOrder, writeOwnerOrder({ clientId, token, wanted: Wanted.End, mark: null }))
+      bus.send(name, FrameKind.OwnerOrder, OwnerOrder.write({ clientId, token, wanted: Wanted.End, mark: null }))
       takeover.arrivals.granted(clientId, token, name, (outcome) => outcome === "none" && confirm(name))
     }
     confirm(bus.self.name)
@@ -203,8 +203,8 @@ export class DatabaseOwnership implements Ownership {
   // --- frames ------------------------------------------------------------------------------------------------------
 
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
-    if (kind === FrameKind.OwnerChanged) return readNames(bytes).forEach((clientId) => this.checks.add(clientId))
-    const order = readOwnerOrder(bytes)
+    if (kind === FrameKind.OwnerChanged) return Names.read(bytes).forEach((clientId) => this.checks.add(clientId))
+    const order = OwnerOrder.read(bytes)
     if (kind === FrameKind.OwnerOrder) this.onOrder(name, order)
     else this.claims.get(order.clientId)?.[0]?.refused(name, order.token)
   }
@@ -213,7 +213,7 @@ export class DatabaseOwnership implements Ownership {
     const { options: { bus, clock }, takeover } = this
     clock.observe(order.token)
     const respond = (may: boolean) =>
-      may ? takeover.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, writeOwnerOrder(order))
+      may ? takeover.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, OwnerOrder.write(order))
     if (order.mark === null) respond(true)
     else takeover.authorizeUser(order.clientId, order.mark, respond)
   }

@@ -10,7 +10,7 @@ import type { OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { FrameKind } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
-import { Wanted, writeNames, writeOwnerOrder } from "../orderFrames.ts"
+import { Names, OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import { sessionLookup } from "../sessionLookup.ts"
 import type { MoveName } from "../step.ts"
@@ -194,7 +194,7 @@ export class OwnerClaim {
   private order(wanted: Wanted, onArrival: OnArrival): void {
     const { clientId, connect, owner, parts: { bus, takeover }, token } = this
     const order = { clientId, token, wanted, mark: connect?.request.mark ?? null }
-    if (!bus.send(owner, FrameKind.OwnerOrder, writeOwnerOrder(order))) return onArrival("failed", token)
+    if (!bus.send(owner, FrameKind.OwnerOrder, OwnerOrder.write(order))) return onArrival("failed", token)
     takeover.arrivals.granted(clientId, token, owner, onArrival)
   }
 
@@ -213,7 +213,7 @@ export class OwnerClaim {
       if (this.phase !== "storing") return
       const confirm = () => {
         // The former owner has taken its copy back, and has to learn that it is outdated.
-        if (!arrivals.installed(move)) bus.send(move.peer, FrameKind.OwnerChanged, writeNames([move.clientId]))
+        if (!arrivals.installed(move)) bus.send(move.peer, FrameKind.OwnerChanged, Names.write([move.clientId]))
       }
       if (kindOf(move.clientId) !== "rule") return this.take(false, () => this.grant(), confirm)
       confirm()
@@ -245,7 +245,7 @@ export class OwnerClaim {
 
   /** The leaving node checks its session, which is outdated or has ended. */
   private refuseOffer(from: string): void {
-    this.parts.bus.send(from, FrameKind.OwnerChanged, writeNames([this.clientId]))
+    this.parts.bus.send(from, FrameKind.OwnerChanged, Names.write([this.clientId]))
     this.finish()
   }
 

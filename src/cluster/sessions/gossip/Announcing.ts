@@ -8,7 +8,7 @@ import type { ClusterContext } from "../ClusterContext.ts"
 import type { DirectoryTable } from "./DirectoryTable.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
 import { writeHeldSession } from "./directoryFrames.ts"
-import { writeNames } from "../orderFrames.ts"
+import { Names } from "../orderFrames.ts"
 import { rendezvous } from "../rendezvous.ts"
 
 /** How many hashes of a client id and a member's name one slice computes. This takes some milliseconds. */
@@ -155,7 +155,7 @@ export class Announcing {
       listener.at = at
       left--
     }
-    if (listener.tellsAll && !bus.send(peer, FrameKind.AllAnnounced, writeNames(view.names))) return left
+    if (listener.tellsAll && !bus.send(peer, FrameKind.AllAnnounced, Names.write(view.names))) return left
     this.listeners.delete(peer)
     return left
   }

@@ -3,20 +3,20 @@
 // Plain code in the cluster's turns. Invariant: the response is yes only if a claim waits for this move, or if this
 // node has a newer session. So an order that nobody needs any more closes no connection.
 import type { Sessions } from "../../../session/Sessions.ts"
-import { BodyReader } from "../../BodyReader.ts"
-import { BodyWriter } from "../../BodyWriter.ts"
+import * as Layout from "../../Layout.ts"
 import type { Arrivals } from "../Arrivals.ts"
 import type { Directory } from "./Directory.ts"
 
-export interface WantedQuestion {
-  readonly clientId: string
+export const WantedQuestion = Layout.struct({
   /** The token of the order. */
-  readonly token: number
+  token: Layout.uint64,
   /** The token of the connection that the order would close. */
-  readonly connection: number
+  connection: Layout.uint64,
   /** True if a claim has caused the order, and false for a merge. */
-  readonly isForClaim: boolean
-}
+  isForClaim: Layout.flag,
+  clientId: Layout.text
+})
+export type WantedQuestion = Layout.Type<typeof WantedQuestion>
 
 export interface ConfirmationsOptions {
   /** The name of this node. */
@@ -25,21 +25,6 @@ export interface ConfirmationsOptions {
   readonly sessions: Pick<Sessions, "get">
   readonly directory: Pick<Directory, "isClaiming" | "isClaimingForUser">
   readonly arrivals: Pick<Arrivals, "isAwaited">
-}
-
-const body = new BodyWriter(1024)
-
-export const writeWantedQuestion = ({ clientId, connection, isForClaim, token }: WantedQuestion) =>
-  body.reset().uint64(token).uint64(connection).uint8(isForClaim ? 1 : 0).text(clientId).written()
-
-export const readWantedQuestion = (bytes: Buffer): WantedQuestion => {
-  const reader = new BodyReader(bytes)
-  return {
-    token: reader.uint64(),
-    connection: reader.uint64(),
-    isForClaim: reader.uint8() === 1,
-    clientId: reader.text()
-  }
 }
 
 export class Confirmations {

@@ -6,7 +6,7 @@
 import { invariant } from "../../../std/invariant.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
-import { readNames, readYield, Wanted, writeYield, type Yield } from "../orderFrames.ts"
+import { Names, Wanted, Yield } from "../orderFrames.ts"
 import { Announcing } from "./Announcing.ts"
 import { type ClaimRoutes, Claims, type Granted } from "./Claims.ts"
 import {
@@ -295,7 +295,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   yieldTo(holder: string, clientId: string, token: number, to: string, wanted: Wanted): void {
     const order: Yield = { clientId, token, to, wanted }
     if (holder === this.self) this.yielding(order)
-    else this.frames.send(holder, FrameKind.Yield, writeYield(order))
+    else this.frames.send(holder, FrameKind.Yield, Yield.write(order))
   }
 
   reachable(node: string): boolean {
@@ -353,11 +353,11 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
         return this.onUserChecked(request, may)
       }
       case FrameKind.Yield:
-        return this.yielding({ ...readYield(body), by: peer.name })
+        return this.yielding({ ...Yield.read(body), by: peer.name })
       case FrameKind.Announce:
         return this.onAnnounce(peer.name, body)
       case FrameKind.AllAnnounced:
-        if (this.view.announced(peer.name, readNames(body))) this.table.confirmed(peer.name)
+        if (this.view.announced(peer.name, Names.read(body))) this.table.confirmed(peer.name)
         return this.waitingClaims.look()
       case FrameKind.Release:
         return readHeldSessions(body).forEach(({ clientId, token }) => this.table.release(clientId, peer.name, token))

@@ -13,7 +13,7 @@ import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { Granted } from "./Claims.ts"
-import { Confirmations, readWantedQuestion } from "./Confirmations.ts"
+import { Confirmations, WantedQuestion } from "./Confirmations.ts"
 import { Directory, type DirectoryOptions } from "./Directory.ts"
 import { Orders } from "./Orders.ts"
 import { type ConnectClaim, Resumptions } from "./Resumptions.ts"
@@ -297,7 +297,7 @@ export class GossipOwnership implements Ownership {
   // --- frames ------------------------------------------------------------------------------------------------------
 
   receive(peer: Peer, kind: FrameKind, bytes: Buffer): void {
-    if (kind === FrameKind.AskWanted) return this.confirmations.onQuestion(peer.name, readWantedQuestion(bytes))
+    if (kind === FrameKind.AskWanted) return this.confirmations.onQuestion(peer.name, WantedQuestion.read(bytes))
     if (kind !== FrameKind.SessionWanted && kind !== FrameKind.SessionUnwanted) {
       return this.directory.receive(peer, kind, bytes)
     }

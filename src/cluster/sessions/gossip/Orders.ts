@@ -9,7 +9,7 @@ import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
-import { writeWantedQuestion } from "./Confirmations.ts"
+import { WantedQuestion } from "./Confirmations.ts"
 import type { Directory } from "./Directory.ts"
 
 export interface OrdersOptions extends ClusterContext {
@@ -71,7 +71,7 @@ export class Orders {
     if (connection === 0 || !reconciles(bus.peers.get(peer))) return false
     this.askedAbout.set(order, connection)
     const question = { clientId, token, connection, isForClaim: wanted !== Wanted.Merge }
-    bus.send(peer, FrameKind.AskWanted, writeWantedQuestion(question))
+    bus.send(peer, FrameKind.AskWanted, WantedQuestion.write(question))
     return true
   }
 

@@ -5,9 +5,8 @@
 // and every peer has said that it has none.
 import { isOfClient, shownId } from "../../../config/sessionIds.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
-import { BodyReader } from "../../BodyReader.ts"
-import { BodyWriter } from "../../BodyWriter.ts"
 import { FrameKind } from "../../Bus.ts"
+import * as Layout from "../../Layout.ts"
 import { shortFrames } from "../../requests/requestFrames.ts"
 import { requestKind } from "../../requests/RequestKind.ts"
 import type { Absence } from "../reconcile/absenceFrames.ts"
@@ -23,24 +22,18 @@ const meetMillis = 10_000
  * Asks a peer whether it may have the session of a client. Unlike the directory, the response does not depend on the
  * members that each node sees. If the peer has a link to a member in `absent`, the session may have gone there.
  */
-const sessionQuery = requestKind<{ readonly clientId: string; readonly absent: ReadonlyArray<string> }, boolean>(
-  "roll call",
-  {
-    frames: shortFrames(FrameKind.SessionQuery, FrameKind.SessionQueryResponse),
-    request: {
-      write: ({ absent, clientId }) => new BodyWriter().text(clientId).texts(absent).written(),
-      read: (bytes) => {
-        const reader = new BodyReader(bytes)
-        return { clientId: reader.text(), absent: reader.texts() }
-      }
-    },
-    response: { write: (mayExist) => Uint8Array.of(mayExist ? 1 : 0), read: (bytes) => bytes.readUInt8(0) !== 0 },
-    limitMillis: 1_000,
-    // Each one belongs to a CONNECT, and those have their limit.
-    mostOpen: Infinity,
-    isUrgent: true
-  }
-)
+const sessionQuery = requestKind("roll call", {
+  frames: shortFrames(FrameKind.SessionQuery, FrameKind.SessionQueryResponse),
+  request: Layout.struct({ clientId: Layout.text, absent: Layout.texts }),
+  response: {
+    write: (mayExist: boolean) => Uint8Array.of(Number(mayExist)),
+    read: (bytes) => bytes.readUInt8(0) !== 0
+  },
+  limitMillis: 1_000,
+  // Each one belongs to a CONNECT, and those have their limit.
+  mostOpen: Infinity,
+  isUrgent: true
+})
 
 /** The claim of one CONNECT, over all its attempts. */
 export interface ConnectClaim extends ClaimRequest {
