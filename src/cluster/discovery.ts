@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import { lookup, resolveSrv } from "node:dns/promises"
 import { type NodeAddress, nodeAddressOf } from "../config/sections/cluster.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
+import { errorMessage } from "../std/errors.ts"
 import { keyOf } from "./links/Dialer.ts"
 
 /** Limit of addresses for one name. Further ones are ignored. */
@@ -19,10 +20,7 @@ const asked = async (name: string): Promise<ReadonlyArray<NodeAddress>> => {
 }
 
 export const discover = (name: string): Effect.Effect<ReadonlyArray<NodeAddress>, string> =>
-  Effect.tryPromise({
-    try: () => asked(name),
-    catch: (error) => error instanceof Error ? error.message : String(error)
-  }).pipe(Effect.map((found) => found.slice(0, mostAddresses)))
+  Effect.tryPromise({ try: async () => (await asked(name)).slice(0, mostAddresses), catch: errorMessage })
 
 export interface Discovered {
   readonly added: ReadonlyArray<NodeAddress>

@@ -20,3 +20,13 @@ export const getOrInsert = <K, V>(map: Map<K, V>, key: K, make: (key: K) => NoIn
 export const increment = <K>(counts: Map<K, number>, key: K, amount = 1): void => {
   counts.set(key, (counts.get(key) ?? 0) + amount)
 }
+
+/** Does one slice of a long iteration. Returns the iterator for the next slice, or null after its end. */
+export const forNext = <A>(rest: Iterator<A> | null, count: number, each: (one: A) => void): Iterator<A> | null => {
+  for (let left = count; rest !== null && left > 0; left--) {
+    const next = rest.next()
+    if (next.done === true) return null
+    each(next.value)
+  }
+  return rest
+}

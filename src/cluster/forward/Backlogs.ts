@@ -2,6 +2,7 @@
 // the outboxes of all others, which can take many seconds. Meanwhile their barriers wait behind these messages, and
 // newer ones must not overtake them. So a node announces its backlog to all peers. A part of the cluster.
 // Invariant: a backlog counts only while it makes progress, so a silent member holds no session up.
+import { getOrInsert } from "../../std/collections.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
@@ -119,7 +120,7 @@ export class Backlogs implements BusPart {
     const reader = new BodyReader(bytes)
     const receiver = reader.text()
     if (reader.uint8() === 0) return this.forget(name, receiver)
-    this.heard.set(receiver, (this.heard.get(receiver) ?? new Map<string, Heard>()).set(name, this.heardNow(name)))
+    getOrInsert(this.heard, receiver, () => new Map()).set(name, this.heardNow(name))
   }
 
   private forget(sender: string, receiver: string): void {

@@ -7,6 +7,7 @@ import type { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
 import type { Forward, MessageId } from "../../router/RemoteRoutes.ts"
+import { sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
@@ -239,7 +240,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   }
 
   get owedBytes(): number {
-    return [...this.streams.values()].reduce((sum, { byteSize }) => sum + byteSize, 0)
+    return sumOf(this.streams.values(), ({ byteSize }) => byteSize)
   }
 
   /** The messages that this node keeps for a peer. */

@@ -7,6 +7,7 @@ import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
 import * as Layout from "../Layout.ts"
@@ -145,15 +146,9 @@ export class GapFiller implements BusPart, MembersListener {
     const sources = new Set<string>()
     for (const { clientId, stays } of gaps) {
       const key = gapKey(stays)
-      const group = groups.get(key)
-      if (group === undefined) {
-        groups.set(key, {
-          key,
-          stays: stays.map((stay) => ({ ...stay, number: names.numberOf(stay.node) })),
-          clientIds: new Set([clientId])
-        })
-        for (const stay of stays) if (stay.node !== node) sources.add(stay.node)
-      } else group.clientIds.add(clientId)
+      const numbered = () => stays.map((stay) => ({ ...stay, number: names.numberOf(stay.node) }))
+      getOrInsert(groups, key, () => ({ key, stays: numbered(), clientIds: new Set<string>() })).clientIds.add(clientId)
+      for (const stay of stays) if (stay.node !== node) sources.add(stay.node)
     }
     return {
       node,
@@ -267,9 +262,7 @@ export class GapFiller implements BusPart, MembersListener {
   }
 
   private filledBy(node: string): Map<string, boolean> {
-    let filled = this.filled.get(node)
-    if (filled === undefined) this.filled.set(node, filled = new Map())
-    return filled
+    return getOrInsert(this.filled, node, () => new Map())
   }
 
   linkUp({ name }: Peer): void {

@@ -5,6 +5,8 @@
 // Invariants: a gap is kept, also on disk, until its origin has filled it or has left for ever. It moves with its
 // session.
 import type { MessageId } from "../../router/RemoteRoutes.ts"
+import { BoundedMap } from "../../std/BoundedMap.ts"
+import { getOrInsert, sumOf } from "../../std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
@@ -59,7 +61,7 @@ export class SessionGaps implements BusPart, MembersListener {
    * origins may have the same key, but each message comes from one origin.
    */
   private readonly clients = new Map<string, Set<string>>()
-  private readonly entered = new Map<string, Entered>()
+  private readonly entered = new BoundedMap<string, Entered>(mostEntered)
   /** For sessions that are leaving: what the next node will be told when the move has ended. */
   private readonly leaving = new Map<string, ReadonlyMap<string, ReadonlyArray<Stay>>>()
   /**
@@ -81,9 +83,7 @@ export class SessionGaps implements BusPart, MembersListener {
   }
 
   get size(): number {
-    let size = 0
-    for (const { size: more } of this.gaps.values()) size += more
-    return size
+    return sumOf(this.gaps.values(), ({ size }) => size)
   }
 
   /** Returns the client ids that belong to these keys. */
@@ -108,14 +108,7 @@ export class SessionGaps implements BusPart, MembersListener {
    */
   cameIn(clientId: string, merges: boolean, subscribedAt: ReadonlyArray<MessageId> | null): void {
     const { now, others, reached } = this.options
-    this.entered.delete(clientId)
     this.knownOrigins.delete(clientId)
-    if (this.entered.size >= mostEntered) {
-      for (const oldest of this.entered.keys()) {
-        this.entered.delete(oldest)
-        break
-      }
-    }
     const positions = !merges
       ? new Map([...others()].map((name) => [name, reached(name)]))
       : subscribedAt === null
@@ -198,14 +191,8 @@ export class SessionGaps implements BusPart, MembersListener {
 
   private add(gap: Gap): ReadonlyMap<string, Gap> {
     const { clientId, origin, stays } = gap
-    let gaps = this.gaps.get(origin)
-    if (gaps === undefined) this.gaps.set(origin, gaps = new Map())
-    gaps.set(clientId, gap)
-    const key = gapKey(stays)
-    const clients = this.clients.get(key)
-    if (clients === undefined) this.clients.set(key, new Set([clientId]))
-    else clients.add(clientId)
-    return gaps
+    getOrInsert(this.clients, gapKey(stays), () => new Set()).add(clientId)
+    return getOrInsert(this.gaps, origin, () => new Map()).set(clientId, gap)
   }
 
   private dropOldest(gaps: ReadonlyMap<string, Gap>): void {

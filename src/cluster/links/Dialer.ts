@@ -5,6 +5,8 @@
 import type { NodeAddress } from "../../config/sections/cluster.ts"
 import { backoffDelay } from "../../otp/Supervisor.ts"
 import { hostPort } from "../../platform/Tcp.ts"
+import { backoffMillis, withJitter } from "../../std/backoff.ts"
+import { getOrInsert } from "../../std/collections.ts"
 
 export interface Target {
   readonly address: NodeAddress
@@ -62,16 +64,16 @@ export class Dialer {
 
   /** Adds addresses of the settings, of `ctl cluster join` or of discovery. Known addresses are not changed. */
   add(addresses: ReadonlyArray<NodeAddress>, now: number): void {
-    for (const address of addresses) {
-      const key = keyOf(address)
-      if (!this.addresses.has(key)) this.addresses.set(key, target(address, undefined, false, now))
-    }
+    for (const address of addresses) this.targetAt(address, now)
+  }
+
+  private targetAt(address: NodeAddress, now: number): Target {
+    return getOrInsert(this.addresses, keyOf(address), () => target(address, undefined, false, now))
   }
 
   /** Tries this address at once, even after failures. */
   callNow(address: NodeAddress, now: number): Target {
-    this.add([address], now)
-    const found = this.addresses.get(keyOf(address)) ?? target(address, undefined, false, now)
+    const found = this.targetAt(address, now)
     found.failures = 0
     found.nextAt = now
     return found
@@ -113,9 +115,8 @@ export class Dialer {
   /** Call this when an attempt failed. Returns true if the reason differs from the last one. */
   failed(target: Target, reason: string, now: number): boolean {
     this.over(target)
-    target.failures++
-    const backoff = { firstMillis, maxMillis: this.options.maxBackoffMillis, jitter: 0.2 }
-    target.nextAt = now + backoffDelay(backoff, Math.min(target.failures, 30), this.options.random())
+    const millis = backoffMillis(firstMillis, this.options.maxBackoffMillis, Math.min(target.failures++, 29))
+    target.nextAt = now + withJitter(millis, 0.2, this.options.random())
     const isNewReason = target.lastReason !== reason
     target.lastReason = reason
     return isNewReason

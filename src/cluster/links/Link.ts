@@ -4,6 +4,7 @@
 // frames. After the handshake the link only accepts encrypted records, unless TLS or a Unix socket protects it.
 import { nextBeat } from "../../otp/beats.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
+import { errorMessage } from "../../std/errors.ts"
 import { BrokenInvariant } from "../../std/invariant.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
@@ -476,7 +477,7 @@ export class Link {
   private broken(error: unknown): void {
     // This is a defect of this node, and the other node must not get the blame.
     if (error instanceof BrokenInvariant) throw error
-    const detail = error instanceof Error ? error.message : String(error)
+    const detail = errorMessage(error)
     if (this.phase === "up") {
       this.owner.misunderstood(this, detail)
       return this.close(`invalid bytes: ${detail}`, this.lastHeard)

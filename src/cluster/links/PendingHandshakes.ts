@@ -2,6 +2,7 @@
 // for each network and in total. Used by Links.ts, and for TLS handshakes by makeClusterTransport.ts. Pure.
 // Invariants: a new connection always gets a slot. If no slot is free, the oldest connection of the network with the
 // most connections is closed. Within a network, connections that have long been silent are closed first.
+import { getOrInsert } from "../../std/collections.ts"
 
 /**
  * A node sends its Hello as soon as it is connected. When no slot is free, a connection may be closed if it has been
@@ -33,8 +34,7 @@ export class PendingHandshakes<C> {
     if (toClose !== undefined) this.remove(toClose)
     const slot = { network, connection, since: now, isSilent: true }
     this.slots.set(connection, slot)
-    const slots = this.networks.get(network) ?? new Set()
-    this.networks.set(network, slots.add(slot))
+    getOrInsert(this.networks, network, () => new Set()).add(slot)
     return toClose
   }
 

@@ -3,6 +3,7 @@
 // Invariant: a peer and the own store get a new provenance before the data that belongs to it. So neither a crash nor
 // a chain of empty nodes mixes two origins.
 import { isDeepStrictEqual } from "node:util"
+import { BoundedMap } from "../../std/BoundedMap.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { Refusal } from "../links/handshake.ts"
@@ -50,7 +51,7 @@ export class JoinGuard implements BusPart, LinkGuard {
   private readonly data: OwnData
   private provenance: Provenance
   private readonly peers = new Map<string, Standing>()
-  private readonly refusedNodes = new Map<string, JoinRefusal>()
+  private readonly refusedNodes = new BoundedMap<string, JoinRefusal>(mostRefusals)
 
   constructor(links: Links, journal: JoinGuard["journal"], now: () => number, data: OwnData) {
     this.links = links
@@ -100,10 +101,7 @@ export class JoinGuard implements BusPart, LinkGuard {
 
   refused(node: string, reason: string): void {
     const since = this.refusals.find((one) => one.node === node)?.since ?? this.now()
-    this.refusedNodes.delete(node)
     this.refusedNodes.set(node, { node, reason, since, lastAt: this.now() })
-    const [oldest = ""] = this.refusedNodes.keys()
-    if (this.refusedNodes.size > mostRefusals) this.refusedNodes.delete(oldest)
   }
 
   linkUp({ name }: Peer): void {

@@ -2,6 +2,7 @@
 // Invariant: entries applied in any order and any number of times give the same table. The greater epoch (a restart)
 // wins. Within one epoch, the greater incarnation wins, which only the member itself raises. If both are equal, the
 // worse status wins.
+import { ascending } from "../../std/collections.ts"
 import { fnv1a } from "../../std/hash.ts"
 import type { BodyReader } from "../BodyReader.ts"
 import type { BodyWriter } from "../BodyWriter.ts"
@@ -131,7 +132,7 @@ export class MemberTable {
 
   /** The names of members that are alive or suspect, in sorted order. */
   get present(): ReadonlyArray<string> {
-    return this.sorted ??= [...this.members.values()].filter(isPresent).map(({ name }) => name).sort(byCode)
+    return this.sorted ??= [...this.members.values()].filter(isPresent).map(({ name }) => name).sort(ascending)
   }
 
   /** A checksum of all members that are alive or suspect. It is equal on nodes that know the same. */
@@ -155,8 +156,6 @@ export class MemberTable {
 }
 
 const isPresent = ({ status }: Member): boolean => status === "alive" || status === "suspect"
-
-const byCode = (one: string, other: string): number => one < other ? -1 : one > other ? 1 : 0
 
 const hashOf = ({ epoch, incarnation, name, status }: Member): number =>
   fnv1a(`${name} ${epoch} ${incarnation} ${status}`)

@@ -1,6 +1,7 @@
 // Sends requests of the management API to other nodes, and responds to theirs. The other node trusts the role that this
 // node sends.
 // Invariant: a reader ignores what follows the fields that it knows, so later versions can add fields.
+import { sum } from "../../std/collections.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { FrameKind } from "../Bus.ts"
@@ -52,8 +53,7 @@ const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
   const { accept, body, principal, contentType, method, path, role } = request
   const texts = [method, path, role, principal, contentType, accept]
   const sizes = texts.map((text) => Buffer.byteLength(text))
-  const total = sizes.reduce((sum, size) => sum + size, body.length)
-  if (total > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
+  if (sum(sizes) + body.length > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
   return RequestBody.write(request)
 }
 

@@ -2,6 +2,7 @@
 // declares what can be asked. A part of the cluster.
 // Invariants: each request ends once, at most one tick after its time limit. Requests of one kind reach a peer in order.
 // They go only over links that know the secret of the cluster.
+import { getOrInsert, increment } from "../../std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import {
   errorLayout,
@@ -172,7 +173,7 @@ export class PeerRequests implements BusPart {
     }
     const deadline = this.options.now() + kind.limitMillis
     this.open.set(id, { peer, kind, deadline, complete, fail: done, pieces: [], bytes: 0 })
-    this.count(kind, 1)
+    increment(this.openCounts, kind.name)
     return id
   }
 
@@ -341,13 +342,9 @@ export class PeerRequests implements BusPart {
     const open = this.open.get(id)
     if (open === undefined) return undefined
     this.open.delete(id)
-    this.count(open.kind, -1)
+    increment(this.openCounts, open.kind.name, -1)
     this.partialBytes -= open.bytes
     return open
-  }
-
-  private count({ name }: AnyKind, change: number): void {
-    this.openCounts.set(name, (this.openCounts.get(name) ?? 0) + change)
   }
 
   // The requests of other nodes.
@@ -385,11 +382,9 @@ export class PeerRequests implements BusPart {
   }
 
   private channelOf(peer: string, kind: AnyKind): Channel {
-    const channels = this.channels.get(peer) ?? new Map<string, Channel>()
-    const channel = channels.get(kind.name) ??
-      { peer, kind, serving: new Map(), partial: [], unsent: [], isPosted: false }
-    this.channels.set(peer, channels.set(kind.name, channel))
-    return channel
+    const channels = getOrInsert(this.channels, peer, () => new Map())
+    const open = (): Channel => ({ peer, kind, serving: new Map(), partial: [], unsent: [], isPosted: false })
+    return getOrInsert(channels, kind.name, open)
   }
 
   private enqueue(channel: Channel, unsent: Unsent): void {

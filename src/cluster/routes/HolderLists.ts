@@ -3,6 +3,7 @@
 // the first filters of a node and its busy ones. A part of the cluster.
 // Invariant: a listed filter has all its durable holders or none, and its changes leave together with the routes.
 import { Buffer } from "node:buffer"
+import { getOrInsert } from "../../std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { isWildcard } from "../../router/TopicTrie.ts"
 import { BodyReader } from "../BodyReader.ts"
@@ -161,9 +162,7 @@ export class HolderLists implements BusPart, MembersListener {
   }
 
   private listOf(peer: string): Map<string, ReadonlyArray<FilterHolder>> {
-    let list = this.lists.get(peer)
-    if (list === undefined) this.lists.set(peer, list = new Map())
-    return list
+    return getOrInsert(this.lists, peer, () => new Map())
   }
 
   linkUp({ name }: Peer): void {

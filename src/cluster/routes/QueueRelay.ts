@@ -12,6 +12,7 @@ import {
   type Queues,
   type Taker
 } from "../../router/Queues.ts"
+import { sumOf } from "../../std/collections.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
@@ -101,7 +102,7 @@ export class QueueRelay implements BusPart, OtherMembers {
 
   shares(key: string): number {
     const { loads, nodes } = this.options
-    return this.nodesOf(key).reduce((sum, { all, node }) => sum + all * loads.of(nodes.nameOf(node), key).share, 0)
+    return sumOf(this.nodesOf(key), ({ all, node }) => all * loads.of(nodes.nameOf(node), key).share)
   }
 
   announceBusy(key: string, isBusy: boolean): void {

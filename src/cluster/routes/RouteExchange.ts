@@ -6,6 +6,7 @@
 import { Buffer } from "node:buffer"
 import { nextBeat } from "../../otp/beats.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
 import { AnnouncedFilters } from "./AnnouncedFilters.ts"
 import { RemoteTable } from "./RemoteTable.ts"
@@ -487,25 +488,20 @@ export class RouteExchange implements BusPart, MembersListener {
   }
 
   private peer(name: string): PeerRoutes {
-    let peer = this.peers.get(name)
-    if (peer === undefined) {
-      peer = {
-        number: this.numberOf(name),
-        name,
-        epoch: 0,
-        version: -1,
-        isCurrent: false,
-        digest: new Digest(),
-        rows: 0,
-        durableRows: 0,
-        hasDurable: false,
-        whole: undefined,
-        asked: 0,
-        transfer: undefined
-      }
-      this.peers.set(name, peer)
-    }
-    return peer
+    return getOrInsert(this.peers, name, (): PeerRoutes => ({
+      number: this.numberOf(name),
+      name,
+      epoch: 0,
+      version: -1,
+      isCurrent: false,
+      digest: new Digest(),
+      rows: 0,
+      durableRows: 0,
+      hasDurable: false,
+      whole: undefined,
+      asked: 0,
+      transfer: undefined
+    }))
   }
 }
 

@@ -3,6 +3,7 @@
 // Until every member sends the session's messages to the new node, a copy stays here and relays what arrives.
 import { kindOf } from "../../config/sessionIds.ts"
 import type { SessionReadout } from "../../session/move/SessionReadout.ts"
+import { backoffMillis } from "../../std/backoff.ts"
 import { invariant } from "../../std/invariant.ts"
 import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind, reconciles } from "../Bus.ts"
@@ -25,9 +26,9 @@ interface Departure extends Order {
   routes: SetVersion
   /** When the copy stops waiting for members without a link. 0: it does not relay. */
   relaysUntil: number
-  /** When the members in `awaited` are asked again, and the pause after that. */
+  /** When the members in `awaited` are asked again, and how often they were asked. */
   askAt: number
-  askMillis: number
+  asks: number
 }
 
 export interface DeparturesOptions extends MovesOptions {
@@ -121,7 +122,7 @@ export class Departures {
       routes: noRoutes,
       relaysUntil: 0,
       askAt: 0,
-      askMillis: firstAskMillis
+      asks: 0
     }))
   }
 
@@ -177,7 +178,7 @@ export class Departures {
       if (move.phase === "unreachable" && move.peer === peer) this.moves.fire(move, "ready")
       if (!move.awaited.has(peer)) continue
       move.askAt = 0
-      move.askMillis = firstAskMillis
+      move.asks = 0
     }
   }
 
@@ -279,8 +280,7 @@ export class Departures {
     for (const name of move.awaited) {
       if (bus.peers.has(name)) signal(FrameKind.AskBarrier, { clientId, peer: name, token }, peer, routes)
     }
-    move.askAt = now + move.askMillis
-    move.askMillis = Math.min(longestAskMillis, move.askMillis * 2)
+    move.askAt = now + backoffMillis(firstAskMillis, longestAskMillis, move.asks++)
   }
 
   // --- actions -----------------------------------------------------------------------------------------------------

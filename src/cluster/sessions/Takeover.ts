@@ -2,6 +2,7 @@
 // of other nodes arrive in parts (Arrivals.ts), and sessions of this node leave on an order (Departures.ts). This code
 // runs in the cluster's turns, but the registry calls `mustResync`, `sessionEnded` and `post` in its own.
 // Invariant: a session leaves only when all of its parts have arrived here.
+import { evictOldest } from "../../std/BoundedMap.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { shortFrames } from "../requests/requestFrames.ts"
 import { requestKind } from "../requests/RequestKind.ts"
@@ -140,7 +141,7 @@ export class Takeover implements BusPart {
     this.onTransition?.(clientId, from, event)
     if (event === "failed" || event === "no link" || phase === "relaying") this.options.reconciler?.absences.unsettle()
     if (event === "failed" && (from === "installing" || from === "catching up")) this.outdateCopies(clientId)
-    if (event === "detached") this.moved(clientId)
+    if (event === "detached") evictOldest(this.movedOn.add(clientId), movedRemembered)
     if (phase !== "done" && phase !== "lingering") return
     this.departures.unblock(clientId)
     if (["detaching", "finishing", "relaying", "returning"].includes(from)) this.leaving?.look(clientId)
@@ -180,15 +181,6 @@ export class Takeover implements BusPart {
   /** The number of sessions that have arrived on this node. */
   get arrived(): number {
     return this.arrivals.arrived
-  }
-
-  /** The session moves from here to another node. */
-  private moved(clientId: string): void {
-    this.movedOn.add(clientId)
-    for (const oldest of this.movedOn) {
-      if (this.movedOn.size <= movedRemembered) break
-      this.movedOn.delete(oldest)
-    }
   }
 
   /** The session is over on all nodes. */

@@ -3,6 +3,7 @@
 // Invariant: a log is closed before it is copied. It is deleted only when a member that is not giving it away itself has
 // committed all of it. A crash or a lost response leaves two copies, and `dropCopy` later deletes one.
 import { Effect, Result, Schedule, Semaphore } from "effect"
+import { sumOf } from "../../std/collections.ts"
 import type { Engine } from "../../store/Engine.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
@@ -119,7 +120,7 @@ export class LogHandOver implements HandOver, BusPart {
   // --- the sender --------------------------------------------------------------------------------------------------
 
   held(): number {
-    return this.streams.all().flatMap(({ logs }) => [...logs.values()]).reduce((sum, log) => sum + log.messages, 0)
+    return sumOf(this.streams.all(), ({ logs }) => sumOf(logs.values(), (log) => log.messages))
   }
 
   obstacle(receivers: Receivers): string | undefined {
@@ -211,7 +212,7 @@ export class LogHandOver implements HandOver, BusPart {
   }
 
   private ask(peer: string, log: StreamLog, part?: Request["part"], blocks: Request["blocks"] = []) {
-    const limitMillis = blocks.reduce((sum, block) => sum + ((block?.length ?? 0) >> 10), partMillis)
+    const limitMillis = partMillis + sumOf(blocks, (block) => (block?.length ?? 0) >> 10)
     return Effect.promise((signal) => {
       const request = {
         log: log.id,

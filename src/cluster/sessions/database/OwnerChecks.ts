@@ -3,6 +3,7 @@
 // turns. Owned by DatabaseOwnership.
 // Invariant: a client id is not checked while this node claims it or its session moves.
 import { kindOf } from "../../../config/sessionIds.ts"
+import { forNext } from "../../../std/collections.ts"
 import type { OwnerChange, OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { Wanted } from "../orderFrames.ts"
 import type { Takeover } from "../Takeover.ts"
@@ -60,11 +61,7 @@ export class OwnerChecks {
 
   tick(): void {
     this.startDue()
-    for (let left = mostChanges - this.open.size; this.sweep !== null && left > 0; left--) {
-      const { done, value } = this.sweep.next()
-      if (done === true) this.sweep = null
-      else this.add(value)
-    }
+    this.sweep = forNext(this.sweep, mostChanges - this.open.size, (clientId) => this.add(clientId))
   }
 
   /** Tells the registry if the row shows that the session here is outdated or has ended. */

@@ -2,6 +2,7 @@
 // members join or leave, and when a link is new. At the end each peer is told that the list is complete. Plain code
 // that runs in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later,
 // and no other member waits for it. The frame that says "this was all" comes after all announcements.
+import { getOrInsert } from "../../../std/collections.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { FrameKind } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
@@ -123,9 +124,7 @@ export class Announcing {
   }
 
   private listenerOf(peer: string): Listener {
-    let listener = this.listeners.get(peer)
-    if (listener === undefined) this.listeners.set(peer, listener = { ids: [], at: 0, tellsAll: false })
-    return listener
+    return getOrInsert(this.listeners, peer, () => ({ ids: [], at: 0, tellsAll: false }))
   }
 
   private add(peer: string, clientId: string): Listener {

@@ -1,6 +1,7 @@
 // The claims of this node that have no response yet, with the member that was asked and the deadline. Plain state.
 // Invariants: a claim is removed once, when it gets a response. If its member is out of reach, the claim goes to the
 // member that is responsible now.
+import { increment } from "../../../std/collections.ts"
 import { invariant } from "../../../std/invariant.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import type { Wanted } from "../orderFrames.ts"
@@ -96,7 +97,7 @@ export class Claims {
   private add(claim: OpenClaim): number {
     const request = this.last = (this.last + 1) >>> 0
     this.claims.set(request, claim)
-    this.counts.set(claim.clientId, (this.counts.get(claim.clientId) ?? 0) + 1)
+    increment(this.counts, claim.clientId)
     return request
   }
 

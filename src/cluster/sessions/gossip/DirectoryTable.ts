@@ -3,6 +3,7 @@
 // Invariants: the tokens of a client id only grow. A client id has at most one move at a time. When the move ends, the
 // newest waiting claim is granted, the older ones are superseded, and then merges follow. An entry is void at once if
 // its node has gone or did not announce it again. `sweep` removes void entries later, in slices.
+import { getOrInsert } from "../../../std/collections.ts"
 import { invariant } from "../../../std/invariant.ts"
 import type { HybridClock } from "../../HybridClock.ts"
 import { Wanted } from "../orderFrames.ts"
@@ -215,9 +216,7 @@ export class DirectoryTable {
   }
 
   private holderOf(name: string): OwnerNode {
-    let holder = this.holders.get(name)
-    if (holder === undefined) this.holders.set(name, holder = { name, generation: 0, oldest: 0 })
-    return holder
+    return getOrInsert(this.holders, name, (name) => ({ name, generation: 0, oldest: 0 }))
   }
 
   private enter(clientId: string, name: string, token: number, named: number): void {

@@ -2,6 +2,7 @@
 // stay for a while, for claims of nodes that do not know the change yet. Then they are dropped. Plain state that is
 // handled in slices, in the cluster's turns. Invariant: a client id is not dropped during a move, or while a peer sees
 // other members. That peer may be right, and it would not announce the client id again.
+import { forNext } from "../../../std/collections.ts"
 import type { DirectoryTable } from "./DirectoryTable.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
 
@@ -48,24 +49,17 @@ export class ReassignedIds {
   some(): boolean {
     const { now, table, view } = this.options
     const count = Math.ceil(hashedPerSlice / view.names.length)
-    for (let seen = 0; this.toLook !== null && seen < count; seen++) {
-      const { done, value } = this.toLook.next()
-      if (done === true) this.toLook = null
-      else this.look(value)
-    }
+    this.toLook = forNext(this.toLook, count, (clientId) => this.look(clientId))
     if (this.toLook !== null) return true
     if (this.going === null && this.marked.size > 0 && now() >= this.until && view.isShared) {
       this.going = this.marked.values()
       this.marked = new Set()
     }
-    for (let seen = 0; this.going !== null && seen < count; seen++) {
-      const { done, value } = this.going.next()
-      if (done === true) this.going = null
-      else if (!this.isOurs(value)) {
-        table.drop(value)
-        if (table.holder(value) !== undefined) this.look(value)
-      }
-    }
+    this.going = forNext(this.going, count, (clientId) => {
+      if (this.isOurs(clientId)) return
+      table.drop(clientId)
+      if (table.holder(clientId) !== undefined) this.look(clientId)
+    })
     return this.going !== null
   }
 

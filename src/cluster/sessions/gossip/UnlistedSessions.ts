@@ -2,6 +2,7 @@
 // in slices. If a session stays unknown, this node holds its client id again. If the client also has a session on
 // another node, the two are then merged. Plain code in the cluster's turns. Invariant: sessions that are moving or
 // about to move are not touched.
+import { forNext } from "../../../std/collections.ts"
 
 /** How many client ids are checked in one tick. A million take less than a minute. */
 const lookedAtPerTick = 2_000
@@ -40,17 +41,12 @@ export class UnlistedSessions {
       }
     }
     if (now < this.restsUntil) return
-    this.left ??= clientIds()[Symbol.iterator]()
-    for (let seen = 0; seen < lookedAtPerTick; seen++) {
-      const { done, value } = this.left.next()
-      if (done === true) {
-        this.restsUntil = now + Math.min(longestRestMillis, this.looked * restPerSession)
-        this.left = null
-        this.looked = 0
-        return
-      }
+    this.left = forNext(this.left ?? clientIds()[Symbol.iterator](), lookedAtPerTick, (clientId) => {
       this.looked++
-      if (!isKnown(value) && !this.since.has(value)) this.since.set(value, now)
-    }
+      if (!isKnown(clientId) && !this.since.has(clientId)) this.since.set(clientId, now)
+    })
+    if (this.left !== null) return
+    this.restsUntil = now + Math.min(longestRestMillis, this.looked * restPerSession)
+    this.looked = 0
   }
 }

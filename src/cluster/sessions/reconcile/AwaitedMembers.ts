@@ -3,6 +3,7 @@
 // Invariant: lists are only in memory, because a member may have run again while this node was down. So after its own
 // stop, a node expects any session on each member, until it meets that member or a peer that knows better.
 import type { SessionServices } from "../../../session/SessionServices.ts"
+import { getOrInsert } from "../../../std/collections.ts"
 import { type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import { FrameQueue } from "../gossip/FrameQueue.ts"
@@ -172,8 +173,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
 
   receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
     if (kind === FrameKind.StopNoted) return void this.unconfirmed.delete(name)
-    const reader = this.readers.get(name) ?? new AbsenceReader()
-    this.readers.set(name, reader)
+    const reader = getOrInsert(this.readers, name, () => new AbsenceReader())
     if (kind === FrameKind.AwaitsMembers) return this.tellNotice(name)
     const absence = reader.read(body, this.options.now())
     if (absence !== undefined) this.learn(absence, name)

@@ -3,6 +3,7 @@
 // new link a node sends its own records, and also sends records on behalf of some other nodes.
 // Invariant: the tokens of a record only grow, so records can arrive twice and in any order.
 import type { ConnectionRecord } from "../../../session/move/RemoteSessions.ts"
+import { getOrInsert } from "../../../std/collections.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
@@ -256,14 +257,13 @@ export class ConnectionRecords implements BusPart {
     const record = this.records.get(clientId)
     if (record === undefined || record.isOwn) return true
     const { author } = record
-    if (!relays.has(author)) {
+    return getOrInsert(relays, author, () => {
       const { peers, self } = this.options.bus
       const able = [self, ...peers.values()].filter((one) =>
         reconciles(one) && one.name !== peer && one.name !== author
       )
-      relays.set(author, author === self.name || rendezvous(able.map(({ name }) => name), author) === self.name)
-    }
-    return relays.get(author) === true
+      return author === self.name || rendezvous(able.map(({ name }) => name), author) === self.name
+    })
   }
 
   private write(to: BodyWriter, clientId: string): BodyWriter {

@@ -2,6 +2,7 @@
 // a turn, and no client waits for it. Invariant: a new backup node gets all wills, and the former one is told to drop
 // its copies.
 import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
+import { forNext } from "../../../std/collections.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, reconciles } from "../../Bus.ts"
@@ -63,11 +64,9 @@ export class WillCopies implements BusPart {
       if (!bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))) return
       this.uncopied = clientIds()[Symbol.iterator]()
     }
-    for (let left = sessionsPerTick; left > 0 && this.uncopied !== null; left--) {
-      const { done, value } = this.uncopied.next()
-      if (done === true) this.uncopied = null
-      else if (willOf(value) !== undefined) this.changed.add(value)
-    }
+    this.uncopied = forNext(this.uncopied, sessionsPerTick, (clientId) => {
+      if (willOf(clientId) !== undefined) this.changed.add(clientId)
+    })
     this.flush()
   }
 

@@ -1,6 +1,7 @@
 // A node's knowledge about an absent member, and the frames in which it tells its peers. Plain code. A read beyond the
 // end throws a RangeError, which closes the link.
 import { fnv1a, mixed } from "../../../std/hash.ts"
+import { firstIndex } from "../../../std/SortedMap.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
 
@@ -35,13 +36,7 @@ export const sessionListOf = (clientIds: ReadonlyArray<string>): SessionList =>
 
 export const isListed = (list: SessionList, clientId: string): boolean => {
   const hash = hashOf(clientId)
-  let [low, high] = [0, list.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((list[middle] ?? 0) < hash) low = middle + 1
-    else high = middle
-  }
-  return list[low] === hash
+  return list[firstIndex(list.length, (index) => (list[index] ?? 0) >= hash)] === hash
 }
 
 const hashesPerFrame = 16_384
