@@ -167,14 +167,14 @@ export interface Bus {
 
 /** A part of the cluster. It gets the frames of the kinds that it has registered. */
 export interface BusPart {
-  readonly kinds: ReadonlyArray<FrameKind>
-  linkUp(peer: Peer): void
-  linkDown(peer: Peer): void
+  readonly kinds?: ReadonlyArray<FrameKind>
+  linkUp?(peer: Peer): void
+  linkDown?(peer: Peer): void
   /**
    * The body is a view of the read buffer and only valid during this call. Throw only for bytes that no version of
    * emqttd sends, because that closes the link.
    */
-  receive(peer: Peer, kind: FrameKind, body: Buffer): void
+  receive?(peer: Peer, kind: FrameKind, body: Buffer): void
   /** Called when the queue to this peer has space again. */
   writable?(peer: Peer): void
   /** Called every 100 to 200 ms with the time in ms since 1970. */
@@ -183,6 +183,11 @@ export interface BusPart {
 
 /** The members of the cluster, with or without a link. Membership owns this data. */
 export type MemberStatus = "alive" | "suspect" | "dead" | "left"
+
+export type MemberChange = MemberStatus | "forgotten"
+
+/** True if the node is no member any more. A dead one may still come back. */
+export const isRemoved = (change: MemberChange): boolean => change === "left" || change === "forgotten"
 
 export interface Members {
   readonly self: string
@@ -197,5 +202,5 @@ export interface Members {
 
 /** Called in the cluster's turn, after `Members` has changed. */
 export interface MembersListener {
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void
+  memberChanged(name: string, status: MemberChange): void
 }

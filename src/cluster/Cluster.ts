@@ -12,11 +12,11 @@ import { Parts } from "./Parts.ts"
 /** Carries the frames. Links.ts implements it. */
 export interface Carrier {
   /** Passes received frames and changes of links to the parts. */
-  work(parts: BusPart): void
+  work(parts: Parts): void
   /** Called before the parts get their `tick`, with the time in ms since 1970. */
   tick(now: number): void
   /** Called at the end of the actor's life. Closes every link and tells the parts. */
-  close(parts: BusPart): void
+  close(parts: Parts): void
 }
 
 /** Limit of requests from other actors and the administrator that wait for the cluster's turn. */

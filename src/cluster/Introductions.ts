@@ -1,7 +1,15 @@
 // Tells the other nodes about this node when a link comes up and after a change. They get its version, some of its
 // settings and the location of its store. A part of the cluster.
 // Invariant: only members are stored here. A member that leaves or is forgotten is removed.
-import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "./Bus.ts"
+import {
+  type Bus,
+  type BusPart,
+  FrameKind,
+  isRemoved,
+  type MemberChange,
+  type MembersListener,
+  type Peer
+} from "./Bus.ts"
 import * as Layout from "./Layout.ts"
 
 /** Longest version or description that is stored, and longest value of a setting that is sent, in characters. */
@@ -97,8 +105,8 @@ export class Introductions implements BusPart, MembersListener {
     this.tell(name)
   }
 
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
-    if (status !== "left" && status !== "forgotten") return
+  memberChanged(name: string, status: MemberChange): void {
+    if (!isRemoved(status)) return
     this.details.delete(name)
     if (this.known.delete(name)) this.onChange(name, undefined)
   }

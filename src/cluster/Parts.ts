@@ -4,13 +4,12 @@
 import type { BusPart, FrameKind, Peer } from "./Bus.ts"
 
 export class Parts implements BusPart {
-  readonly kinds: ReadonlyArray<FrameKind> = []
   private all: Array<BusPart> = []
   private readonly byKind: Array<BusPart | undefined> = []
 
   /** Parts get changes of links and ticks in the order in which they were added. */
   add(part: BusPart): void {
-    for (const kind of part.kinds) {
+    for (const kind of part.kinds ?? []) {
       if (this.byKind[kind] !== undefined) throw new Error(`two parts for frames of kind ${kind}`)
       this.byKind[kind] = part
     }
@@ -18,20 +17,20 @@ export class Parts implements BusPart {
   }
 
   remove(part: BusPart): void {
-    for (const kind of part.kinds) this.byKind[kind] = undefined
+    for (const kind of part.kinds ?? []) this.byKind[kind] = undefined
     this.all = this.all.filter((other) => other !== part)
   }
 
   linkUp(peer: Peer): void {
-    for (const part of this.all) part.linkUp(peer)
+    for (const part of this.all) part.linkUp?.(peer)
   }
 
   linkDown(peer: Peer): void {
-    for (const part of this.all) part.linkDown(peer)
+    for (const part of this.all) part.linkDown?.(peer)
   }
 
   receive(peer: Peer, kind: FrameKind, body: Buffer): void {
-    this.byKind[kind]?.receive(peer, kind, body)
+    this.byKind[kind]?.receive?.(peer, kind, body)
   }
 
   writable(peer: Peer): void {

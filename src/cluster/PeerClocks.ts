@@ -4,7 +4,7 @@
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { nextBeat } from "../otp/beats.ts"
-import type { Bus, BusPart, MembersListener, MemberStatus, Peer } from "./Bus.ts"
+import { type Bus, type BusPart, isRemoved, type MemberChange, type MembersListener, type Peer } from "./Bus.ts"
 import type { PeerRequests } from "./requests/PeerRequests.ts"
 import { requestKind } from "./requests/RequestKind.ts"
 
@@ -36,7 +36,6 @@ export const rejectionEffect = "This node misses retained messages, users, bans 
   "Its own changes and its new sessions can lose against older ones."
 
 export class PeerClocks implements BusPart, MembersListener {
-  readonly kinds = []
   /** The linked peers whose system clocks differ too much. `millis` is how far such a clock is ahead, at least. */
   readonly skewed = new Map<string, { readonly millis: number; readonly since: number }>()
   private readonly options: PeerClocksOptions
@@ -80,10 +79,8 @@ export class PeerClocks implements BusPart, MembersListener {
     this.skewed.delete(name)
   }
 
-  receive(): void {}
-
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
-    if (status === "left" || status === "forgotten") this.readings.delete(name)
+  memberChanged(name: string, status: MemberChange): void {
+    if (isRemoved(status)) this.readings.delete(name)
   }
 
   tick(now: number): void {

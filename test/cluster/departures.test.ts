@@ -5,6 +5,7 @@ import { WantedQuestion } from "../../src/cluster/sessions/gossip/Confirmations.
 import { Orders } from "../../src/cluster/sessions/gossip/Orders.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
 import { HandOver } from "../../src/cluster/sessions/HandOver.ts"
+import { Names } from "../../src/cluster/sessions/orderFrames.ts"
 import { readSessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
 import type { SessionReadout } from "../../src/session/move/SessionReadout.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
@@ -194,16 +195,18 @@ describe("HandOver", () => {
       clientIds: here,
       takers: () => ["b", "c"],
       isHere: (clientId) => here.has(clientId),
-      offer: (clientId, to) => {
-        if (refusing.includes(to)) return false
-        offers.push([clientId, to])
-        return true
+      bus: {
+        send: (to, _, body) => {
+          if (refusing.includes(to)) return false
+          offers.push([...Names.read(Buffer.from(body)), to])
+          return true
+        }
       },
       now: () => 0,
-      offerMillis: 1_000,
+      moveMillis: 1_000,
       done: (moved) => (result = moved)
     })
-    handOver.begin()
+    handOver.fill()
     const go = (clientId: string) => {
       here.delete(clientId)
       handOver.look(clientId)

@@ -84,8 +84,7 @@ describe("the backup node of a dead node", () => {
     const wills = new Map([["plain", will], ["delayed", { ...will, delayMillis: 60_000 }], ["cancelled", will]])
     const copies = new WillCopies({
       bus: a,
-      clientIds: () => wills.keys(),
-      willOf: (id) => wills.get(id),
+      sessions: { clientIds: () => wills.keys(), get: (id) => ({ move: { willCopy: wills.get(id) } }) },
       post: () => {}
     })
     const published: Array<string> = []

@@ -9,9 +9,10 @@ import {
   type Bus,
   type BusPart,
   FrameKind,
+  isRemoved,
+  type MemberChange,
   type Members,
   type MembersListener,
-  type MemberStatus,
   type Peer
 } from "../Bus.ts"
 import type { HybridClock } from "../HybridClock.ts"
@@ -204,8 +205,8 @@ export class BridgePlacement implements BusPart, MembersListener {
     for (const peer of this.due.keys()) this.tell(peer, [])
   }
 
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
-    if (status === "left" || status === "forgotten") this.others.delete(name)
+  memberChanged(name: string, status: MemberChange): void {
+    if (isRemoved(status)) this.others.delete(name)
     this.decide()
   }
 

@@ -50,9 +50,6 @@ export class EarlyCopies implements BusPart {
     this.options = options
   }
 
-  linkUp(): void {}
-  linkDown(): void {}
-
   /** A frame has one run. */
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
     const { clientsOf, deliver, now, renewDedup, topics } = this.options

@@ -11,7 +11,15 @@ import { sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import {
+  type Bus,
+  type BusPart,
+  FrameKind,
+  isRemoved,
+  type MemberChange,
+  type MembersListener,
+  type Peer
+} from "../Bus.ts"
 import type { PeerStores } from "../StoreStates.ts"
 import { type Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
 import { messagesOf, Progress, readMessages, readOffer, readPosition, writePosition } from "./forwardFrames.ts"
@@ -346,7 +354,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     this.flush()
   }
 
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
+  memberChanged(name: string, status: MemberChange): void {
     const stream = this.streams.get(name)
     if (status !== "suspect") this.dead.delete(name)
     if (status === "alive") {
@@ -356,7 +364,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       // still get messages.
       this.dead.add(name)
       if (!this.bus.peers.has(name)) this.stream(name).down(this.options.now())
-    } else if (status === "left" || status === "forgotten") {
+    } else if (isRemoved(status)) {
       // Sessions of a node that has left may have moved to a node that this node does not know yet.
       if (this.isClosed) this.dropsDue.add(name)
       else this.drop(name)

@@ -9,7 +9,15 @@ import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { getOrInsert } from "../../std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import {
+  type Bus,
+  type BusPart,
+  FrameKind,
+  isRemoved,
+  type MemberChange,
+  type MembersListener,
+  type Peer
+} from "../Bus.ts"
 import * as Layout from "../Layout.ts"
 import { overtakenCopies, sendEarly } from "./EarlyCopies.ts"
 import { Entry, isAfter, nowhere, type Position, type Target } from "./Entry.ts"
@@ -292,8 +300,8 @@ export class GapFiller implements BusPart, MembersListener {
     this.options.journal.deleteRecordLazily(filledKind, `${name}\n${id}`)
   }
 
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
-    if (status !== "left" && status !== "forgotten") return
+  memberChanged(name: string, status: MemberChange): void {
+    if (!isRemoved(status)) return
     for (const id of this.filledBy(name).keys()) this.forget(name, id)
     this.filled.delete(name)
   }

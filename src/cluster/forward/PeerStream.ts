@@ -20,7 +20,7 @@ import {
   toRoutes
 } from "./Entry.ts"
 import { beginMessages, frameBytes, type Progress, writeRun } from "./forwardFrames.ts"
-import { LooseRuns } from "./LooseRuns.ts"
+import { type LooseCounts, LooseRuns } from "./LooseRuns.ts"
 import { mergeCopies } from "./mergeCopies.ts"
 import { Outbox, type OutboxLimits, type OutboxOwner } from "./Outbox.ts"
 import { type NodeNames, outboxKey, outboxKind, outboxValue } from "./outboxRecords.ts"
@@ -33,11 +33,9 @@ export interface StreamLimits extends OutboxLimits {
   readonly mostMessageBytes: number
 }
 
-export interface StreamCounts {
-  forward_sent_total: number
+export interface StreamCounts extends LooseCounts {
   forward_resent_total: number
   forward_stored_total: number
-  forward_dropped_qos0_total: number
   forward_dropped_full_total: number
   forward_dropped_dead_total: number
   forward_dropped_too_long_total: number

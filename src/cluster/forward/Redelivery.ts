@@ -57,7 +57,6 @@ interface Job {
 const entriesATime = 512
 
 export class Redelivery implements BusPart {
-  readonly kinds = []
   private readonly options: RedeliveryOptions
   private readonly jobs = new Map<string, Job>()
 
@@ -180,9 +179,6 @@ export class Redelivery implements BusPart {
   linkUp({ name }: Peer): void {
     this.end(name)
   }
-
-  linkDown(): void {}
-  receive(): void {}
 }
 
 interface Copy {

@@ -9,7 +9,15 @@ import { BoundedMap } from "../../std/BoundedMap.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { BodyWriter } from "../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import {
+  type Bus,
+  type BusPart,
+  FrameKind,
+  isRemoved,
+  type MemberChange,
+  type MembersListener,
+  type Peer
+} from "../Bus.ts"
 import * as Layout from "../Layout.ts"
 import { nowhere, type Position } from "./Entry.ts"
 import {
@@ -278,8 +286,8 @@ export class SessionGaps implements BusPart, MembersListener {
     }
   }
 
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
-    if (status !== "left" && status !== "forgotten") return
+  memberChanged(name: string, status: MemberChange): void {
+    if (!isRemoved(status)) return
     this.seen = this.seen.filter(({ to }) => to !== name)
     for (const gap of [...this.gaps.get(name)?.values() ?? []]) this.forget(gap)
   }

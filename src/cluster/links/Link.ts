@@ -8,7 +8,8 @@ import { errorMessage } from "../../std/errors.ts"
 import { BrokenInvariant } from "../../std/invariant.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
-import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
+import { FrameKind, type Peer } from "../Bus.ts"
+import type { Parts } from "../Parts.ts"
 import { FrameCutter, frameHeaderBytes } from "./FrameCutter.ts"
 import {
   agreedVersion,
@@ -86,7 +87,7 @@ export interface LinkOwner {
   /** Called after the other node has proved its identity. Returns the reason to reject it, or undefined. */
   authorize(link: Link, theirs: Identity): Refusal | undefined
   /** Called before the parts get `linkUp`. */
-  up(link: Link, parts: BusPart): void
+  up(link: Link, parts: Parts): void
   /** Called when a part threw an error for received bytes. Either the bytes are invalid, or this node has a defect. */
   misunderstood(link: Link, detail: string): void
   /** Called when one of the nodes has rejected the other. */
@@ -193,7 +194,7 @@ export class Link {
   // Called in the cluster's turn.
 
   /** Handles about `most` bytes of the input. Returns true if there is more. */
-  work(parts: BusPart, now: number, most: number): boolean {
+  work(parts: Parts, now: number, most: number): boolean {
     let left = most
     try {
       const { goOn } = this
@@ -223,7 +224,7 @@ export class Link {
     if (this.handled - this.creditedUpTo >= this.ours.window / 4) this.tellCredit()
     const more = left <= 0 && this.phase !== "closed"
     if (this.gone && !more && this.phase !== "closed") this.close(this.reason, now)
-    if (this.phase === "up" && this.peer !== undefined && this.queue.takeRoom()) parts.writable?.(this.peer)
+    if (this.phase === "up" && this.peer !== undefined && this.queue.takeRoom()) parts.writable(this.peer)
     return more
   }
 
@@ -280,7 +281,7 @@ export class Link {
     return this.opened
   }
 
-  private take(parts: BusPart, kind: number, body: Buffer): void {
+  private take(parts: Parts, kind: number, body: Buffer): void {
     if (this.phase === "up") {
       if (needsCredit(kind)) this.handled += frameHeaderBytes + body.length
       if (kind === FrameKind.Credit) return this.credited(new BodyReader(body).uint64())
@@ -406,7 +407,7 @@ export class Link {
     this.refuse(Refusal.Secret, this.lastHeard)
   }
 
-  private proven(parts: BusPart, body: Buffer): void {
+  private proven(parts: Parts, body: Buffer): void {
     const { theirs } = this
     if (theirs === undefined) return
     this.secret = this.expected.find(({ proof }) => isProof(body, proof))?.secret
@@ -417,7 +418,7 @@ export class Link {
     this.open(parts)
   }
 
-  private open(parts: BusPart): void {
+  private open(parts: Parts): void {
     const { theirs } = this
     if (theirs === undefined) return
     this.expected = []

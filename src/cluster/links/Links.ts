@@ -10,8 +10,9 @@ import { networkKey } from "../../platform/addresses.ts"
 import { type ClientTls, connect } from "../../platform/outbound/connect.ts"
 import { hostPort, type TcpHandlers, type TcpSocket } from "../../platform/Tcp.ts"
 import { invariant } from "../../std/invariant.ts"
-import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
+import type { Bus, FrameKind, Peer } from "../Bus.ts"
 import type { Carrier } from "../Cluster.ts"
+import type { Parts } from "../Parts.ts"
 import { Dialer, keyOf, type Target } from "./Dialer.ts"
 import { type Identity, nonceBytes, reasonOf, Refusal, type Role, type Versions, versionsSpoken } from "./handshake.ts"
 import { lastBytesMillis, Link, type LinkGuard, type LinkOwner } from "./Link.ts"
@@ -237,7 +238,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     for (const link of this.all) if (link.phase !== "up") link.close(reason, this.options.scheduler.now)
   }
 
-  work(parts: BusPart): void {
+  work(parts: Parts): void {
     const { now } = this.options.scheduler
     const woken = this.toWork
     const served: Array<Link> = []
@@ -279,7 +280,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     if (!this.isWithdrawn) this.dialer.tick(now)
   }
 
-  close(parts: BusPart): void {
+  close(parts: Parts): void {
     const lost = [...this.peers.values()]
     this.dialer.close()
     for (const { socket } of this.all) {
@@ -365,7 +366,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     return undefined
   }
 
-  up(link: Link, parts: BusPart): void {
+  up(link: Link, parts: Parts): void {
     const { peer } = link
     if (peer === undefined) return
     const before = this.byName.get(peer.name)
@@ -486,7 +487,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   }
 
   /** Reports the end of a link once, to the parts and to the dialer. */
-  private closed(link: Link, parts: BusPart): void {
+  private closed(link: Link, parts: Parts): void {
     const { counters, log, scheduler } = this.options
     if (link.gone) this.forget(link)
     const target = this.targets.get(link)

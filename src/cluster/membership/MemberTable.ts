@@ -88,7 +88,7 @@ export class MemberTable {
    */
   apply(news: MemberEntry, now: number): Change | "full" | undefined {
     const known = this.members.get(news.name)
-    const isGone = news.status === "dead" || news.status === "left"
+    const isGone = !isPresent(news)
     if (known === undefined) {
       if (isGone && news.ageSeconds * 1000 >= this.forgetAfterMillis) return undefined
       if (this.isFull) return "full"
@@ -124,9 +124,8 @@ export class MemberTable {
   }
 
   entryOf(member: Member, now: number): MemberEntry {
-    const isGone = member.status === "dead" || member.status === "left"
     const { address, epoch, incarnation, name, status } = member
-    const ageSeconds = isGone ? Math.max(0, Math.floor((now - member.since) / 1000)) : 0
+    const ageSeconds = isPresent(member) ? 0 : Math.max(0, Math.floor((now - member.since) / 1000))
     return { name, epoch, incarnation, status, address, ageSeconds }
   }
 
@@ -155,7 +154,7 @@ export class MemberTable {
   }
 }
 
-const isPresent = ({ status }: Member): boolean => status === "alive" || status === "suspect"
+export const isPresent = ({ status }: Pick<Member, "status">): boolean => status === "alive" || status === "suspect"
 
 const hashOf = ({ epoch, incarnation, name, status }: Member): number =>
   fnv1a(`${name} ${epoch} ${incarnation} ${status}`)

@@ -9,13 +9,22 @@ import {
   type Bus,
   type BusPart,
   FrameKind,
+  type MemberChange,
   type Members,
   type MembersListener,
   type MemberStatus,
   type Peer
 } from "../Bus.ts"
 import { GossipQueue } from "./GossipQueue.ts"
-import { type Change, type Member, type MemberEntry, MemberTable, readEntry, writeEntry } from "./MemberTable.ts"
+import {
+  type Change,
+  isPresent,
+  type Member,
+  type MemberEntry,
+  MemberTable,
+  readEntry,
+  writeEntry
+} from "./MemberTable.ts"
 import { Probes } from "./Probes.ts"
 
 export interface MembershipOptions {
@@ -318,7 +327,7 @@ export class Membership implements BusPart, Members {
     this.sendNumbered(target, FrameKind.Probe, number)
     for (const name of this.randomPeers(helpers, target)) {
       this.writer.reset().uint32(number).text(target)
-      this.writeNews(name)
+      this.writeEntries(this.about(name))
       this.bus.send(name, FrameKind.ProbeRequest, this.writer.written())
     }
   }
@@ -394,23 +403,17 @@ export class Membership implements BusPart, Members {
       // The entry is from another node with this name, or from an earlier life of this node whose clock was ahead. The
       // others must not count this node as dead because of it.
       if (news.status === "alive") return this.options.onSameName?.(news.epoch)
-      const { address, name } = this.own
-      this.table.apply(
-        { name, epoch: news.epoch + 1, incarnation: 0, status: "alive", address, ageSeconds: 0 },
-        this.now
-      )
-      this.gossip.add(this.table.entryOf(this.own, this.now))
-      this.gossipAt = this.now
-      return
+      return this.refute(news.epoch + 1, 0)
     }
     if (news.status === "alive" ? news.incarnation <= this.own.incarnation : news.incarnation < this.own.incarnation) {
       return
     }
-    const { address, epoch, name } = this.own
-    this.table.apply(
-      { name, epoch, incarnation: news.incarnation + 1, status: "alive", address, ageSeconds: 0 },
-      this.now
-    )
+    this.refute(this.own.epoch, news.incarnation + 1)
+  }
+
+  private refute(epoch: number, incarnation: number): void {
+    const { address, name } = this.own
+    this.table.apply({ name, epoch, incarnation, status: "alive", address, ageSeconds: 0 }, this.now)
     this.gossip.add(this.table.entryOf(this.own, this.now))
     this.gossipAt = this.now
   }
@@ -463,7 +466,7 @@ export class Membership implements BusPart, Members {
     }
   }
 
-  private tellListeners(name: string, status: MemberStatus | "forgotten"): void {
+  private tellListeners(name: string, status: MemberChange): void {
     for (const listener of this.listeners) listener.memberChanged(name, status)
   }
 
@@ -480,12 +483,12 @@ export class Membership implements BusPart, Members {
 
   private sendNumbered(to: string, kind: FrameKind, number: number): boolean {
     this.writer.reset().uint32(number)
-    this.writeNews(to)
+    this.writeEntries(this.about(to))
     return this.bus.send(to, kind, this.writer.written())
   }
 
-  private writeNews(to: string): void {
-    const entries = [...this.about(to), ...this.gossip.take(entriesPerGossip, this.table.presentCount)]
+  private writeEntries(first: ReadonlyArray<MemberEntry>, withNews = true): void {
+    const entries = withNews ? [...first, ...this.gossip.take(entriesPerGossip, this.table.presentCount)] : first
     this.writer.uint16(entries.length)
     for (const entry of entries) writeEntry(this.writer, entry)
   }
@@ -504,9 +507,7 @@ export class Membership implements BusPart, Members {
   private sendState(to: string, flags: number, entries: ReadonlyArray<MemberEntry>, news = true): void {
     this.writer.reset().uint8(flags)
     if ((flags & hasDigest) !== 0) this.writer.uint32(this.table.digest)
-    const all = news ? [...entries, ...this.gossip.take(entriesPerGossip, this.table.presentCount)] : entries
-    this.writer.uint16(all.length)
-    for (const entry of all) writeEntry(this.writer, entry)
+    this.writeEntries(entries, news)
     this.bus.send(to, FrameKind.MemberState, this.writer.written())
   }
 
@@ -532,11 +533,8 @@ export class Membership implements BusPart, Members {
     for (let start = 0; start < all.length; start += entriesPerFrame) {
       const part = all.slice(start, start + entriesPerFrame)
       const isLast = start + entriesPerFrame >= all.length
-      this.writer.reset().uint8(wanted && isLast ? wantsTable : 0).uint16(part.length)
-      for (const member of part) writeEntry(this.writer, this.table.entryOf(member, this.now))
-      this.bus.send(to, FrameKind.MemberState, this.writer.written())
+      const entries = part.map((member) => this.table.entryOf(member, this.now))
+      this.sendState(to, wanted && isLast ? wantsTable : 0, entries, false)
     }
   }
 }
-
-const isPresent = ({ status }: Pick<Member, "status">): boolean => status === "alive" || status === "suspect"

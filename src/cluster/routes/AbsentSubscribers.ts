@@ -7,7 +7,15 @@ import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Route } from "../../router/Route.ts"
 import { isWildcard } from "../../router/TopicTrie.ts"
-import type { Bus, BusPart, Members, MembersListener, Peer } from "../Bus.ts"
+import {
+  type Bus,
+  type BusPart,
+  isRemoved,
+  type MemberChange,
+  type Members,
+  type MembersListener,
+  type Peer
+} from "../Bus.ts"
 import type { FilterHolder, HolderList, HolderLists } from "./HolderLists.ts"
 import { everything, type RouteExchange } from "./RouteExchange.ts"
 import type { SetVersion } from "./routeFrames.ts"
@@ -32,7 +40,6 @@ const doubtMillis = 30_000
 const mostFilters = 8
 
 export class AbsentSubscribers implements BusPart, MembersListener {
-  readonly kinds = []
   /** The topic of the latest message from a peer. Each tick takes it as a sample. */
   latestTopic: TopicName | undefined = undefined
   private readonly options: AbsentSubscribersOptions
@@ -135,13 +142,10 @@ export class AbsentSubscribers implements BusPart, MembersListener {
     this.doubtedUntil.delete(name)
   }
 
-  memberChanged(name: string, status: string): void {
+  memberChanged(name: string, status: MemberChange): void {
     this.keepAll(name)
-    if (status === "left" || status === "forgotten") this.doubtedUntil.delete(name)
+    if (isRemoved(status)) this.doubtedUntil.delete(name)
   }
-
-  linkDown(): void {}
-  receive(): void {}
 }
 
 /**

@@ -133,7 +133,6 @@ const membersATick = 4_096
 const countedAtMost = 4_096
 
 export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
-  readonly kinds = []
   readonly routes: RouteExchange
   readonly forwarder: Forwarder
   readonly stores: StoreStates
@@ -211,29 +210,21 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       onOpen: () => this.routes.release(),
       subscriptionsOn: (peer, topicName) => this.absent.subscriptionsOn(peer, topicName)
     })
-    const { counts, journal, now, topics } = options
     const { forwarder, routes } = this
     this.filler = new GapFiller({
-      bus,
-      journal,
-      topics,
-      now,
+      ...options,
       forwarder,
       names: routes,
       isCurrent: (peer) => routes.isCurrent(peer),
       matches: (peer, { topicName }) => table.match(topicName.text).nodes.includes(routes.numberOf(peer)),
       deliverTo: (message, clientIds, position) =>
-        this.fillGap(message, clientIds, { node: bus.self.name, ...position }),
-      counts
+        this.fillGap(message, clientIds, { node: bus.self.name, ...position })
     })
     this.gaps = new SessionGaps({
-      bus,
-      journal,
-      now,
+      ...options,
       reached: (peer) => forwarder.reached(peer),
       others: () => this.others(),
-      fill: (gap) => this.filler.fill(bus.self.name, [gap]),
-      counts
+      fill: (gap) => this.filler.fill(bus.self.name, [gap])
     })
     this.backlogs = new Backlogs({ ...options, forwarder })
     this.redelivery = new Redelivery({
@@ -245,8 +236,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       deliver: (message, id, isAgain) => this.redeliver(message, id, isAgain)
     })
     this.holders = new HolderLists({
-      bus,
-      journal,
+      ...options,
       holdersOf: (filter, most) =>
         this.router.durableSubscribers(filter, most)?.map(({ clientId, inCluster }) => ({
           clientId,
@@ -254,8 +244,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
         }))
     })
     this.absent = new AbsentSubscribers({
-      bus,
-      members: options.members,
+      ...options,
       routes,
       lists: this.holders,
       routesHere: (topicName) => this.router.match(topicName).forwardedRoutes,
@@ -410,10 +399,6 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     if (!this.routes.hasChanges) this.options.post(() => this.routes.flush())
     this.routes.touch(key)
   }
-
-  linkUp(): void {}
-  linkDown(): void {}
-  receive(): void {}
 
   /** Shared groups do not report when a member connects or disconnects. So each tick compares the counts. */
   tick(now: number): void {

@@ -3,7 +3,15 @@
 // Invariant: only a group whose load is not the usual one has an entry.
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import {
+  type Bus,
+  type BusPart,
+  FrameKind,
+  isRemoved,
+  type MemberChange,
+  type MembersListener,
+  type Peer
+} from "../Bus.ts"
 import { frameBytes } from "./routeFrames.ts"
 
 interface Load {
@@ -83,8 +91,8 @@ export class GroupLoads implements BusPart, MembersListener {
     this.behind.delete(name)
   }
 
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
-    if (status === "left" || status === "forgotten") this.ofPeers.delete(name)
+  memberChanged(name: string, status: MemberChange): void {
+    if (isRemoved(status)) this.ofPeers.delete(name)
   }
 
   receive({ name }: Peer, _kind: FrameKind, body: Buffer): void {

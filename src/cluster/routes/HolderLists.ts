@@ -8,7 +8,15 @@ import type { Journal } from "../../store/Journal.ts"
 import { isWildcard } from "../../router/TopicTrie.ts"
 import { BodyReader } from "../BodyReader.ts"
 import { BodyWriter } from "../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import {
+  type Bus,
+  type BusPart,
+  FrameKind,
+  isRemoved,
+  type MemberChange,
+  type MembersListener,
+  type Peer
+} from "../Bus.ts"
 
 export interface FilterHolder {
   readonly clientId: string
@@ -179,7 +187,7 @@ export class HolderLists implements BusPart, MembersListener {
     this.sendAll()
   }
 
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
-    if (status === "left" || status === "forgotten") this.forgetAll(name)
+  memberChanged(name: string, status: MemberChange): void {
+    if (isRemoved(status)) this.forgetAll(name)
   }
 }

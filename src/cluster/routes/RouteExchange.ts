@@ -7,7 +7,15 @@ import { Buffer } from "node:buffer"
 import { nextBeat } from "../../otp/beats.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { getOrInsert } from "../../std/collections.ts"
-import { type Bus, type BusPart, FrameKind, type MembersListener, type MemberStatus, type Peer } from "../Bus.ts"
+import {
+  type Bus,
+  type BusPart,
+  FrameKind,
+  isRemoved,
+  type MemberChange,
+  type MembersListener,
+  type Peer
+} from "../Bus.ts"
 import { AnnouncedFilters } from "./AnnouncedFilters.ts"
 import { RemoteTable } from "./RemoteTable.ts"
 import {
@@ -33,8 +41,6 @@ export interface RoutesOptions {
   readonly bus: Bus
   readonly own: OwnFilters
   readonly table?: RemoteTable
-  /** The interval at which each peer gets a digest, so that it notices missing changes. */
-  readonly digestMillis?: number
   /**
    * Called when a peer gets its first durable subscription or loses its last one. This node keeps messages for an
    * unreachable peer that has such a subscription.
@@ -104,18 +110,15 @@ export const everything = "#"
 
 /** How many frames of a complete set are sent in one turn. */
 const framesAtATime = 8
+/** The interval at which each peer gets a digest, so that it notices missing changes. */
+const digestMillis = 10_000
 
 export class RouteExchange implements BusPart, MembersListener {
   readonly kinds = [FrameKind.RoutesDelta, FrameKind.RoutesDigest, FrameKind.RoutesRequest, FrameKind.RoutesWhole]
   readonly table: RemoteTable
   private readonly bus: Bus
-  private readonly filters: OwnFilters
   private readonly own: AnnouncedFilters
-  private readonly digestMillis: number
-  private readonly onDurable: (name: string, hasDurable: boolean) => void
-  private readonly onCurrent: (name: string) => void
-  private readonly keepsRemoved: () => boolean
-  private readonly onFlush: (keys: Iterable<string>) => void
+  private readonly options: RoutesOptions
   /** The numbers of the peers whose removed filters are kept. */
   private readonly kept = new Set<number>()
   private readonly peers = new Map<string, PeerRoutes>()
@@ -130,16 +133,11 @@ export class RouteExchange implements BusPart, MembersListener {
   private readonly writer = new RowsWriter()
   private nextDigests = 0
 
-  constructor({ bus, digestMillis, keepsRemoved, onCurrent, onDurable, onFlush, own, table }: RoutesOptions) {
-    this.bus = bus
-    this.filters = own
-    this.own = new AnnouncedFilters(bus.self.epoch)
-    this.table = table ?? new RemoteTable()
-    this.digestMillis = digestMillis ?? 10_000
-    this.onDurable = onDurable ?? (() => {})
-    this.onCurrent = onCurrent ?? (() => {})
-    this.keepsRemoved = keepsRemoved ?? (() => false)
-    this.onFlush = onFlush ?? (() => {})
+  constructor(options: RoutesOptions) {
+    this.options = options
+    this.bus = options.bus
+    this.own = new AnnouncedFilters(options.bus.self.epoch)
+    this.table = options.table ?? new RemoteTable()
   }
 
   // --- this node's set ---------------------------------------------------------------------------------------------
@@ -152,7 +150,7 @@ export class RouteExchange implements BusPart, MembersListener {
   /** All rows may have changed. */
   touchAll(): void {
     for (const key of this.own.keys()) this.changed.add(key)
-    for (const key of this.filters.keys()) this.changed.add(key)
+    for (const key of this.options.own.keys()) this.changed.add(key)
   }
 
   /** Returns the state of a row as the peers know it. */
@@ -180,14 +178,14 @@ export class RouteExchange implements BusPart, MembersListener {
       from = own.version
     }
     for (const key of this.changed) {
-      const state = this.filters.stateOf(key)
+      const state = this.options.own.stateOf(key)
       if (!own.set(key, state)) continue
       writer.add(key, state)
       for (const peer of this.peers.values()) peer.transfer?.changed.add(key)
       if (writer.isFull) send()
     }
     send()
-    this.onFlush(this.changed)
+    this.options.onFlush?.(this.changed)
     this.changed.clear()
   }
 
@@ -258,7 +256,7 @@ export class RouteExchange implements BusPart, MembersListener {
     this.flush()
     for (const peer of this.peers.values()) if (peer.transfer !== undefined) this.transfer(peer, peer.transfer)
     if (now < this.nextDigests) return
-    this.nextDigests = nextBeat(now, this.digestMillis)
+    this.nextDigests = nextBeat(now, digestMillis)
     for (const name of this.bus.peers.keys()) if (this.peers.get(name)?.transfer === undefined) this.sendDigest(name)
   }
 
@@ -266,19 +264,19 @@ export class RouteExchange implements BusPart, MembersListener {
    * The routes of a node that is down stay, because messages may have to be kept for it. They are removed when the node
    * has left the cluster or is forgotten.
    */
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
+  memberChanged(name: string, status: MemberChange): void {
     if (status === "alive") this.gone.delete(name)
-    if (status !== "left" && status !== "forgotten") return
+    if (!isRemoved(status)) return
     if (this.bus.peers.has(name)) this.gone.add(name)
     const peer = this.peers.get(name)
     if (peer === undefined) return
-    if (this.keepsRemoved()) {
+    if (this.options.keepsRemoved?.()) {
       this.table.unmark(peer.number)
       this.keepUnmarked(peer)
     }
     this.table.sweep(peer.number, true)
     this.peers.delete(name)
-    if (peer.hasDurable) this.onDurable(name, false)
+    if (peer.hasDurable) this.options.onDurable?.(name, false)
   }
 
   // --- replication -------------------------------------------------------------------------------------------------
@@ -302,7 +300,7 @@ export class RouteExchange implements BusPart, MembersListener {
   private isNow(peer: PeerRoutes): void {
     if (peer.isCurrent) return
     peer.isCurrent = true
-    this.onCurrent(peer.name)
+    this.options.onCurrent?.(peer.name)
   }
 
   private take(peer: PeerRoutes, key: string, state: number): void {
@@ -311,7 +309,7 @@ export class RouteExchange implements BusPart, MembersListener {
     peer.digest.add(key, state)
     if (before === 0 && state !== 0) peer.rows++
     if (before !== 0 && state === 0) peer.rows--
-    if (before === RouteLevel.Durable && state === 0 && !isGroupKey(key) && this.keepsRemoved()) {
+    if (before === RouteLevel.Durable && state === 0 && !isGroupKey(key) && this.options.keepsRemoved?.()) {
       this.table.keep(peer.number, key)
       this.kept.add(peer.number)
     }
@@ -332,7 +330,7 @@ export class RouteExchange implements BusPart, MembersListener {
   private tellOwed(peer: PeerRoutes): void {
     if (peer.hasDurable === peer.durableRows > 0) return
     peer.hasDurable = peer.durableRows > 0
-    this.onDurable(peer.name, peer.hasDurable)
+    this.options.onDurable?.(peer.name, peer.hasDurable)
   }
 
   /**
@@ -468,7 +466,7 @@ export class RouteExchange implements BusPart, MembersListener {
     })
     whole.offset = whole.rows
     if (!last) return
-    if (this.keepsRemoved()) this.keepUnmarked(peer)
+    if (this.options.keepsRemoved?.()) this.keepUnmarked(peer)
     this.table.sweep(peer.number, false)
     peer.whole = undefined
     peer.asked = 0

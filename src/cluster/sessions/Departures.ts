@@ -9,7 +9,7 @@ import { whenCommitted } from "../../store/whenCommitted.ts"
 import { FrameKind, reconciles } from "../Bus.ts"
 import type { SetVersion } from "../routes/routeFrames.ts"
 import { Moves, type MovesOptions } from "./Moves.ts"
-import { noRoutes, Wanted, type Yield } from "./orderFrames.ts"
+import { isClaimed, noRoutes, Wanted, type Yield } from "./orderFrames.ts"
 import type { Order } from "./Ownership.ts"
 import { sessionFrame } from "./sessionFrames.ts"
 import { noSession, SessionSender } from "./SessionSender.ts"
@@ -58,8 +58,6 @@ const isPending = ({ phase }: Departure): boolean =>
 /** True while the session is on its way, until the other node has both the session and its late messages. */
 const isUnderWay = (move: Departure): boolean => !isPending(move) && move.phase !== "lingering"
 
-const isClaimed = ({ wanted }: Departure): boolean => wanted === Wanted.State || wanted === Wanted.Idle
-
 export class Departures {
   private readonly options: DeparturesOptions
   private readonly moves: Moves<Departure>
@@ -71,11 +69,9 @@ export class Departures {
 
   /** The number of moves, without those that only wait for a node that has no link. */
   get size(): number {
-    let size = 0
-    for (const move of this.moves.all) {
-      if (move.phase === "lingering" ? !this.awaitsOnlyAbsent(move) : move.phase !== "unreachable") size++
-    }
-    return size
+    const isActive = (move: Departure) =>
+      move.phase === "lingering" ? !this.awaitsOnlyAbsent(move) : move.phase !== "unreachable"
+    return [...this.moves.all].filter(isActive).length
   }
 
   /** The number of copies that relay messages. */
@@ -310,7 +306,7 @@ export class Departures {
       // A claim can leave several orders, for example by a search. They would take the session away when it comes back.
       endRepeats: ({ clientId, peer }) => {
         for (const move of this.moves.of(clientId)) {
-          if (move.peer === peer && isClaimed(move)) this.moves.fire(move, "served")
+          if (move.peer === peer && isClaimed(move.wanted)) this.moves.fire(move, "served")
         }
       },
       awaitBarriers: (move) => {

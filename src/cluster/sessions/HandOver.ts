@@ -3,6 +3,9 @@
 // are served as usual. Plain code in the cluster's turns. Invariant: a session that no member takes stays here on disk
 // and is counted.
 import { invariant } from "../../std/invariant.ts"
+import { FrameKind } from "../Bus.ts"
+import type { ClusterContext } from "./ClusterContext.ts"
+import { Names } from "./orderFrames.ts"
 import { rendezvous } from "./rendezvous.ts"
 
 /** How many sessions are offered at the same time. */
@@ -10,29 +13,24 @@ const atATime = 128
 /** How often a session is offered. Each time the present members are considered. */
 const attempts = 3
 
-export interface HandOverOptions {
+export interface HandOverOptions extends ClusterContext {
   readonly clientIds: Iterable<string>
   /** The members that stay and have a link. Called again for each session. */
   readonly takers: () => ReadonlyArray<string>
   /** Returns true if the session is still here or on its way. */
   readonly isHere: (clientId: string) => boolean
-  /** Returns false if there is no link to the member. */
-  readonly offer: (clientId: string, to: string) => boolean
-  /** ms since 1970. */
-  readonly now: () => number
-  /** After this time the session is offered to another member. */
-  readonly offerMillis: number
   readonly done: (result: { readonly moved: number; readonly stayed: number }) => void
 }
 
 interface Offered {
   readonly attempt: number
+  /** At this time the session is offered to another member. */
   readonly deadline: number
 }
 
 export class HandOver {
-  moved = 0
-  stayed = 0
+  private moved = 0
+  private stayed = 0
   private readonly options: HandOverOptions
   private readonly left: Iterator<string>
   private readonly offered = new Map<string, Offered>()
@@ -41,10 +39,6 @@ export class HandOver {
   constructor(options: HandOverOptions) {
     this.options = options
     this.left = [...options.clientIds][Symbol.iterator]()
-  }
-
-  begin(): void {
-    this.fill()
   }
 
   /** Checks a session again after it has ended here, was refused, or has stayed. */
@@ -61,7 +55,7 @@ export class HandOver {
     for (const [clientId, { deadline }] of this.offered) if (now >= deadline) this.look(clientId)
   }
 
-  private fill(): void {
+  fill(): void {
     while (this.offered.size < atATime) {
       const { done, value } = this.left.next()
       if (done === true) break
@@ -74,11 +68,11 @@ export class HandOver {
 
   private offer(clientId: string, attempt: number): void {
     invariant(!this.offered.has(clientId), "a session is offered to one member at a time")
-    const { now, offerMillis, takers } = this.options
+    const { bus, moveMillis, now, takers } = this.options
     const there = takers()
     for (let at = attempt; there.length > 0 && at <= attempts; at++) {
-      if (!this.options.offer(clientId, rendezvous(there, `${clientId} ${at}`))) continue
-      this.offered.set(clientId, { attempt: at, deadline: now() + offerMillis })
+      if (!bus.send(rendezvous(there, `${clientId} ${at}`), FrameKind.Offer, Names.write([clientId]))) continue
+      this.offered.set(clientId, { attempt: at, deadline: now() + moveMillis })
       return
     }
     this.stayed++

@@ -252,7 +252,9 @@ export class Takeover implements BusPart {
         return sessions.transfers.with(clientId, (session) => session?.forgetTaken({ node: peer.name, session: token }))
       }
       case FrameKind.BarrierPassed:
-        return this.barrierPassed(peer.name, clientId, token, from)
+        if (clientId === noSessionId) return this.options.requests.responded(peer.name, token)
+        if (from === this.options.bus.self.name) return this.departures.barrierPassed(peer.name, clientId, token)
+        return this.arrivals.barrierPassed(peer.name, { clientId, token, peer: from })
       case FrameKind.Barrier:
         return this.onBarrier(peer.name, clientId, token, from)
     }
@@ -278,12 +280,6 @@ export class Takeover implements BusPart {
     this.options.afterMessages(move.peer, () => this.signal(FrameKind.BarrierPassed, move, from))
   }
 
-  private barrierPassed(peer: string, clientId: string, token: number, from: string): void {
-    if (clientId === noSessionId) return this.options.requests.responded(peer, token)
-    if (from === this.options.bus.self.name) return this.departures.barrierPassed(peer, clientId, token)
-    this.arrivals.barrierPassed(peer, { clientId, token, peer: from })
-  }
-
   writable(peer: Peer): void {
     this.departures.writable(peer.name)
   }
@@ -303,20 +299,18 @@ export class Takeover implements BusPart {
    * cluster.
    */
   handOver(takers: () => ReadonlyArray<string>, done: HandOverOptions["done"], clientIds?: Iterable<string>): void {
-    const { bus, moveMillis, now, sessions } = this.options
+    const { sessions } = this.options
     this.leaving = new HandOver({
+      ...this.options,
       clientIds: clientIds ?? sessions.clientIds(),
       takers,
       isHere: (clientId) => sessions.get(clientId) !== undefined || this.departures.has(clientId),
-      offer: (clientId, to) => bus.send(to, FrameKind.Offer, Names.write([clientId])),
-      now,
-      offerMillis: moveMillis,
       done: (result) => {
         this.leaving = null
         done(result)
       }
     })
-    this.leaving.begin()
+    this.leaving.fill()
   }
 
   private onOffer(from: string, clientId: string): void {

@@ -20,6 +20,8 @@ export const Wanted = {
 } as const
 export type Wanted = (typeof Wanted)[keyof typeof Wanted]
 
+export const isClaimed = (wanted: Wanted): boolean => wanted === Wanted.State || wanted === Wanted.Idle
+
 const body = new BodyWriter(4096)
 
 export const wantedOf = (value: number): Wanted => {

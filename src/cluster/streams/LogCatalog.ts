@@ -9,7 +9,7 @@ import type { LogSource } from "../../stream/reading/LogSource.ts"
 import type { Stream } from "../../stream/Stream.ts"
 import { forever } from "../../stream/streamFilter.ts"
 import type { Streams } from "../../stream/Streams.ts"
-import type { BusPart, MembersListener, MemberStatus, Peer } from "../Bus.ts"
+import { type BusPart, isRemoved, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import type { LogHandOver, StreamNode } from "./LogHandOver.ts"
 
 interface Options {
@@ -39,7 +39,6 @@ const workersPerSecond = 4
 const mostMissing = 1_024
 
 export class LogCatalog implements BusPart, MembersListener {
-  readonly kinds = []
   private readonly options: Options
   private readonly holdings = new Map<string, MemberLogs>()
   /** The keys of the holdings that need no question at the moment. */
@@ -80,12 +79,8 @@ export class LogCatalog implements BusPart, MembersListener {
     this.hasStarted = true
   }
 
-  linkDown(): void {}
-
-  receive(): void {}
-
-  memberChanged(name: string, status: MemberStatus | "forgotten"): void {
-    if (status === "left" || status === "forgotten") this.linkUp({ name })
+  memberChanged(name: string, status: MemberChange): void {
+    if (isRemoved(status)) this.linkUp({ name })
   }
 
   onSecond(): void {

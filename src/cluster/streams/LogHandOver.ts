@@ -85,7 +85,6 @@ interface Arrival {
 }
 
 export class LogHandOver implements HandOver, BusPart {
-  readonly kinds = []
   private readonly options: Options
   private readonly streams: Streams
   /** A node sends one log at a time. */
@@ -233,13 +232,9 @@ export class LogHandOver implements HandOver, BusPart {
 
   // --- the receiver ------------------------------------------------------------------------------------------------
 
-  linkUp(): void {}
-
   linkDown({ name }: Peer): void {
     this.discard(name)
   }
-
-  receive(): void {}
 
   private take(peer: string, { blocks, bytes, log: id, part, row, steadyNow }: Request): Response {
     const { node, streams, streams: { arriving, parts } } = this.options

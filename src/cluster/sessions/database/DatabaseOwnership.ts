@@ -224,8 +224,6 @@ export class DatabaseOwnership implements Ownership {
     for (const [first] of this.claims.values()) first?.linkUp(name)
   }
 
-  linkDown(): void {}
-
   tick(now: number): void {
     for (const claim of [...this.claims.values()].flat()) {
       this.serveWithoutDatabase(claim)

@@ -32,7 +32,7 @@ export interface AnnouncingOptions extends ClusterContext {
   /** The client ids that this node holds, with their tokens. */
   readonly held: ReadonlyMap<string, number>
   /** Gets the client ids that this node itself is responsible for. */
-  readonly table: Pick<DirectoryTable, "announce">
+  readonly table: DirectoryTable
 }
 
 export class Announcing {

@@ -4,7 +4,7 @@
 // the registry and of the cluster. Invariants: each claim gets one response, within `claimMillis`. If the member does
 // not respond, this node serves the client, and announces the session as soon as there is a link.
 import { invariant } from "../../../std/invariant.ts"
-import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
+import { type BusPart, FrameKind, type MemberChange, type Peer, reconciles } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import { Names, Wanted, Yield } from "../orderFrames.ts"
 import { Announcing } from "./Announcing.ts"
@@ -94,9 +94,9 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     const { bus, clock, moveMillis } = options
     const table = this.table = new DirectoryTable(clock, this, moveMillis * movesWaitedFor)
     const view = this.view = new DirectoryView(options)
-    const frames = this.frames = new FrameQueue(bus, options.counts ?? { cluster_words_dropped_total: 0 })
-    const shared = { ...options, self: this.self, directory: this, table, view, frames }
-    const announcing = this.announcing = new Announcing({ ...shared, held: this.held })
+    this.frames = new FrameQueue(bus, options.counts ?? { cluster_words_dropped_total: 0 })
+    const shared = { ...options, directory: this, table, view, held: this.held }
+    const announcing = this.announcing = new Announcing(shared)
     this.waitingClaims = new WaitingClaims({ ...shared, announcing })
     this.reassigned = new ReassignedIds(shared)
     this.claims = new Claims(shared)
@@ -188,7 +188,8 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
   /** The session is here, or this node continues without it. The next claim may be served. */
   settled(clientId: string, token: number): void {
     const key = moveKey(clientId, token)
-    const members = new Set([this.grantedBy.get(key)?.member ?? this.memberFor(clientId), this.memberFor(clientId)])
+    const responsible = this.view.memberFor(clientId)
+    const members = new Set([this.grantedBy.get(key)?.member ?? responsible, responsible])
     this.grantedBy.delete(key)
     for (const member of members) this.saySettled(clientId, token, member)
   }
@@ -234,7 +235,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
 
   /** Announces the client id with its token, if this node still holds it. */
   announce(clientId: string): void {
-    this.announcing.one(this.memberFor(clientId), clientId)
+    this.announcing.one(this.view.memberFor(clientId), clientId)
   }
 
   /** The session has ended on this node. */
@@ -242,7 +243,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     const token = this.held.get(clientId)
     if (token === undefined) return
     this.gaveUp(clientId)
-    const member = this.memberFor(clientId)
+    const member = this.view.memberFor(clientId)
     if (member === this.self) this.table.release(clientId, this.self, token)
     else this.frames.send(member, FrameKind.Release, writeHeldSession(clientId, token))
   }
@@ -343,7 +344,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
         const { clientId, from, request, token } = readResponse(body)
         this.onResponse({ request, clientId, token, from }, peer.name)
         // The responsible member does not know of a response to a search.
-        if (token > 0 && peer.name !== this.memberFor(clientId)) this.announce(clientId)
+        if (token > 0 && peer.name !== this.view.memberFor(clientId)) this.announce(clientId)
         return
       }
       case FrameKind.Question:
@@ -368,7 +369,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     }
   }
 
-  memberChanged(name: string, status: string): void {
+  memberChanged(name: string, status: MemberChange): void {
     // A node with a link is alive, even if other nodes report otherwise.
     if (isGone(status) && !this.options.bus.peers.has(name)) this.table.nodeGone(name, this.options.now())
   }
@@ -401,10 +402,6 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     return this.options.members.self
   }
 
-  private memberFor(clientId: string): string {
-    return this.view.memberFor(clientId)
-  }
-
   /** Members may have joined or left. */
   private look(): void {
     const before = this.view.names
@@ -425,7 +422,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     }
     if (claim !== undefined) {
       this.doubted.delete(clientId)
-      const member = this.memberFor(clientId)
+      const member = this.view.memberFor(clientId)
       if (token > 0 && member !== claim.member) this.announcing.one(member, clientId)
       if (from !== "" && claim.member !== "") {
         const until = this.options.now() + this.options.moveMillis * movesWaitedFor
@@ -438,7 +435,7 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
     // it is merged.
     this.settled(clientId, token)
     // That node may not be responsible any more. Its table still waits for the move.
-    if (by !== this.memberFor(clientId)) this.saySettled(clientId, token, by)
+    if (by !== this.view.memberFor(clientId)) this.saySettled(clientId, token, by)
     if (this.held.has(clientId)) return
     this.held.set(clientId, token)
     this.released(clientId)

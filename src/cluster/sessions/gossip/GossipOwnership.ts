@@ -5,7 +5,7 @@
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import { isSuperseded, isTooLateToSearch } from "../../../session/move/WaitingConnects.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
-import { FrameKind, type Peer, reconciles } from "../../Bus.ts"
+import { FrameKind, type MemberChange, type Peer, reconciles } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"
 import { readSignal, Wanted, type Yield } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
@@ -316,7 +316,7 @@ export class GossipOwnership implements Ownership {
     this.directory.writable(peer)
   }
 
-  memberChanged(name: string, status: string): void {
+  memberChanged(name: string, status: MemberChange): void {
     this.directory.memberChanged(name, status)
   }
 

@@ -3,7 +3,7 @@
 // Invariant: in an unsettled cluster, an order closes a connection only after the other node was asked.
 import type { Session } from "../../../session/Session.ts"
 import { FrameKind, reconciles } from "../../Bus.ts"
-import { Wanted } from "../orderFrames.ts"
+import { isClaimed, Wanted } from "../orderFrames.ts"
 import type { Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { MoveName } from "../step.ts"
@@ -59,8 +59,7 @@ export class Orders {
     const sparesClient = wanted === Wanted.Idle || this.responses.get(order) === false
     if (sparesClient && this.keepIfConnected(clientId)) return true
     // A client may still wait for its session, even if it has connected here after its claim.
-    const isClaimed = wanted === Wanted.State || wanted === Wanted.Idle
-    return !isClaimed && token < this.options.directory.tokenOf(clientId)
+    return !isClaimed(wanted) && token < this.options.directory.tokenOf(clientId)
   }
 
   /** Asks if the order would close a connection, because the other node may not want the session any more. */

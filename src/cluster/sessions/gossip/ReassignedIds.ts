@@ -3,25 +3,15 @@
 // handled in slices, in the cluster's turns. Invariant: a client id is not dropped during a move, or while a peer sees
 // other members. That peer may be right, and it would not announce the client id again.
 import { forNext } from "../../../std/collections.ts"
-import type { DirectoryTable } from "./DirectoryTable.ts"
-import type { DirectoryView } from "./DirectoryView.ts"
+import type { AnnouncingOptions } from "./Announcing.ts"
 
 /** How long reassigned client ids stay for claims of nodes that do not know the change yet, in ms. */
 const keptMillis = 2_000
-/** How many hashes of a client id and a member's name one slice computes. This takes some milliseconds. */
-const hashedPerSlice = 20_000
-
-export interface ReassignedIdsOptions {
-  readonly table: DirectoryTable
-  /** ms since 1970. */
-  readonly now: () => number
-  readonly view: DirectoryView
-  /** The name of this node. */
-  readonly self: string
-}
+/** Like `hashedPerSlice`. */
+const reassignedPerSlice = 20_000
 
 export class ReassignedIds {
-  private readonly options: ReassignedIdsOptions
+  private readonly options: AnnouncingOptions
   /** Client ids that may be dropped from `until` on. */
   private marked = new Set<string>()
   private until = 0
@@ -29,7 +19,7 @@ export class ReassignedIds {
   /** Client ids of the table that still have to be checked after a change of members. */
   private toLook: Iterator<string> | null = null
 
-  constructor(options: ReassignedIdsOptions) {
+  constructor(options: AnnouncingOptions) {
     this.options = options
   }
 
@@ -48,7 +38,7 @@ export class ReassignedIds {
   /** Does one slice of the work. Returns true if there is more that can be done at once. */
   some(): boolean {
     const { now, table, view } = this.options
-    const count = Math.ceil(hashedPerSlice / view.names.length)
+    const count = Math.ceil(reassignedPerSlice / view.names.length)
     this.toLook = forNext(this.toLook, count, (clientId) => this.look(clientId))
     if (this.toLook !== null) return true
     if (this.going === null && this.marked.size > 0 && now() >= this.until && view.isShared) {
@@ -64,6 +54,6 @@ export class ReassignedIds {
   }
 
   private isOurs(clientId: string): boolean {
-    return this.options.view.memberFor(clientId) === this.options.self
+    return this.options.view.memberFor(clientId) === this.options.members.self
   }
 }

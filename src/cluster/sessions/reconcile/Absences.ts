@@ -1,7 +1,7 @@
 // Knows whether the cluster is unsettled: a node misses a member, or did so a short time ago. A client can have
 // sessions on two nodes only in this state. So nodes record connections and received messages only then.
 // Invariant: each peer knows whether this node is unsettled, even if the peer itself sees all members.
-import { type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
+import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 
 /** The cluster stays unsettled for this long after the last sign of a failure, in ms. */
@@ -64,7 +64,7 @@ export class Absences implements BusPart, MembersListener {
     this.unsettle()
   }
 
-  memberChanged(_: string, status: string): void {
+  memberChanged(_: string, status: MemberChange): void {
     this.known = undefined
     // The other end of a cut link may notice the cut first, and give a client of this node a second session.
     if (status === "suspect") this.unsettle()

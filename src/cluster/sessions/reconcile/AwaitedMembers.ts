@@ -4,7 +4,7 @@
 // stop, a node expects any session on each member, until it meets that member or a peer that knows better.
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { getOrInsert } from "../../../std/collections.ts"
-import { type BusPart, FrameKind, type MembersListener, type Peer } from "../../Bus.ts"
+import { type BusPart, FrameKind, isRemoved, type MemberChange, type MembersListener, type Peer } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import { FrameQueue } from "../gossip/FrameQueue.ts"
 import { type Absence, absenceFrames, AbsenceReader, causes, isListed, sessionListOf } from "./absenceFrames.ts"
@@ -164,8 +164,8 @@ export class AwaitedMembers implements BusPart, MembersListener {
     for (const other of bus.peers.keys()) if (!absence.told.includes(other)) this.tell(other, absence)
   }
 
-  memberChanged(name: string, status: string): void {
-    if (status !== "left" && status !== "forgotten") return
+  memberChanged(name: string, status: MemberChange): void {
+    if (!isRemoved(status)) return
     const epoch = (this.options.bus.peers.get(name) ?? this.absences.get(name))?.epoch ?? 0
     this.absences.set(name, this.beginning({ name, epoch }, "gone"))
     this.settlesAt = this.options.now() + settleMillis

@@ -30,7 +30,6 @@ export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillBack
 const takeoverMillis = 250
 
 export class ClusterReconciler implements Reconciler, BusPart {
-  readonly kinds = []
   hasDatabase = false
   /** The cluster has to run these, before the directory. */
   readonly parts: ReadonlyArray<BusPart>
@@ -58,16 +57,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.awaited = new AwaitedMembers({ ...options, records })
     this.resync = new Resync({ ...options, absences, records })
     this.windows = new DedupWindows(options.now, cluster.maxReceiptBlocks, counters)
-    this.copies = new WillCopies({
-      ...options,
-      clientIds: () => sessions.clientIds(),
-      willOf: (clientId) => sessions.get(clientId)?.move.willCopy
-    })
-    const backup = new WillBackup({
-      ...options,
-      absences,
-      publish: (node, clientId, will) => this.execute(node, clientId, will)
-    })
+    this.copies = new WillCopies(options)
+    const backup = new WillBackup({ ...options, absences, publish: this.execute.bind(this) })
     this.parts = [absences, records, this.awaited, this.resync, this.copies, backup, this]
   }
 
@@ -151,10 +142,6 @@ export class ClusterReconciler implements Reconciler, BusPart {
       publish()
     })
   }
-
-  linkUp(): void {}
-  linkDown(): void {}
-  receive(): void {}
 
   tick(): void {
     if (!this.isUnsettled) this.windows.endOld()

@@ -29,7 +29,6 @@ export interface ResyncOptions extends ClusterContext {
 }
 
 export class Resync implements BusPart {
-  readonly kinds = []
   private readonly options: ResyncOptions
   /** Numbers the resyncs, because a response from before a pause does not count. */
   private round = 0
@@ -80,9 +79,6 @@ export class Resync implements BusPart {
   linkUp(peer: Peer): void {
     if (this.isOpen) this.ask(peer)
   }
-
-  linkDown(): void {}
-  receive(): void {}
 
   tick(now: number): void {
     this.noticePause()

@@ -5,13 +5,11 @@ import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
 import { forNext } from "../../../std/collections.ts"
 import { BodyReader } from "../../BodyReader.ts"
 import { BodyWriter } from "../../BodyWriter.ts"
-import { type Bus, type BusPart, FrameKind, reconciles } from "../../Bus.ts"
+import { type BusPart, FrameKind, reconciles } from "../../Bus.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import { rendezvous } from "../rendezvous.ts"
 
-export interface WillCopiesOptions {
-  readonly bus: Bus
-  readonly clientIds: () => Iterable<string>
-  readonly willOf: (clientId: string) => WillCopy | undefined
+export interface WillCopiesOptions extends ClusterContext {
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
 }
@@ -28,7 +26,6 @@ const mostWillBytes = 128 * 1024
 const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
 
 export class WillCopies implements BusPart {
-  readonly kinds = []
   private readonly options: WillCopiesOptions
   /** "": there is no peer. */
   private backup = ""
@@ -55,17 +52,15 @@ export class WillCopies implements BusPart {
     this.choose()
   }
 
-  receive(): void {}
-
   tick(): void {
-    const { bus, clientIds, willOf } = this.options
+    const { bus, sessions } = this.options
     if (this.backup === "" || bus.isCongested(this.backup)) return
     if (this.uncopied === "all") {
       if (!bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))) return
-      this.uncopied = clientIds()[Symbol.iterator]()
+      this.uncopied = sessions.clientIds()[Symbol.iterator]()
     }
     this.uncopied = forNext(this.uncopied, sessionsPerTick, (clientId) => {
-      if (willOf(clientId) !== undefined) this.changed.add(clientId)
+      if (sessions.get(clientId)?.move.willCopy !== undefined) this.changed.add(clientId)
     })
     this.flush()
   }
@@ -89,12 +84,12 @@ export class WillCopies implements BusPart {
   }
 
   private flush(): void {
-    const { body, changed, backup, options: { bus, willOf } } = this
+    const { body, changed, backup, options: { bus, sessions } } = this
     while (changed.size > 0 && !bus.isCongested(backup)) {
       body.reset().uint8(0)
       for (const clientId of changed) {
         changed.delete(clientId)
-        writeWill(body, clientId, willOf(clientId))
+        writeWill(body, clientId, sessions.get(clientId)?.move.willCopy)
         if (body.length >= frameBytes) break
       }
       if (!bus.send(backup, FrameKind.Wills, body.written())) this.beginAgain()
