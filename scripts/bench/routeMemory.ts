@@ -2,9 +2,9 @@
 // of filter. docs/benchmarks.md has the figures. Run it with: bun scripts/bench/routeMemory.ts. Each figure comes from a
 // new process, so that earlier ones do not affect its memory.
 import { spawnSync } from "node:child_process"
-import { AnnouncedFilters } from "../../src/cluster/routes/AnnouncedFilters.ts"
 import { RemoteTable } from "../../src/cluster/routes/RemoteTable.ts"
-import { RowsWriter } from "../../src/cluster/routes/routeFrames.ts"
+import { AnnouncedFilters } from "../../src/cluster/routes/RouteExchange.ts"
+import { RowsWriter } from "../../src/cluster/routes/routeRows.ts"
 
 const kinds: Readonly<Record<string, (n: number) => string>> = {
   exact: (n) => `devices/${n.toString(16).padStart(8, "0")}/commands`,

@@ -204,3 +204,43 @@ export interface Members {
 export interface MembersListener {
   memberChanged(name: string, status: MemberChange): void
 }
+
+/** Passes each frame to the one part that handles its kind, and all other calls to every part. */
+export class Parts implements BusPart {
+  private all: Array<BusPart> = []
+  private readonly byKind: Array<BusPart | undefined> = []
+
+  /** Parts get changes of links and ticks in the order in which they were added. */
+  add(part: BusPart): void {
+    for (const kind of part.kinds ?? []) {
+      if (this.byKind[kind] !== undefined) throw new Error(`two parts for frames of kind ${kind}`)
+      this.byKind[kind] = part
+    }
+    this.all.push(part)
+  }
+
+  remove(part: BusPart): void {
+    for (const kind of part.kinds ?? []) this.byKind[kind] = undefined
+    this.all = this.all.filter((other) => other !== part)
+  }
+
+  linkUp(peer: Peer): void {
+    for (const part of this.all) part.linkUp?.(peer)
+  }
+
+  linkDown(peer: Peer): void {
+    for (const part of this.all) part.linkDown?.(peer)
+  }
+
+  receive(peer: Peer, kind: FrameKind, body: Buffer): void {
+    this.byKind[kind]?.receive?.(peer, kind, body)
+  }
+
+  writable(peer: Peer): void {
+    for (const part of this.all) part.writable?.(peer)
+  }
+
+  tick(now: number): void {
+    for (const part of this.all) part.tick?.(now)
+  }
+}

@@ -6,8 +6,7 @@
 // Invariant: a part gets frames only in this actor's turn, and none from a link that went down.
 import { Actor } from "../otp/Actor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
-import type { BusPart } from "./Bus.ts"
-import { Parts } from "./Parts.ts"
+import { type BusPart, Parts } from "./Bus.ts"
 
 /** Carries the frames. Links.ts implements it. */
 export interface Carrier {

@@ -12,9 +12,8 @@ import { decodeDelayed, type DelayedMessage } from "../publish/delayed/DelayedMe
 import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import type { Journal } from "../store/Journal.ts"
 import { whenCommitted } from "../store/whenCommitted.ts"
-import { BodyReader } from "./BodyReader.ts"
-import { BodyWriter } from "./BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "./Bus.ts"
+import { BodyReader, BodyWriter } from "./frameBody.ts"
 import type { PeerRequests } from "./requests/PeerRequests.ts"
 import { requestKind } from "./requests/RequestKind.ts"
 

@@ -1,8 +1,7 @@
 // Declares the layout of a rare frame once. Its type, its reader and its writer follow from the declaration. Frames that
 // carry messages or run for each CONNECT use BodyReader and BodyWriter directly, which is faster.
 // A reader ignores the bytes after its last field, so a later release can add fields there.
-import { BodyReader } from "./BodyReader.ts"
-import { BodyWriter } from "./BodyWriter.ts"
+import { BodyReader, BodyWriter } from "./frameBody.ts"
 
 export interface Layout<A> {
   readFrom(from: BodyReader): A

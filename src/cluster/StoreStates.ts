@@ -2,8 +2,8 @@
 // forwarder and the health checks of workers read their results. A part of the cluster.
 // Invariant: only peers with a link have a state here. Nodes of earlier releases never have one.
 import type { Journal } from "../store/Journal.ts"
-import { BodyReader } from "./BodyReader.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "./Bus.ts"
+import { BodyReader } from "./frameBody.ts"
 
 export interface PeerStores {
   /** The peers whose store takes no changes. */

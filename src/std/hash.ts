@@ -16,3 +16,21 @@ export const mixed = (h: number): number => {
   x = Math.imul(x ^ (x >>> 13), 0xc2b2ae35)
   return (x ^ (x >>> 16)) >>> 0
 }
+
+/**
+ * Rendezvous hashing: chooses the member whose name has the highest hash with the key. When a member joins or leaves,
+ * only its own keys move. All nodes that see the same members choose the same one. `members` must not be empty.
+ */
+export const rendezvous = (members: ReadonlyArray<string>, key: string): string => {
+  const keyHash = fnv1a(key)
+  let best = ""
+  let highest = -1
+  for (const member of members) {
+    const score = mixed(fnv1a(member, keyHash))
+    if (score > highest || (score === highest && member < best)) {
+      highest = score
+      best = member
+    }
+  }
+  return best
+}

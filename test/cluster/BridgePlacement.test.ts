@@ -1,6 +1,6 @@
 // One node at a time runs a bridge, and all nodes agree on it while members join and leave. The network is in memory.
 import { assert, describe, it } from "@effect/vitest"
-import { BridgePlacement } from "../../src/cluster/bridges/BridgePlacement.ts"
+import { BridgePlacement } from "../../src/cluster/BridgePlacement.ts"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
 import { MemberSwarm, nameOf } from "./MemberSwarm.ts"
 

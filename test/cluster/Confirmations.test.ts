@@ -1,6 +1,6 @@
 // The responses to a node that asks before it closes a connection. The simulator's scenarios have the complete races.
 import { assert, describe, it } from "@effect/vitest"
-import { Confirmations } from "../../src/cluster/sessions/gossip/Confirmations.ts"
+import { Confirmations } from "../../src/cluster/sessions/gossip/Orders.ts"
 
 const question = { clientId: "c", token: 9, connection: 5, isForClaim: true }
 

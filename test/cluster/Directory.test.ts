@@ -1,11 +1,11 @@
 // The directories of several nodes, on a network in memory with broken links and full queues.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind, type Members, type MemberStatus } from "../../src/cluster/Bus.ts"
+import { HybridClock } from "../../src/cluster/HybridClock.ts"
 import type { Granted } from "../../src/cluster/sessions/gossip/Claims.ts"
 import { Directory } from "../../src/cluster/sessions/gossip/Directory.ts"
 import { Wanted, type Yield } from "../../src/cluster/sessions/orderFrames.ts"
-import { HybridClock } from "../../src/cluster/HybridClock.ts"
-import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
+import { rendezvous } from "../../src/std/hash.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 class FixedMembers implements Members {

@@ -1,9 +1,9 @@
 // The table of the directory: claims, moves and announcements. Directory.test.ts has the tests with several nodes.
 import { assert, describe, it } from "@effect/vitest"
+import { HybridClock, millisOf } from "../../src/cluster/HybridClock.ts"
 import { DirectoryTable } from "../../src/cluster/sessions/gossip/DirectoryTable.ts"
 import { Wanted } from "../../src/cluster/sessions/orderFrames.ts"
-import { HybridClock, millisOf } from "../../src/cluster/HybridClock.ts"
-import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
+import { rendezvous } from "../../src/std/hash.ts"
 
 const tokenOf = (table: DirectoryTable, clientId: string): number => table["entryOf"](clientId)?.token ?? 0
 

@@ -1,9 +1,8 @@
 // Membership on a network in memory: joining, death, return, leaving and splits.
 import { assert, describe, it } from "@effect/vitest"
-import { BodyReader } from "../../src/cluster/BodyReader.ts"
-import { BodyWriter } from "../../src/cluster/BodyWriter.ts"
 import type { MemberStatus } from "../../src/cluster/Bus.ts"
-import { GossipQueue } from "../../src/cluster/membership/GossipQueue.ts"
+import { BodyReader, BodyWriter } from "../../src/cluster/frameBody.ts"
+import { GossipQueue } from "../../src/cluster/membership/Membership.ts"
 import { type MemberEntry, MemberTable, readEntry, writeEntry } from "../../src/cluster/membership/MemberTable.ts"
 import { MemberSwarm, nameOf } from "./MemberSwarm.ts"
 

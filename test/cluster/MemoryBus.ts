@@ -1,8 +1,7 @@
 // A network in memory for the parts of the cluster. The test opens, breaks and congests links. Frames arrive after a
 // delay, and a broken link loses them. A seed repeats a run exactly. Invariants: the promises of Bus.ts hold. Time
 // passes and frames arrive only in `advance`.
-import type { Bus, BusPart, FrameKind, Peer } from "../../src/cluster/Bus.ts"
-import { Parts } from "../../src/cluster/Parts.ts"
+import { type Bus, type BusPart, type FrameKind, Parts, type Peer } from "../../src/cluster/Bus.ts"
 
 export interface MemoryNetworkOptions {
   /** The time of the start, in ms since 1970. */

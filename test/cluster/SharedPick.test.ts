@@ -1,8 +1,8 @@
 // The choice of a node for a message of a shared group. It follows the number of members, a hash gives the same node
 // everywhere, and a group with a member always gets the message.
 import { assert, describe, it } from "@effect/vitest"
-import { RemoteGroup } from "../../src/cluster/routes/RemoteGroup.ts"
-import { groupState } from "../../src/cluster/routes/routeKey.ts"
+import { RemoteGroup } from "../../src/cluster/routes/RemoteTable.ts"
+import { groupState } from "../../src/cluster/routes/routeRows.ts"
 import { here, SharedPick } from "../../src/cluster/routes/SharedPick.ts"
 import type { SharedStrategy } from "../../src/config/Settings.ts"
 import { messageOn, randomOf } from "../router/recorder.ts"

@@ -1,6 +1,6 @@
 // Sessions of this node that the directory does not know.
 import { assert, describe, it } from "@effect/vitest"
-import { UnlistedSessions } from "../../src/cluster/sessions/gossip/UnlistedSessions.ts"
+import { UnlistedSessions } from "../../src/cluster/sessions/gossip/GossipOwnership.ts"
 
 describe("UnlistedSessions", () => {
   it("one that stays unknown for two seconds is held again, one that is under way is not", () => {

@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { burstWrites, WritePacer } from "../../src/cluster/links/WritePacer.ts"
+import { burstWrites, WritePacer } from "../../src/cluster/links/SendQueue.ts"
 import { until } from "./LinkedNode.ts"
 
 const paced = () => {

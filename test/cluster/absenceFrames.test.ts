@@ -6,7 +6,7 @@ import {
   AbsenceReader,
   isListed,
   sessionListOf
-} from "../../src/cluster/sessions/reconcile/absenceFrames.ts"
+} from "../../src/cluster/sessions/reconcile/AwaitedMembers.ts"
 
 const idsOf = (prefix: string, length: number) => Array.from({ length }, (_, index) => `${prefix}-${index}`)
 

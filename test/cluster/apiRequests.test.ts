@@ -1,9 +1,8 @@
 // Requests between nodes in memory: responses of any length, nodes that are silent, and links that break.
 import { assert, beforeEach, describe, it } from "@effect/vitest"
 import { ApiRequests, mostForPeer } from "../../src/cluster/requests/ApiRequests.ts"
-import type { ApiRequest, ApiResponse } from "../../src/cluster/requests/requestFrames.ts"
 import { PeerRequests } from "../../src/cluster/requests/PeerRequests.ts"
-import { requestKind } from "../../src/cluster/requests/RequestKind.ts"
+import { type ApiRequest, type ApiResponse, requestKind } from "../../src/cluster/requests/RequestKind.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 
 const request: ApiRequest = {

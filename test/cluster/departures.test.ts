@@ -1,12 +1,11 @@
 // The steps before a leaving session ends on its node, also when the whole node leaves. The network is in memory.
 import { assert, describe, it } from "@effect/vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { WantedQuestion } from "../../src/cluster/sessions/gossip/Confirmations.ts"
-import { Orders } from "../../src/cluster/sessions/gossip/Orders.ts"
 import { Departures } from "../../src/cluster/sessions/Departures.ts"
-import { HandOver } from "../../src/cluster/sessions/HandOver.ts"
+import { Orders, WantedQuestion } from "../../src/cluster/sessions/gossip/Orders.ts"
 import { Names } from "../../src/cluster/sessions/orderFrames.ts"
 import { readSessionPart } from "../../src/cluster/sessions/sessionFrames.ts"
+import { HandOver } from "../../src/cluster/sessions/Takeover.ts"
 import type { SessionReadout } from "../../src/session/move/SessionReadout.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
 

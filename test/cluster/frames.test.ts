@@ -1,7 +1,6 @@
 // Frames between nodes, byte by byte.
 import { assert, describe, it } from "@effect/vitest"
-import { BodyReader } from "../../src/cluster/BodyReader.ts"
-import { BodyWriter } from "../../src/cluster/BodyWriter.ts"
+import { BodyReader, BodyWriter } from "../../src/cluster/frameBody.ts"
 import { FrameCutter } from "../../src/cluster/links/FrameCutter.ts"
 
 const frame = (kind: number, body: string): Buffer => {

@@ -2,8 +2,8 @@
 // nodes have a network in memory and a disk each. A session is a list of its messages.
 import { assert, describe, it } from "@effect/vitest"
 import { nowhere } from "../../src/cluster/forward/Entry.ts"
-import { filledKind, forever, gapKind } from "../../src/cluster/forward/gapFrames.ts"
 import { outboxKind, positionKind } from "../../src/cluster/forward/outboxRecords.ts"
+import { filledKind, forever, gapKind } from "../../src/cluster/forward/SessionGaps.ts"
 import { ClusterRoutes, type LocalRouter, peerKind } from "../../src/cluster/routes/ClusterRoutes.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"

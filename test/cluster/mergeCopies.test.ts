@@ -1,7 +1,7 @@
 // Copies for a gap join the stream of another peer.
 import { expect, it } from "vitest"
+import { mergeCopies } from "../../src/cluster/forward/EarlyCopies.ts"
 import type { Entry } from "../../src/cluster/forward/Entry.ts"
-import { mergeCopies } from "../../src/cluster/forward/mergeCopies.ts"
 
 const entry = (publisher: string, sequence: number) => ({ publisher, epoch: 1, sequence }) as Entry
 

@@ -1,7 +1,7 @@
 // Whole brokers with SQLite: a node returns after its clients have gone on without it.
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
+import { rendezvous } from "../../src/std/hash.ts"
 import { BrokerCluster, until } from "./BrokerCluster.ts"
 
 let cluster: BrokerCluster

@@ -2,11 +2,11 @@
 // frames cross a network in memory, which can lose them.
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import type { Members, MemberStatus } from "../../src/cluster/Bus.ts"
-import { GossipOwnership } from "../../src/cluster/sessions/gossip/GossipOwnership.ts"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
-import { rendezvous } from "../../src/cluster/sessions/rendezvous.ts"
+import { GossipOwnership } from "../../src/cluster/sessions/gossip/GossipOwnership.ts"
 import { Takeover } from "../../src/cluster/sessions/Takeover.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
+import { rendezvous } from "../../src/std/hash.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import type { PacketOf, TestClient } from "../support/TestClient.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"

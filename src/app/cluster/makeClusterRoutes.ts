@@ -2,6 +2,12 @@
 // nodes are restored before the first link is up.
 import { Effect } from "effect"
 import type { Cluster } from "../../cluster/Cluster.ts"
+import { isAfter } from "../../cluster/forward/Entry.ts"
+import { outboxKind, positionKind } from "../../cluster/forward/outboxRecords.ts"
+import { filledKind, gapKind } from "../../cluster/forward/SessionGaps.ts"
+import type { Links } from "../../cluster/links/Links.ts"
+import type { Membership } from "../../cluster/membership/Membership.ts"
+import { listedKind } from "../../cluster/routes/AbsentSubscribers.ts"
 import {
   ClusterRoutes,
   groupKind,
@@ -9,14 +15,8 @@ import {
   peerKind,
   type SessionKnowledge
 } from "../../cluster/routes/ClusterRoutes.ts"
-import { listedKind } from "../../cluster/routes/HolderLists.ts"
-import { isAfter } from "../../cluster/forward/Entry.ts"
-import { filledKind, gapKind } from "../../cluster/forward/gapFrames.ts"
-import { outboxKind, positionKind } from "../../cluster/forward/outboxRecords.ts"
-import type { Links } from "../../cluster/links/Links.ts"
-import type { Membership } from "../../cluster/membership/Membership.ts"
-import type { SessionServices } from "../../session/SessionServices.ts"
 import { slowdownOf } from "../../config/crowding.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
 import { loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
 import type { Core } from "../startCore.ts"
 

@@ -2,7 +2,7 @@
 // core, because the router asks the cluster for routes. A broker without a cluster does not load this file.
 import { Effect } from "effect"
 import packageJson from "../../../package.json" with { type: "json" }
-import { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
+import { BridgePlacement } from "../../cluster/BridgePlacement.ts"
 import { Cluster } from "../../cluster/Cluster.ts"
 import type { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { HybridClock } from "../../cluster/HybridClock.ts"

@@ -1,11 +1,10 @@
 // Starts the parts that let sessions follow their clients between the nodes of a cluster. It also chooses who decides
-// which node owns a session: gossip, or the table of owners (cluster/sessions/database/changeOver.ts).
+// which node owns a session: gossip, or the table of owners (cluster/sessions/database/DatabaseOwnership.ts).
 import { Effect } from "effect"
 import { EarlyCopies } from "../../cluster/forward/EarlyCopies.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
 import type { ClusterContext } from "../../cluster/sessions/ClusterContext.ts"
-import { changeOver, hasChangedOver } from "../../cluster/sessions/database/changeOver.ts"
-import { DatabaseOwnership } from "../../cluster/sessions/database/DatabaseOwnership.ts"
+import { changeOver, DatabaseOwnership, hasChangedOver } from "../../cluster/sessions/database/DatabaseOwnership.ts"
 import { GossipOwnership } from "../../cluster/sessions/gossip/GossipOwnership.ts"
 import { ClusterReconciler } from "../../cluster/sessions/reconcile/ClusterReconciler.ts"
 import { Takeover } from "../../cluster/sessions/Takeover.ts"

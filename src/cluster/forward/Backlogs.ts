@@ -3,9 +3,8 @@
 // newer ones must not overtake them. So a node announces its backlog to all peers. A part of the cluster.
 // Invariant: a backlog counts only while it makes progress, so a silent member holds no session up.
 import { getOrInsert } from "../../std/collections.ts"
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { type Entry, isAfter, type Position } from "./Entry.ts"
 import type { Forwarder } from "./Forwarder.ts"
 

@@ -1,14 +1,53 @@
 // Keeps a publisher's order when copies of messages fill a gap. If the peer is already past the position of a copy, the
-// copy joins the end of the stream (mergeCopies.ts). Later messages of the same publisher would then arrive first. So
+// copy joins the end of the stream (`mergeCopies`). Later messages of the same publisher would then arrive first. So
 // the origin also sends the copy at once, outside the stream. A part of the cluster.
 // Invariant: only sessions with a deduplication window take an early copy, because they skip the copy in the stream.
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
-import { type Entry, isAfter, nowhere, originalPosition } from "./Entry.ts"
+import { BodyWriter } from "../frameBody.ts"
+import { type Entry, isAfter, nowhere, originalPosition, type Position } from "./Entry.ts"
 import { beginMessages, readMessages, writeRun } from "./forwardFrames.ts"
+
+interface Merged {
+  readonly entries: Array<Entry | undefined>
+  /**
+   * Copies that need a new position, because the peer is already past their position or another entry has it. The list
+   * also has later copies of the same publisher, to keep that publisher's order.
+   */
+  readonly late: Array<Entry>
+}
+
+/**
+ * Merges entries that were copied from one peer's stream into another peer's stream. The result has each position once.
+ * All lists are in the order of positions. The peer takes only entries after `reached`. `epoch` is the epoch of new
+ * positions.
+ */
+export const mergeCopies = (
+  copies: ReadonlyArray<Entry>,
+  among: ReadonlyArray<Entry | undefined>,
+  reached: Position,
+  epoch: number
+): Merged => {
+  const entries: Array<Entry | undefined> = []
+  const late: Array<Entry> = []
+  const latePublishers = new Set<string>()
+  let at = 0
+  for (const copy of copies) {
+    let other = among[at]
+    while (other !== undefined && isAfter(copy, other)) {
+      entries.push(other)
+      other = among[++at]
+    }
+    const before = entries[entries.length - 1] ?? reached
+    const isFree = (other === undefined || isAfter(other, copy)) && isAfter(copy, before)
+    if (!isFree || copy.epoch > epoch || !isAfter(copy, reached)) latePublishers.add(copy.publisher)
+    if (latePublishers.has(copy.publisher)) late.push(copy)
+    else entries.push(copy)
+  }
+  return { entries: [...entries, ...among.slice(at)], late }
+}
 
 const positionOf = (entry: Entry) => originalPosition(entry.target.groups, entry)
 

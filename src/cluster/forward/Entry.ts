@@ -31,7 +31,7 @@ export const searchHops = { running: 4, awaited: 5, over: 6 } as const
 
 /**
  * A gap key may stand where a target has the key of a shared group. It selects the sessions that have this gap
- * (gapFrames.ts).
+ * (SessionGaps.ts).
  */
 export const isGapKey = (key: string): boolean => key.startsWith("$gap/")
 

@@ -10,7 +10,6 @@ import type { Forward, MessageId } from "../../router/RemoteRoutes.ts"
 import { sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import {
   type Bus,
   type BusPart,
@@ -20,12 +19,12 @@ import {
   type MembersListener,
   type Peer
 } from "../Bus.ts"
+import { BodyWriter } from "../frameBody.ts"
 import type { PeerStores } from "../StoreStates.ts"
 import { type Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
 import { messagesOf, Progress, readMessages, readOffer, readPosition, writePosition } from "./forwardFrames.ts"
-import type { OutboxOwner } from "./Outbox.ts"
+import { type OutboxOwner, severalSubscriptions } from "./Outbox.ts"
 import { type NodeNames, outboxEntry, parseOutboxKey, positionKind, positionOf } from "./outboxRecords.ts"
-import { severalSubscriptions } from "./OutboxShares.ts"
 import { PeerStream, type StreamCounts, type StreamLimits } from "./PeerStream.ts"
 import { Reception } from "./Reception.ts"
 

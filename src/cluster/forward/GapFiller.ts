@@ -21,10 +21,10 @@ import {
 import * as Layout from "../Layout.ts"
 import { overtakenCopies, sendEarly } from "./EarlyCopies.ts"
 import { Entry, isAfter, nowhere, type Position, type Target } from "./Entry.ts"
-import { packetAt } from "./forwardFrames.ts"
 import type { Forwarder } from "./Forwarder.ts"
-import { filledKind, gapKey, ReportedGap, type Stay } from "./gapFrames.ts"
+import { packetAt } from "./forwardFrames.ts"
 import type { NodeNames } from "./outboxRecords.ts"
+import { filledKind, gapKey, ReportedGap, type Stay } from "./SessionGaps.ts"
 
 export interface GapFillerOptions {
   readonly bus: Bus

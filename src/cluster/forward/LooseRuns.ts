@@ -2,7 +2,7 @@
 // the next flush, or dropped and counted. Plain code, part of a PeerStream. Invariant: the list is empty after each
 // flush.
 import type { Message } from "../../mqtt/Message.ts"
-import type { BodyWriter } from "../BodyWriter.ts"
+import type { BodyWriter } from "../frameBody.ts"
 import { Run, type Target } from "./Entry.ts"
 import { writeRun } from "./forwardFrames.ts"
 

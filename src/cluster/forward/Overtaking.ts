@@ -4,7 +4,7 @@
 // Invariants: an entry leaves either in an offer or in the stream. It passes no message of its own publisher, unless that
 // message waits for a store that counts as down.
 import type { Journal } from "../../store/Journal.ts"
-import type { BodyWriter } from "../BodyWriter.ts"
+import type { BodyWriter } from "../frameBody.ts"
 import type { Entry, Position } from "./Entry.ts"
 import { beginMessages, frameBytes, writeRunWithoutOwner } from "./forwardFrames.ts"
 

@@ -6,9 +6,10 @@ import type { Message } from "../../mqtt/Message.ts"
 import { Forward, RouteLevel } from "../../router/RemoteRoutes.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Journal } from "../../store/Journal.ts"
-import type { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
+import type { BodyWriter } from "../frameBody.ts"
 import type { PeerStores } from "../StoreStates.ts"
+import { mergeCopies } from "./EarlyCopies.ts"
 import {
   Entry,
   isAfter,
@@ -21,7 +22,6 @@ import {
 } from "./Entry.ts"
 import { beginMessages, frameBytes, type Progress, writeRun } from "./forwardFrames.ts"
 import { type LooseCounts, LooseRuns } from "./LooseRuns.ts"
-import { mergeCopies } from "./mergeCopies.ts"
 import { Outbox, type OutboxLimits, type OutboxOwner } from "./Outbox.ts"
 import { type NodeNames, outboxKey, outboxKind, outboxValue } from "./outboxRecords.ts"
 import { Overtaking } from "./Overtaking.ts"

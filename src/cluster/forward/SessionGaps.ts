@@ -4,11 +4,12 @@
 // Takeover.ts reports sessions that arrive and leave.
 // Invariants: a gap is kept, also on disk, until its origin has filled it or has left for ever. It moves with its
 // session.
+import { Buffer } from "node:buffer"
+import { createHash } from "node:crypto"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { BoundedMap } from "../../std/BoundedMap.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import {
   type Bus,
   type BusPart,
@@ -18,20 +19,61 @@ import {
   type MembersListener,
   type Peer
 } from "../Bus.ts"
+import { BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"
 import { nowhere, type Position } from "./Entry.ts"
-import {
-  forever,
-  type Gap,
-  gapKey,
-  gapKind,
-  gapOf,
-  GapRecord,
-  mostStays,
-  ReportedGap,
-  SeenBefore,
-  type Stay
-} from "./gapFrames.ts"
+import { positionField } from "./forwardFrames.ts"
+
+/** On `node`, the session got the messages of the origin after position `after`, up to and including `until`. */
+export const Stay = Layout.struct({ node: Layout.text, after: positionField, until: positionField })
+export type Stay = Layout.Type<typeof Stay>
+const Stays = Layout.list(Stay, Layout.uint16)
+
+/** Stands for messages that a session may have missed while it moved, because neither node could reach their origin. */
+interface Gap {
+  /** The node with the session chooses the id. The gap gets a new one when it changes. */
+  readonly id: string
+  /** The node whose messages are missing. */
+  readonly origin: string
+  readonly clientId: string
+  /** The last one is the present node. */
+  readonly stays: ReadonlyArray<Stay>
+}
+
+/** Sent by the node that a session leaves. It says for each origin which messages the session has got so far. */
+const SeenBefore = Layout.struct({ clientId: Layout.text, origins: Layout.map(Stays) })
+
+/** Returns a key that is the same for all sessions with the same stays. Messages for these sessions carry it. */
+export const gapKey = (stays: ReadonlyArray<Stay>): string =>
+  `$gap/${createHash("sha256").update(JSON.stringify(stays)).digest("base64url").slice(0, 20)}`
+
+export const forever: Position = { epoch: Number.MAX_SAFE_INTEGER, sequence: 0 }
+
+/** A gap has at most this many stays. The oldest ones are dropped. */
+const mostStays = 16
+
+/** The frame Gaps is a list of these. Their origin is its receiver. */
+export const ReportedGap = Layout.struct({ id: Layout.text, clientId: Layout.text, stays: Stays })
+export type ReportedGap = Layout.Type<typeof ReportedGap>
+
+/** Records of the node that has the session. The key is the id of the gap. */
+export const gapKind = "cluster_gap"
+/**
+ * The origin records the gaps that it has filled, so that it does not fill them again. The key consists of the
+ * reporting node and the id of the gap.
+ */
+export const filledKind = "cluster_gap_filled"
+
+const GapRecord = Layout.struct({ origin: Layout.text, clientId: Layout.text, stays: Stays })
+
+/** Returns undefined if the record is damaged. */
+export const gapOf = (id: string, value: Uint8Array): Gap | undefined => {
+  try {
+    return { id, ...GapRecord.read(Buffer.from(value)) }
+  } catch {
+    return undefined
+  }
+}
 
 export interface SessionGapsOptions {
   readonly bus: Bus

@@ -8,10 +8,9 @@ import { markApart } from "../../mqtt/markApart.ts"
 import { Message, type Origin } from "../../mqtt/Message.ts"
 import { Shape } from "../../mqtt/publishLayout.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import { BodyReader } from "../BodyReader.ts"
-import type { BodyWriter } from "../BodyWriter.ts"
+import { BodyReader, type BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"
-import { FrameMalformed } from "../routes/routeFrames.ts"
+import { FrameMalformed } from "../routes/routeRows.ts"
 import { noGroupKeys, type Position, type Run, type Target, toRoutes } from "./Entry.ts"
 
 const sequenced = 1

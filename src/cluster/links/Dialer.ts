@@ -3,7 +3,6 @@
 // Invariant: each target has at most one attempt at a time, and none while its link is up. Two attempts are never
 // closer together than the back-off.
 import type { NodeAddress } from "../../config/sections/cluster.ts"
-import { backoffDelay } from "../../otp/Supervisor.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 import { backoffMillis, withJitter } from "../../std/backoff.ts"
 import { getOrInsert } from "../../std/collections.ts"

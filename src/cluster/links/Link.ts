@@ -6,10 +6,8 @@ import { nextBeat } from "../../otp/beats.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
 import { errorMessage } from "../../std/errors.ts"
 import { BrokenInvariant } from "../../std/invariant.ts"
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
-import { FrameKind, type Peer } from "../Bus.ts"
-import type { Parts } from "../Parts.ts"
+import { FrameKind, type Parts, type Peer } from "../Bus.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { FrameCutter, frameHeaderBytes } from "./FrameCutter.ts"
 import {
   agreedVersion,
@@ -35,8 +33,7 @@ import {
 } from "./handshake.ts"
 import type { Exchange } from "./invitation.ts"
 import { longestRecord, RecordOpener, SealedWriter, type Writer } from "./Seal.ts"
-import { needsCredit, SendQueue } from "./SendQueue.ts"
-import { mayWait } from "./WritePacer.ts"
+import { mayWait, needsCredit, SendQueue } from "./SendQueue.ts"
 
 /** Limit of received bytes that wait to be handled. Above it the socket is not read. */
 const inboxBytes = 4 * 1024 * 1024

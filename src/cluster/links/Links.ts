@@ -10,16 +10,14 @@ import { networkKey } from "../../platform/addresses.ts"
 import { type ClientTls, connect } from "../../platform/outbound/connect.ts"
 import { hostPort, type TcpHandlers, type TcpSocket } from "../../platform/Tcp.ts"
 import { invariant } from "../../std/invariant.ts"
-import type { Bus, FrameKind, Peer } from "../Bus.ts"
+import type { Bus, FrameKind, Parts, Peer } from "../Bus.ts"
 import type { Carrier } from "../Cluster.ts"
-import type { Parts } from "../Parts.ts"
 import { Dialer, keyOf, type Target } from "./Dialer.ts"
 import { type Identity, nonceBytes, reasonOf, Refusal, type Role, type Versions, versionsSpoken } from "./handshake.ts"
 import { lastBytesMillis, Link, type LinkGuard, type LinkOwner } from "./Link.ts"
 import { type LocalSecret, readLocalSecret } from "./localSecret.ts"
 import { PendingHandshakes } from "./PendingHandshakes.ts"
-import { RepeatedLines } from "./RepeatedLines.ts"
-import { WritePacer } from "./WritePacer.ts"
+import { WritePacer } from "./SendQueue.ts"
 
 /** Number of heartbeat intervals without any input after which a link is closed. */
 const silentHeartbeats = 5
@@ -510,3 +508,39 @@ const addressOf = (socket: TcpSocket): string =>
   socket.remotePort === 0 ? "a Unix socket" : hostPort(socket.remoteAddress, socket.remotePort)
 
 const isOfThisMachine = (address: string): boolean => /^(?:::ffff:)?127\.|^::1$/i.test(address)
+
+const againMillis = 600_000
+const mostKept = 1_000
+
+interface RefusalFields {
+  readonly address: string
+  readonly node: string | undefined
+  readonly reason: string
+  readonly hint?: string
+}
+
+/**
+ * Logs warnings about other nodes and unknown programs, which may repeat with every connection. Each warning is logged
+ * once in ten minutes. Its repetitions are logged at level debug. Used for links and for their TLS handshakes.
+ */
+export class RepeatedLines {
+  private readonly log: EventLog
+  private readonly clock: () => number
+  private readonly loggedAt = new Map<string, number>()
+
+  constructor(log: EventLog, clock: () => number) {
+    this.log = log
+    this.clock = clock
+  }
+
+  warn(line: string, fields: RefusalFields): void {
+    const now = this.clock()
+    // The key omits the port, which differs for each connection.
+    const key = `${line} ${fields.node ?? fields.address.replace(/:\d+$/, "")} ${fields.reason}`
+    const before = this.loggedAt.get(key)
+    if (before !== undefined && now - before < againMillis) return this.log.debug(line, { ...fields })
+    if (this.loggedAt.size >= mostKept) this.loggedAt.clear()
+    this.loggedAt.set(key, now)
+    this.log.warning(line, { ...fields })
+  }
+}

@@ -4,9 +4,8 @@
 // Invariant: a node trusts nothing from the other node before it has checked the proof. A proof is valid for one role
 // in one handshake.
 import { createHmac, timingSafeEqual } from "node:crypto"
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import type { Peer } from "../Bus.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"
 
 export interface Versions {

@@ -4,9 +4,8 @@
 // worse status wins.
 import { ascending } from "../../std/collections.ts"
 import { fnv1a } from "../../std/hash.ts"
-import type { BodyReader } from "../BodyReader.ts"
-import type { BodyWriter } from "../BodyWriter.ts"
 import type { MemberStatus } from "../Bus.ts"
+import type { BodyReader, BodyWriter } from "../frameBody.ts"
 
 export interface MemberEntry {
   readonly name: string

@@ -3,8 +3,6 @@
 // counts as dead. Plain code over the bus, in the cluster's turn.
 // Invariant: only a member itself raises its incarnation. So all nodes agree on the order of entries about a member
 // (MemberTable.ts).
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import {
   type Bus,
   type BusPart,
@@ -15,7 +13,7 @@ import {
   type MemberStatus,
   type Peer
 } from "../Bus.ts"
-import { GossipQueue } from "./GossipQueue.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 import {
   type Change,
   isPresent,
@@ -536,5 +534,47 @@ export class Membership implements BusPart, Members {
       const entries = part.map((member) => this.table.entryOf(member, this.now))
       this.sendState(to, wanted && isLast ? wantsTable : 0, entries, false)
     }
+  }
+}
+
+interface News {
+  readonly entry: MemberEntry
+  sent: number
+}
+
+/** The number of repetitions is this factor times the decimal logarithm of the cluster's size. */
+const repeats = 4
+
+/**
+ * Changes of members that still have to be sent to other nodes. Each one is repeated until it has probably reached all
+ * of them.
+ * Invariant: each member has at most one entry, the latest. Entries that were sent least are sent first.
+ */
+export class GossipQueue {
+  private readonly byName = new Map<string, News>()
+
+  get size(): number {
+    return this.byName.size
+  }
+
+  add(entry: MemberEntry): void {
+    this.byName.set(entry.name, { entry, sent: 0 })
+  }
+
+  forget(name: string): void {
+    this.byName.delete(name)
+  }
+
+  /** Returns at most `limit` entries for one frame. Each counts as sent once. `members` is the size of the cluster. */
+  take(limit: number, members: number): ReadonlyArray<MemberEntry> {
+    if (this.byName.size === 0) return []
+    const enough = repeats * Math.ceil(Math.log10(members + 1))
+    const chosen = this.byName.size <= limit
+      ? [...this.byName.values()]
+      : [...this.byName.values()].sort((one, other) => one.sent - other.sent).slice(0, limit)
+    for (const news of chosen) {
+      if (++news.sent >= enough) this.byName.delete(news.entry.name)
+    }
+    return chosen.map(({ entry }) => entry)
   }
 }

@@ -2,9 +2,8 @@
 // this lead when the node with that clock is gone. Otherwise an earlier connection on a node with a fast clock would
 // count as the later one.
 // Invariant: this time is never behind the system clock. While `isBounded`, it is at most a day ahead of it.
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 
 const mostLeadMillis = 24 * 60 * 60 * 1000
 /** Smaller differences may come from rounding. Following them would drive the time forward step by step. In ms. */

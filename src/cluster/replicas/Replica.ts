@@ -5,8 +5,8 @@
 // nothing newer.
 import { nextBeat } from "../../otp/beats.ts"
 import type { Journal } from "../../store/Journal.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
+import { BodyWriter } from "../frameBody.ts"
 import { fromMillis, type HybridClock, millisOf } from "../HybridClock.ts"
 import {
   beginChanges,

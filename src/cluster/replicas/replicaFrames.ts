@@ -1,8 +1,7 @@
 // Encodes changes of replicated keys for other nodes. Plain functions. A read beyond the end throws, which closes the
 // link.
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import type { Peer } from "../Bus.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { bucketCount, type Timestamp } from "./Timestamps.ts"
 
 export interface Change<A> extends Timestamp {

@@ -2,13 +2,11 @@
 // node sends.
 // Invariant: a reader ignores what follows the fields that it knows, so later versions can add fields.
 import { sum } from "../../std/collections.ts"
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import { FrameKind } from "../Bus.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"
 import type { PeerRequests } from "./PeerRequests.ts"
-import { type ApiRequest, type ApiResponse, longFrames, mostRequestBytes } from "./requestFrames.ts"
-import { requestKind } from "./RequestKind.ts"
+import { type ApiRequest, type ApiResponse, longFrames, mostRequestBytes, requestKind } from "./RequestKind.ts"
 
 /** The reason for a missing response, in a few words for people. */
 export interface NoResponse {

@@ -14,9 +14,9 @@ import {
   type PieceLayout,
   readPiece,
   type RequestFrames,
+  type RequestKind,
   writePiece
-} from "./requestFrames.ts"
-import type { RequestKind } from "./RequestKind.ts"
+} from "./RequestKind.ts"
 
 /** After the first three errors, the peer has not acted on the request. After the others, it may have. */
 export type RequestError = "unsupported" | "not sent" | "busy" | "failed" | "link down" | "timeout" | "cancelled"

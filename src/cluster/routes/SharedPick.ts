@@ -5,8 +5,8 @@ import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { type Random, tiesMessages } from "../../router/SharedGroup.ts"
 import { fnv1a, mixed } from "../../std/hash.ts"
-import type { NodeMembers, RemoteGroup } from "./RemoteGroup.ts"
-import { backlogBit, connectedOf, membersOf } from "./routeKey.ts"
+import type { NodeMembers, RemoteGroup } from "./RemoteTable.ts"
+import { backlogBit, connectedOf, membersOf } from "./routeRows.ts"
 
 /** The number that stands for this node. */
 export const here = -1

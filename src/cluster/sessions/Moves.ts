@@ -3,7 +3,7 @@
 import { invariant } from "../../std/invariant.ts"
 import type { Backlogs } from "../forward/Backlogs.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
-import type { SetVersion } from "../routes/routeFrames.ts"
+import type { SetVersion } from "../routes/routeRows.ts"
 import type { ClusterContext } from "./ClusterContext.ts"
 import type { Signal } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"

@@ -5,9 +5,8 @@
 import { type Owner, parseOwner } from "../../ledger/Owner.ts"
 import type { ClusterResource } from "../../session/Admission.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 
 export interface OwnerCountsOptions extends Pick<SessionServices, "ledger" | "tallies"> {
   readonly bus: Bus

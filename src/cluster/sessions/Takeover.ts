@@ -3,18 +3,18 @@
 // runs in the cluster's turns, but the registry calls `mustResync`, `sessionEnded` and `post` in its own.
 // Invariant: a session leaves only when all of its parts have arrived here.
 import { evictOldest } from "../../std/BoundedMap.ts"
+import { rendezvous } from "../../std/hash.ts"
+import { invariant } from "../../std/invariant.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
-import { shortFrames } from "../requests/requestFrames.ts"
-import { requestKind } from "../requests/RequestKind.ts"
-import type { SetVersion } from "../routes/routeFrames.ts"
+import { requestKind, shortFrames } from "../requests/RequestKind.ts"
+import type { SetVersion } from "../routes/routeRows.ts"
 import { Arrivals } from "./Arrivals.ts"
-import { Departures } from "./Departures.ts"
-import { HandOver, type HandOverOptions } from "./HandOver.ts"
+import type { ClusterContext } from "./ClusterContext.ts"
+import { asksForRoom, Departures } from "./Departures.ts"
 import type { MoveNeeds, MovesOptions } from "./Moves.ts"
 import { Names, readSignal, writeSignal } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"
 import { readSessionPart, type SessionPart } from "./sessionFrames.ts"
-import { asksForRoom } from "./SessionSender.ts"
 import type { Move, MoveEvent, MoveName, Phase } from "./step.ts"
 
 /**
@@ -323,5 +323,82 @@ export class Takeover implements BusPart {
   /** Tells the peers that this node is about to stop. */
   sayClosing(): void {
     for (const name of this.options.bus.peers.keys()) this.options.bus.send(name, FrameKind.Closing, new Uint8Array(0))
+  }
+}
+
+/** How many sessions are offered at the same time. */
+const atATime = 128
+/** How often a session is offered. Each time the present members are considered. */
+const attempts = 3
+
+interface HandOverOptions extends ClusterContext {
+  readonly clientIds: Iterable<string>
+  /** The members that stay and have a link. Called again for each session. */
+  readonly takers: () => ReadonlyArray<string>
+  /** Returns true if the session is still here or on its way. */
+  readonly isHere: (clientId: string) => boolean
+  readonly done: (result: { readonly moved: number; readonly stayed: number }) => void
+}
+
+interface Offered {
+  readonly attempt: number
+  /** At this time the session is offered to another member. */
+  readonly deadline: number
+}
+
+/**
+ * Moves the sessions of a node that leaves the cluster. Each session is offered to one of the other members, a limited
+ * number at a time. That member claims it as if the client had connected there. So clients that connect in the meantime
+ * are served as usual.
+ * Invariant: a session that no member takes stays here on disk and is counted.
+ */
+export class HandOver {
+  private moved = 0
+  private stayed = 0
+  private readonly options: HandOverOptions
+  private readonly left: Iterator<string>
+  private readonly offered = new Map<string, Offered>()
+  private over = false
+
+  constructor(options: HandOverOptions) {
+    this.options = options
+    this.left = [...options.clientIds][Symbol.iterator]()
+  }
+
+  /** Checks a session again after it has ended here, was refused, or has stayed. */
+  look(clientId: string): void {
+    const offered = this.offered.get(clientId)
+    if (offered === undefined) return
+    this.offered.delete(clientId)
+    if (this.options.isHere(clientId)) this.offer(clientId, offered.attempt + 1)
+    else this.moved++
+    this.fill()
+  }
+
+  tick(now: number): void {
+    for (const [clientId, { deadline }] of this.offered) if (now >= deadline) this.look(clientId)
+  }
+
+  fill(): void {
+    while (this.offered.size < atATime) {
+      const { done, value } = this.left.next()
+      if (done === true) break
+      if (this.options.isHere(value)) this.offer(value, 1)
+    }
+    if (this.offered.size > 0 || this.over) return
+    this.over = true
+    this.options.done({ moved: this.moved, stayed: this.stayed })
+  }
+
+  private offer(clientId: string, attempt: number): void {
+    invariant(!this.offered.has(clientId), "a session is offered to one member at a time")
+    const { bus, moveMillis, now, takers } = this.options
+    const there = takers()
+    for (let at = attempt; there.length > 0 && at <= attempts; at++) {
+      if (!bus.send(rendezvous(there, `${clientId} ${at}`), FrameKind.Offer, Names.write([clientId]))) continue
+      this.offered.set(clientId, { attempt: at, deadline: now() + moveMillis })
+      return
+    }
+    this.stayed++
   }
 }

@@ -3,8 +3,7 @@
 import { type Owner, parseOwner } from "../../ledger/Owner.ts"
 import type { OwnPart } from "../../session/Admission.ts"
 import type { Sessions } from "../../session/Sessions.ts"
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
+import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { requestKind } from "../requests/RequestKind.ts"
 
 interface Lookup {

@@ -7,8 +7,7 @@ import type { LocalSource } from "../../stream/reading/LocalSource.ts"
 import type { Absence, LogSource, Question, Questions, Responses } from "../../stream/reading/LogSource.ts"
 import { FrameKind } from "../Bus.ts"
 import type { PeerRequests } from "../requests/PeerRequests.ts"
-import { longFrames } from "../requests/requestFrames.ts"
-import { requestKind } from "../requests/RequestKind.ts"
+import { longFrames, requestKind } from "../requests/RequestKind.ts"
 
 interface Asked {
   readonly kind: Question

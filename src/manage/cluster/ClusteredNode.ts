@@ -1,7 +1,7 @@
 // The interfaces through which the broker and its administrator use the cluster. app/cluster/prepareNode.ts returns the
 // first one, before the core exists. app/cluster/makeClusteredNode.ts returns the second one, after the recovery.
 import { Context, type Effect, type Scope } from "effect"
-import type { BridgePlacement } from "../../cluster/bridges/BridgePlacement.ts"
+import type { BridgePlacement } from "../../cluster/BridgePlacement.ts"
 import type { Cluster } from "../../cluster/Cluster.ts"
 import type { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import type { HybridClock } from "../../cluster/HybridClock.ts"

@@ -1,7 +1,7 @@
 // The other nodes of the cluster, as the management API sees them. Workers of one node are members too.
 // requestsBetweenNodes.ts implements the interface.
 import { Buffer } from "node:buffer"
-import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
+import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Missing } from "../combining.ts"
 
 /** A response of this node or of another one. */

@@ -3,7 +3,7 @@
 // Invariant: a request never leaves the node if its principal is an MQTT user or has the role publisher. Other nodes
 // only know the role of a principal, and not its access rules.
 import { Effect } from "effect"
-import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
+import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { combiningAt } from "../Api.ts"
 import type { Among, Missing } from "../combining.ts"

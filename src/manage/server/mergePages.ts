@@ -3,7 +3,7 @@
 // Invariant: if a node has further rows, the merged page ends at the last row that this node has sent, or earlier. So
 // the cursor of the page is right for all nodes.
 import { Buffer } from "node:buffer"
-import type { ApiResponse } from "../../cluster/requests/requestFrames.ts"
+import type { ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { sumOf } from "../../std/collections.ts"
 import type { All, NodeResponse } from "../combining.ts"

@@ -3,7 +3,7 @@
 // Invariant: a response to another node concerns this node alone, so requests cannot loop.
 import { nobodyKnown } from "../../access/rules/Rule.ts"
 import { type ApiRequests, mostForPeer, mostResponseBytes } from "../../cluster/requests/ApiRequests.ts"
-import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
+import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
 import { admitsWithin } from "../../http/principalLimits.ts"

@@ -2,8 +2,8 @@
 // a stream asks for one part after the other, so a slow reader never fills the link.
 // Invariant: a stream ends if the other node does not ask for a part within `idleMillis`.
 import { randomUUID } from "node:crypto"
-import type { ApiRequest, ApiResponse } from "../../cluster/requests/requestFrames.ts"
 import { type JointNodeResponse, type OtherNodes, requestOf } from "./OtherNodes.ts"
+import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 
 /** The header with the number of a stream. Only other nodes see it. */
 const streamHeader = "emqttd-stream"

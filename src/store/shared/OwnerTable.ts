@@ -35,7 +35,7 @@ export type OwnerChange =
   /** Deletes the row of this node, unless a claim has followed. */
   | { readonly _tag: "Release"; readonly clientId: string; readonly token: number }
 
-/** The steps in which a member goes over from gossip to the table (cluster/sessions/database/changeOver.ts). */
+/** The steps in which a member goes over from gossip to the table (cluster/sessions/database/DatabaseOwnership.ts). */
 export const Stage = { Registered: 0, Paused: 1, Entered: 2 } as const
 export type Stage = (typeof Stage)[keyof typeof Stage]
 

@@ -1,6 +1,6 @@
 // Checks the invariants that the files of src/cluster state. It reads private fields and changes nothing.
 import { isAfter } from "../../../src/cluster/forward/Entry.ts"
-import { gapKey } from "../../../src/cluster/forward/gapFrames.ts"
+import { gapKey } from "../../../src/cluster/forward/SessionGaps.ts"
 import { checkOutgoing } from "../../support/invariants/outgoing.ts"
 import { checkRetainer } from "../../support/invariants/retained.ts"
 import { checkRouteTable } from "../../support/invariants/routes.ts"

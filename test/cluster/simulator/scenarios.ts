@@ -1,10 +1,10 @@
 // Scripted runs of three simulated nodes. Each one shows a defect that random runs meet only rarely.
 // simulator.test.ts runs this file. It prints one line for each scenario, and arguments choose some by their names.
 import assert from "node:assert/strict"
-import { rendezvous } from "../../../src/cluster/sessions/rendezvous.ts"
+import { rendezvous } from "../../../src/std/hash.ts"
 import { giveBackScenarios } from "./giveBackScenarios.ts"
-import { oldCopyScenarios } from "./oldCopyScenarios.ts"
 import { leaveScenarios } from "./leaveScenarios.ts"
+import { oldCopyScenarios } from "./oldCopyScenarios.ts"
 import { replacePlatform } from "./platform.ts"
 import { positionScenarios } from "./positionScenarios.ts"
 import { restartScenarios } from "./restartScenarios.ts"

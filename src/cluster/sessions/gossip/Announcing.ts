@@ -2,15 +2,14 @@
 // members join or leave, and when a link is new. At the end each peer is told that the list is complete. Plain code
 // that runs in slices, in the cluster's turns. Invariants: if the queue of a member is full, it gets the rest later,
 // and no other member waits for it. The frame that says "this was all" comes after all announcements.
-import { getOrInsert } from "../../../std/collections.ts"
-import { BodyWriter } from "../../BodyWriter.ts"
+import { forNext, getOrInsert } from "../../../std/collections.ts"
+import { rendezvous } from "../../../std/hash.ts"
 import { FrameKind } from "../../Bus.ts"
+import { BodyWriter } from "../../frameBody.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
+import { Names, writeHeldSession } from "../orderFrames.ts"
 import type { DirectoryTable } from "./DirectoryTable.ts"
 import type { DirectoryView } from "./DirectoryView.ts"
-import { writeHeldSession } from "./directoryFrames.ts"
-import { Names } from "../orderFrames.ts"
-import { rendezvous } from "../rendezvous.ts"
 
 /** How many hashes of a client id and a member's name one slice computes. This takes some milliseconds. */
 const hashedPerSlice = 25_000
@@ -157,5 +156,65 @@ export class Announcing {
     if (listener.tellsAll && !bus.send(peer, FrameKind.AllAnnounced, Names.write(view.names))) return left
     this.listeners.delete(peer)
     return left
+  }
+}
+
+/** How long reassigned client ids stay for claims of nodes that do not know the change yet, in ms. */
+const keptMillis = 2_000
+/** Like `hashedPerSlice`. */
+const reassignedPerSlice = 20_000
+
+/**
+ * Client ids in this member's table for which another member is responsible now, because the members have changed. They
+ * stay for a while, for claims of nodes that do not know the change yet. Then they are dropped. Plain state that is
+ * handled in slices, in the cluster's turns.
+ * Invariant: a client id is not dropped during a move, or while a peer sees other members. That peer may be right, and
+ * it would not announce the client id again.
+ */
+export class ReassignedIds {
+  private readonly options: AnnouncingOptions
+  /** Client ids that may be dropped from `until` on. */
+  private marked = new Set<string>()
+  private until = 0
+  private going: Iterator<string> | null = null
+  /** Client ids of the table that still have to be checked after a change of members. */
+  private toLook: Iterator<string> | null = null
+
+  constructor(options: AnnouncingOptions) {
+    this.options = options
+  }
+
+  /** The members have changed, so the whole table has to be checked. */
+  lookAtAll(): void {
+    this.toLook = this.options.table.clientIds()
+  }
+
+  /** Checks a client id that another node has added to the table. That node may see other members than this one. */
+  look(clientId: string): void {
+    if (this.isOurs(clientId)) return
+    this.until = this.options.now() + keptMillis
+    this.marked.add(clientId)
+  }
+
+  /** Does one slice of the work. Returns true if there is more that can be done at once. */
+  some(): boolean {
+    const { now, table, view } = this.options
+    const count = Math.ceil(reassignedPerSlice / view.names.length)
+    this.toLook = forNext(this.toLook, count, (clientId) => this.look(clientId))
+    if (this.toLook !== null) return true
+    if (this.going === null && this.marked.size > 0 && now() >= this.until && view.isShared) {
+      this.going = this.marked.values()
+      this.marked = new Set()
+    }
+    this.going = forNext(this.going, count, (clientId) => {
+      if (this.isOurs(clientId)) return
+      table.drop(clientId)
+      if (table.holder(clientId) !== undefined) this.look(clientId)
+    })
+    return this.going !== null
+  }
+
+  private isOurs(clientId: string): boolean {
+    return this.options.view.memberFor(clientId) === this.options.members.self
   }
 }

@@ -6,28 +6,28 @@
 import { invariant } from "../../../std/invariant.ts"
 import { type BusPart, FrameKind, type MemberChange, type Peer, reconciles } from "../../Bus.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
-import { Names, Wanted, Yield } from "../orderFrames.ts"
-import { Announcing } from "./Announcing.ts"
-import { type ClaimRoutes, Claims, type Granted } from "./Claims.ts"
 import {
   type ClaimResponse,
+  Names,
   type Question,
   readClaim,
   readHeldSessions,
   readQuestion,
   readQuestionResponse,
   readResponse,
+  Wanted,
   writeClaim,
   writeHeldSession,
   writeQuestion,
   writeQuestionResponse,
-  writeResponse
-} from "./directoryFrames.ts"
+  writeResponse,
+  Yield
+} from "../orderFrames.ts"
+import { Announcing, ReassignedIds } from "./Announcing.ts"
+import { type ClaimRoutes, Claims, type Granted, WaitingClaims } from "./Claims.ts"
 import { type Claim, type DirectoryOrders, DirectoryTable } from "./DirectoryTable.ts"
 import { DirectoryView } from "./DirectoryView.ts"
 import { FrameQueue, type FrameQueueCounts } from "./FrameQueue.ts"
-import { ReassignedIds } from "./ReassignedIds.ts"
-import { WaitingClaims } from "./WaitingClaims.ts"
 
 /** How many entries of the table one slice checks. This takes some milliseconds. */
 const sweptPerSlice = 10_000

@@ -2,7 +2,7 @@
 // member that has just died is not asked. It also knows whether each peer has announced all its sessions. Plain state.
 // Invariant: if a node sees fewer members, each remaining member keeps all its client ids and may get more. So if this
 // node sees all members that a peer sees, the peer has announced all client ids for which this node is responsible.
-import { rendezvous } from "../rendezvous.ts"
+import { rendezvous } from "../../../std/hash.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 
 /** After its start, a node waits this long for the members that it knows of, in ms. */

@@ -4,6 +4,7 @@
 // except that `attached` and `ended` first note their change. All other code runs in the cluster's turns.
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import { isSuperseded, isTooLateToSearch } from "../../../session/move/WaitingConnects.ts"
+import { forNext } from "../../../std/collections.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { FrameKind, type MemberChange, type Peer, reconciles } from "../../Bus.ts"
 import type { OnArrival } from "../Arrivals.ts"
@@ -13,11 +14,9 @@ import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { MoveName } from "../step.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { Granted } from "./Claims.ts"
-import { Confirmations, WantedQuestion } from "./Confirmations.ts"
 import { Directory, type DirectoryOptions } from "./Directory.ts"
-import { Orders } from "./Orders.ts"
+import { Confirmations, Orders, WantedQuestion } from "./Orders.ts"
 import { type ConnectClaim, Resumptions } from "./Resumptions.ts"
-import { UnlistedSessions } from "./UnlistedSessions.ts"
 
 /** How often one CONNECT follows a session that other claims take away. */
 const mostSearches = 4
@@ -328,5 +327,58 @@ export class GossipOwnership implements Ownership {
     this.confirmations.look()
     this.resumptions?.tick(now)
     this.unlisted.tick(now)
+  }
+}
+
+/** How many client ids are checked in one tick. A million take less than a minute. */
+const lookedAtPerTick = 2_000
+/** After each search the node rests for this long for each session, in ms. So an idle node needs little CPU time. */
+const restPerSession = 10
+const longestRestMillis = 60_000
+/** How long a session has to be unknown, in ms. This is longer than any turn of the registry. */
+const unlistedMillis = 2_000
+
+interface UnlistedSessionsOptions {
+  readonly clientIds: () => Iterable<string>
+  /** Returns true if this node holds the client id, or if its session is moving. */
+  readonly isKnown: (clientId: string) => boolean
+  readonly hold: (clientId: string) => void
+}
+
+/**
+ * Finds sessions of this node that the directory does not know, for example after a defect. It searches at intervals,
+ * in slices. If a session stays unknown, this node holds its client id again. If the client also has a session on
+ * another node, the two are then merged.
+ * Invariant: sessions that are moving or about to move are not touched.
+ */
+export class UnlistedSessions {
+  private readonly options: UnlistedSessionsOptions
+  private left: Iterator<string> | null = null
+  private looked = 0
+  private restsUntil = 0
+  /** The time at which each client id was found unknown, in ms. */
+  private readonly since = new Map<string, number>()
+
+  constructor(options: UnlistedSessionsOptions) {
+    this.options = options
+  }
+
+  tick(now: number): void {
+    const { clientIds, hold, isKnown } = this.options
+    for (const [clientId, at] of this.since) {
+      if (isKnown(clientId)) this.since.delete(clientId)
+      else if (now - at >= unlistedMillis) {
+        this.since.delete(clientId)
+        hold(clientId)
+      }
+    }
+    if (now < this.restsUntil) return
+    this.left = forNext(this.left ?? clientIds()[Symbol.iterator](), lookedAtPerTick, (clientId) => {
+      this.looked++
+      if (!isKnown(clientId) && !this.since.has(clientId)) this.since.set(clientId, now)
+    })
+    if (this.left !== null) return
+    this.restsUntil = now + Math.min(longestRestMillis, this.looked * restPerSession)
+    this.looked = 0
   }
 }

@@ -4,13 +4,12 @@
 // Invariant: the tokens of a record only grow, so records can arrive twice and in any order.
 import type { ConnectionRecord } from "../../../session/move/RemoteSessions.ts"
 import { getOrInsert } from "../../../std/collections.ts"
+import { rendezvous } from "../../../std/hash.ts"
 import { whenCommitted } from "../../../store/whenCommitted.ts"
-import { BodyReader } from "../../BodyReader.ts"
-import { BodyWriter } from "../../BodyWriter.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
+import { BodyReader, BodyWriter } from "../../frameBody.ts"
 import { millisOf } from "../../HybridClock.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
-import { rendezvous } from "../rendezvous.ts"
 
 export const connectionRecordKind = "cluster_client"
 

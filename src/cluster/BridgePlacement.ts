@@ -3,8 +3,7 @@
 // code runs in the cluster's turns, but `nodeOf` may be asked in any turn. Nodes of earlier versions ignore its frames.
 // Invariant: while all nodes see each other, one of them runs a bridge. After a split, the node that took the bridge
 // later keeps it.
-import { BodyReader } from "../BodyReader.ts"
-import { BodyWriter } from "../BodyWriter.ts"
+import { rendezvous } from "../std/hash.ts"
 import {
   type Bus,
   type BusPart,
@@ -14,10 +13,10 @@ import {
   type Members,
   type MembersListener,
   type Peer
-} from "../Bus.ts"
-import type { HybridClock } from "../HybridClock.ts"
-import * as Layout from "../Layout.ts"
-import { rendezvous } from "../sessions/rendezvous.ts"
+} from "./Bus.ts"
+import { BodyReader, BodyWriter } from "./frameBody.ts"
+import type { HybridClock } from "./HybridClock.ts"
+import * as Layout from "./Layout.ts"
 
 /** After its start, a node waits this long for the others, in ms. Earlier versions never announce their bridges. */
 const startMillis = 2_000
