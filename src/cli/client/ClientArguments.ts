@@ -3,7 +3,7 @@
 // Invariant: wrong usage throws a UsageError with a message that says what to do.
 import { nearest } from "../../config/suggest.ts"
 import { bytesOfArgument } from "../exactArguments.ts"
-import type { ClientOption } from "./options.ts"
+import type { ClientOption, ClientOptions } from "./options.ts"
 
 export class UsageError extends Error {}
 
@@ -48,16 +48,14 @@ const valuesOf = ({ value = "" }: ClientOption, words: ReadonlyArray<string>): n
   value === "" ? 0 : value === "PACKET NAME VALUE" ? (words[1] === "user-property" ? 4 : 3) : 1
 
 export class ClientArguments<Name extends string> {
-  private readonly options: { readonly [K in Name]: ClientOption }
+  private readonly options: ClientOptions
   private readonly found = new Map<string, Array<ReadonlyArray<string>>>()
 
   /** Throws a UsageError. */
-  constructor(options: { readonly [K in Name]: ClientOption }, words: ReadonlyArray<string>) {
+  constructor(options: ClientOptions, words: ReadonlyArray<string>) {
     this.options = options
     const byName = new Map(
-      Object.entries<ClientOption>(options).flatMap(([key, option]) =>
-        option.names.map((name) => [name, { key, option }] as const)
-      )
+      Object.entries(options).flatMap(([key, option]) => option.names.map((name) => [name, { key, option }] as const))
     )
     for (let at = 0; at < words.length;) {
       const word = words[at++] ?? ""
@@ -117,7 +115,7 @@ export class ClientArguments<Name extends string> {
 
   /** Returns the short name of an option, which users know best. */
   nameOf(name: Name): string {
-    return this.options[name].names[0]
+    return this.options[name]?.names[0] ?? name
   }
 
   private parsed(name: Name, least: number, most: number, form: RegExp, kind: string): number | undefined {

@@ -7,14 +7,12 @@ export class StandardOutput {
   /** How many writes the system has not accepted completely. */
   private open = 0
   private onWritten: () => void = () => {}
-  private readonly onDrain: () => void
 
   constructor(handlers: { readonly onDrain: () => void; readonly onClosed: () => void }) {
-    this.onDrain = handlers.onDrain
     process.stdout.on("error", handlers.onClosed)
     process.stdout.on("drain", () => {
       this.isFull = false
-      this.onDrain()
+      handlers.onDrain()
     })
   }
 

@@ -1,4 +1,5 @@
 // Publishes messages for `emqttd pub`. The exit codes are those of mosquitto_pub.
+import { setTimeout as sleep } from "node:timers/promises"
 import { Message } from "../../mqtt/Message.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
@@ -11,7 +12,6 @@ import { propertiesOf } from "./propertiesOf.ts"
 import type { pubOptions } from "./options.ts"
 import type { Warn } from "./printError.ts"
 import { publishLines } from "./publishLines.ts"
-import { pause } from "./reconnecting.ts"
 import { StandardOutput } from "./StandardOutput.ts"
 
 type PubArguments = ClientArguments<keyof typeof pubOptions>
@@ -92,7 +92,7 @@ export const pub = async (args: PubArguments, warn: Warn): Promise<number> => {
     const client = await BrokerClient.connect(broker, session, { trace })
     for (let sent = 1; sent <= request.repeat; sent++) {
       await publish(client, payload)
-      if (sent < request.repeat && request.repeatDelaySeconds > 0) await pause(request.repeatDelaySeconds * 1000)
+      if (sent < request.repeat && request.repeatDelaySeconds > 0) await sleep(request.repeatDelaySeconds * 1000)
     }
     return client
   }

@@ -1,11 +1,10 @@
 // Reconnects once a second after a lost connection, as the mosquitto clients do.
+import { setTimeout as sleep } from "node:timers/promises"
 import { BrokerClient, type ClientSession, type ClientWatch } from "../../bridge/client/BrokerClient.ts"
 import { BrokerFailed } from "../../bridge/client/BrokerFailed.ts"
 import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
 
-const pauseMillis = 1_000
-
-export const pause = (millis: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, millis))
+const backoffMillis = 1_000
 
 /** Gives up when `isOver`, or when the broker refuses the client. */
 export const reconnect = async (
@@ -15,7 +14,7 @@ export const reconnect = async (
   isOver: () => boolean
 ): Promise<BrokerClient> => {
   for (;;) {
-    await pause(pauseMillis)
+    await sleep(backoffMillis)
     try {
       return await BrokerClient.connect(broker, session, watch)
     } catch (error) {

@@ -4,8 +4,8 @@
 import { BrokerFailed, type Failure } from "../../bridge/client/BrokerFailed.ts"
 import { errorMessage } from "../../std/errors.ts"
 import { ClientArguments, UsageError } from "./ClientArguments.ts"
-import { benchOptions, type ClientCommandName, type ClientOption, pubOptions, subOptions } from "./options.ts"
-import { printError, type Warn } from "./printError.ts"
+import { type ClientCommandName, clientCommands } from "./options.ts"
+import { printError } from "./printError.ts"
 
 const exitCodeOf = (failure: Failure): number => {
   switch (failure._tag) {
@@ -49,9 +49,24 @@ const textOf = ({ failure, message, address }: BrokerFailed): string => {
 
 const tell = (name: string) => (line: string): void => printError(`emqttd ${name}: ${line}`)
 
-const orFailed = async (command: () => Promise<number>, warn: Warn): Promise<number> => {
+/** Only the code of one command is loaded. */
+const loaders = {
+  pub: async () => (await import("./pub.ts")).pub,
+  sub: async () => (await import("./sub.ts")).sub,
+  bench: async () => (await import("./bench/bench.ts")).bench
+}
+
+const runCommand = async (name: ClientCommandName, words: ReadonlyArray<string>): Promise<number> => {
+  const args = new ClientArguments<string>(clientCommands[name].options, words)
+  if (args.has("help")) {
+    const { clientHelp } = await import("./clientHelp.ts")
+    console.log(clientHelp(name))
+    return 0
+  }
+  const warn = args.has("quiet") ? () => {} : tell(name)
+  const run = await loaders[name]()
   try {
-    return await command()
+    return await run(args, warn)
   } catch (error) {
     if (!(error instanceof BrokerFailed)) throw error
     warn(textOf(error))
@@ -59,48 +74,10 @@ const orFailed = async (command: () => Promise<number>, warn: Warn): Promise<num
   }
 }
 
-/** Returns undefined if the user asked for the help, which is then printed. */
-const argumentsOf = async <Name extends string>(
-  command: ClientCommandName,
-  options: { readonly [K in Name | "help"]: ClientOption },
-  words: ReadonlyArray<string>
-): Promise<ClientArguments<Name> | undefined> => {
-  const args = new ClientArguments<Name | "help">(options, words)
-  if (!args.has("help")) return args
-  const { clientHelp } = await import("./clientHelp.ts")
-  console.log(clientHelp(command))
-  return undefined
-}
-
-const commands: {
-  readonly [name in ClientCommandName]: (words: ReadonlyArray<string>) => Promise<number>
-} = {
-  pub: async (words) => {
-    const args = await argumentsOf("pub", pubOptions, words)
-    if (args === undefined) return 0
-    const warn = args.has("quiet") ? () => {} : tell("pub")
-    const { pub } = await import("./pub.ts")
-    return await orFailed(() => pub(args, warn), warn)
-  },
-  sub: async (words) => {
-    const args = await argumentsOf("sub", subOptions, words)
-    if (args === undefined) return 0
-    const warn = args.has("quiet") ? () => {} : tell("sub")
-    const [{ sub }, { subRequest }] = await Promise.all([import("./sub.ts"), import("./subRequest.ts")])
-    return await orFailed(() => sub(subRequest(args, warn), warn), warn)
-  },
-  bench: async (words) => {
-    const args = await argumentsOf("bench", benchOptions, words)
-    if (args === undefined) return 0
-    const { bench } = await import("./bench/bench.ts")
-    return await orFailed(() => bench(args, tell("bench")), tell("bench"))
-  }
-}
-
 /** Returns the exit code. */
 export const runClient = async (name: ClientCommandName, words: ReadonlyArray<string>): Promise<number> => {
   try {
-    return await commands[name](words)
+    return await runCommand(name, words)
   } catch (error) {
     tell(name)(errorMessage(error))
     if (!(error instanceof UsageError)) return 1

@@ -12,7 +12,8 @@ import type { Message } from "../../mqtt/Message.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 import { probeSocket } from "../../platform/unixSocket.ts"
 import { errorMessage } from "../../std/errors.ts"
-import { growingChanges, type StoreFailure } from "../../store/Engine.ts"
+import { eachRetained } from "../../store/eachRecord.ts"
+import { growingChanges } from "../../store/Engine.ts"
 import { openEngine } from "../../store/openEngine.ts"
 import { contentOf } from "../../store/storedMessage.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
@@ -86,10 +87,9 @@ export const runningNode = Effect.fnUntraced(function* (broker: BrokerAccess, to
   return target
 })
 
-const orExit = <A, R>(work: Effect.Effect<A, StoreFailure, R>) =>
+const orExit = <A, R>(work: Effect.Effect<A, { readonly message: string }, R>) =>
   Effect.catch(work, ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`]))
 
-const pageSize = 1_000
 const groupBytes = 4 * 1024 * 1024
 
 export const stoppedNode = Effect.fnUntraced(function* (settings: Settings) {
@@ -104,17 +104,10 @@ export const stoppedNode = Effect.fnUntraced(function* (settings: Settings) {
       "emqttd: start the node first. In a cluster, it has to send retained messages to the other nodes."
     ])
   }
-  yield* prepareDataDirectory(node.dataDir).pipe(
-    Effect.catch(({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`]))
-  )
+  yield* orExit(prepareDataDirectory(node.dataDir))
   const engine = yield* orExit(openEngine(store, node.dataDir, (_, message) => console.error(message)))
   const topics = new Set<string>()
-  for (let after = "", more = true; more;) {
-    const page = yield* orExit(engine.readRetained(after, pageSize))
-    for (const { topic } of page) topics.add(topic)
-    after = page.at(-1)?.topic ?? after
-    more = page.length > 0
-  }
+  yield* orExit(eachRetained(engine, ({ topic }) => topics.add(topic)))
   const target: CopyTarget = {
     name: engine.description,
     topics,

@@ -55,12 +55,9 @@ const isOfRelease = (to: Conversion, line: FlatSetting, { isReleaseKnown, releas
     : /^(?:listeners\.|zones\.|authorization\.sources)/
   if (!foreign.test(line.key)) return true
   const why = `EMQX ${release} has no such key`
+  const gate = line.key.includes("listener") ? "listeners" : "authorization"
   if (isReleaseKnown) to.note(line, `${why}, and ignores it`)
-  else {to.close(
-      line.key.includes("listener") ? "listeners" : "authorization",
-      line,
-      `${why}; keep the keys of one release`
-    )}
+  else to.close(gate, line, `${why}; keep the keys of one release`)
   return false
 }
 

@@ -6,6 +6,7 @@ import type { RewriteRule } from "../../config/sections/rewrite.ts"
 import { rewriteRuleError, subscriptionError } from "../../config/topicErrors.ts"
 import type { Conversion, ForeignLine } from "./Conversion.ts"
 import type { FlatSetting } from "./flatSettings.ts"
+import { on } from "./KeyTable.ts"
 
 type Action = RewriteRule["action"]
 
@@ -34,7 +35,7 @@ const keys = {
 
 const ofSubject = /^(?:rewrite|auto_subscribe|delayed|module\.(?:rewrite|subscription))/
 
-const isOn = (value: string | undefined): boolean => /^(?:true|on|yes|1)$/.test(value ?? "")
+const isOn = (value: string | undefined): boolean => on.test(value ?? "")
 
 /** Returns the lines that have other subjects. */
 export const convertTopics = (lines: ReadonlyArray<FlatSetting>, to: Conversion): ReadonlyArray<FlatSetting> => {

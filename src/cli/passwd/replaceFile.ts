@@ -9,13 +9,12 @@ import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 
 export class FileNotReplaced extends Data.TaggedError("FileNotReplaced")<{ readonly message: string }> {}
 
-const notReplaced = (file: string) => (error: unknown): FileNotReplaced => {
-  return new FileNotReplaced({
+const notReplaced = (file: string) => (error: unknown): FileNotReplaced =>
+  new FileNotReplaced({
     message: errorCode(error) === "EEXIST"
       ? `${file}.new exists: another emqttd passwd is running or was interrupted. If none is running, remove this file.`
       : `cannot write ${file}: ${fileErrorReason(error)}`
   })
-}
 
 const attempt = <A>(file: string, run: () => Promise<A>): Effect.Effect<A, FileNotReplaced> =>
   Effect.tryPromise({ try: run, catch: notReplaced(file) })

@@ -2,56 +2,52 @@
 // is loaded only when a command runs.
 // Invariant: exit code 0 on success, 74 if the store cannot be used or is damaged, 2 if the engine does not support the
 // command.
-import { Effect, Option } from "effect"
+import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
+import type { Settings } from "../../config/Settings.ts"
 import type { ExitWith } from "../../terminal/Exit.ts"
-import { switchFlag } from "../../terminal/flags.ts"
+import { optionalArgument, switchFlag } from "../../terminal/flags.ts"
+import type * as Jobs from "./jobs.ts"
 
-const file = (name: string, description: string) => Argument.String(name).pipe(Argument.withDescription(description))
+const file = (description: string) => Argument.String("file").pipe(Argument.withDescription(description))
 
-/** `settings` names the engine and its location. */
-export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith, R>) => {
-  const jobs = Effect.promise(() => import("./jobs.ts"))
-  const storeSettings = Effect.map(settings, (loaded) => loaded.settings)
+/** `load` gives the settings, which name the engine and its location. */
+export const storeCommand = <R>(load: Effect.Effect<LoadedSettings, ExitWith, R>) => {
+  const run = Effect.fnUntraced(
+    function* (job: (jobs: typeof Jobs, settings: Settings) => Effect.Effect<void, ExitWith>) {
+      const jobs = yield* Effect.promise(() => import("./jobs.ts"))
+      const { settings } = yield* load
+      yield* jobs.requireStore(settings)
+      yield* job(jobs, settings)
+    }
+  )
 
-  const check = Command.make("check", {}, () =>
-    Effect.gen(function* () {
-      yield* (yield* jobs).check(yield* storeSettings)
-    })).pipe(
-      Command.withDescription(
-        "Read all stored rows. Exit code 0 if they are valid; else 74, with each damaged row. The broker may be running."
-      ),
-      Command.withShortDescription("Check all stored data")
-    )
+  const check = Command.make("check", {}, () => run((jobs, settings) => jobs.check(settings))).pipe(
+    Command.withDescription(
+      "Read all stored rows. Exit code 0 if they are valid; else 74, with each damaged row. The broker may be running."
+    ),
+    Command.withShortDescription("Check all stored data")
+  )
 
-  const repair = Command.make("repair", {}, () =>
-    Effect.gen(function* () {
-      yield* (yield* jobs).repair(yield* storeSettings)
-    })).pipe(
-      Command.withDescription(
-        "Rebuild damaged indexes, remove damaged rows, and list what is lost. Stop the broker first. A damaged SQLite database stays next to the new one."
-      ),
-      Command.withShortDescription("Repair damage and list what is lost")
-    )
+  const repair = Command.make("repair", {}, () => run((jobs, settings) => jobs.repair(settings))).pipe(
+    Command.withDescription(
+      "Rebuild damaged indexes, remove damaged rows, and list what is lost. Stop the broker first. A damaged SQLite database stays next to the new one."
+    ),
+    Command.withShortDescription("Repair damage and list what is lost")
+  )
 
   const stats = Command.make("stats", {
     json: switchFlag("json", "Print JSON, for programs")
-  }, ({ json }) =>
-    Effect.gen(function* () {
-      yield* (yield* jobs).stats(yield* storeSettings, json)
-    })).pipe(
-      Command.withDescription("Show how much is stored. The broker may be running."),
-      Command.withShortDescription("Show how much is stored")
-    )
+  }, ({ json }) => run((jobs, settings) => jobs.stats(settings, json))).pipe(
+    Command.withDescription("Show how much is stored. The broker may be running."),
+    Command.withShortDescription("Show how much is stored")
+  )
 
   const backup = Command.make(
     "backup",
-    { file: file("file", "The file to create. It must not exist yet.") },
-    ({ file }) =>
-      Effect.gen(function* () {
-        yield* (yield* jobs).backup(yield* storeSettings, file)
-      })
+    { file: file("The file to create. It must not exist yet.") },
+    ({ file }) => run((jobs, settings) => jobs.backup(settings, file))
   ).pipe(
     Command.withDescription(
       "Copy the SQLite databases of the node and all its workers, as of one moment. The broker may be running."
@@ -62,11 +58,8 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
 
   const restore = Command.make(
     "restore",
-    { file: file("file", "A file that `backup` or `ctl cluster backup` created") },
-    ({ file }) =>
-      Effect.gen(function* () {
-        yield* (yield* jobs).restore(yield* storeSettings, file)
-      })
+    { file: file("A file that `backup` or `ctl cluster backup` created") },
+    ({ file }) => run((jobs, settings) => jobs.restore(settings, file))
   ).pipe(
     Command.withDescription(
       "Replace the SQLite databases of the node and its workers with a backup. Stop the broker first. The replaced databases stay next to the new ones."
@@ -76,11 +69,8 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
 
   const exportTo = Command.make(
     "export",
-    { file: file("file", "The file to create (default: standard output)").pipe(Argument.optional) },
-    ({ file }) =>
-      Effect.gen(function* () {
-        yield* (yield* jobs).exportTo(yield* storeSettings, Option.getOrUndefined(file))
-      })
+    { file: optionalArgument("file", "The file to create (default: standard output)") },
+    ({ file }) => run((jobs, settings) => jobs.exportTo(settings, file))
   ).pipe(
     Command.withDescription(
       "Write all data as lines of JSON, in the same format for every engine. The broker may be running."
@@ -94,11 +84,8 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
 
   const importFrom = Command.make(
     "import",
-    { file: file("file", "A file that `export` wrote") },
-    ({ file }) =>
-      Effect.gen(function* () {
-        yield* (yield* jobs).importFrom(yield* storeSettings, file)
-      })
+    { file: file("A file that `export` wrote") },
+    ({ file }) => run((jobs, settings) => jobs.importFrom(settings, file))
   ).pipe(
     Command.withDescription("Fill an empty store from an export. Stop the broker first."),
     Command.withShortDescription("Fill an empty store from an export")
@@ -107,15 +94,12 @@ export const storeCommand = <R>(settings: Effect.Effect<LoadedSettings, ExitWith
   const prepareJoin = Command.make("prepare-join", {
     merge: switchFlag("merge", "Add them to the cluster instead. The cluster's values win conflicts"),
     dryRun: switchFlag("dry-run", "List them, and change nothing")
-  }, (flags) =>
-    Effect.gen(function* () {
-      yield* (yield* jobs).prepareForJoin(yield* storeSettings, flags)
-    })).pipe(
-      Command.withDescription(
-        "Archive the stored settings, users, access rules, API keys, bans and CA of this node, so that a cluster accepts it. Sessions and messages stay. Stop the broker first."
-      ),
-      Command.withShortDescription("Archive settings and users to join a cluster")
-    )
+  }, (flags) => run((jobs, settings) => jobs.prepareForJoin(settings, flags))).pipe(
+    Command.withDescription(
+      "Archive the stored settings, users, access rules, API keys, bans and CA of this node, so that a cluster accepts it. Sessions and messages stay. Stop the broker first."
+    ),
+    Command.withShortDescription("Archive settings and users to join a cluster")
+  )
 
   return Command.make("store").pipe(
     Command.withDescription("Check, copy and move the stored data of a node and all its workers"),

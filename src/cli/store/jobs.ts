@@ -4,24 +4,26 @@ import { Clock, Console, Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { NewerContent } from "../../app/store/NewerContent.ts"
+import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
+import { createDataFolder } from "../../platform/dataFiles.ts"
 import { backUpNode } from "../../store/backup/backUpNode.ts"
 import { restoreBackup } from "../../store/backup/restoreBackup.ts"
-import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import { type Engine, type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { nameOf } from "../../store/log/LossRecorder.ts"
 import { type Loss, newLoss, writeLoss } from "../../store/Loss.ts"
+import { openNodeEngine } from "../../store/openEngine.ts"
 import { exportStore } from "../../store/transfer/exportStore.ts"
-import type { ImportRefused } from "../../store/transfer/importStores.ts"
+import { enterOwners, type ImportRefused, importStores, requireEmpty } from "../../store/transfer/importStores.ts"
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
-import type { WorkerStore } from "../../store/workers/WorkerStore.ts"
+import { memberStore, type WorkerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { isBrokerRunning } from "../init/openIdleStore.ts"
-import { importNode } from "./importNode.ts"
 import { linesOf } from "./linesOf.ts"
 import { type JoinFlags, prepareJoin } from "./prepareJoin.ts"
 import { repairStore } from "./repairStore.ts"
@@ -30,9 +32,11 @@ import { megabytes, statsJson, statsLines } from "./statsText.ts"
 const orExit = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
   failIfInterrupted(Effect.catch(work, (failure) => exitWith(ExitCode.InputOutput, [`emqttd: ${failure.message}`])))
 
-const nothingKept = exitWith(ExitCode.Usage, [
-  "emqttd: there is no store: with these values of store.engine and store.durability the node keeps its data in memory"
-])
+/** Runs before each job. */
+export const requireStore = (settings: Settings) =>
+  !keepsNothing(settings) ? Effect.void : exitWith(ExitCode.Usage, [
+    "emqttd: there is no store: with these values of store.engine and store.durability the node keeps its data in memory"
+  ])
 
 const log: LogSink = (_, message) => console.error(message)
 
@@ -44,7 +48,6 @@ const suffix = Effect.map(
 
 /** A store that cannot be read does not keep the others from being checked. */
 export const check = Effect.fnUntraced(function* (settings: Settings) {
-  if (keepsNothing(settings)) return yield* nothingKept
   const errors: Array<string> = []
   for (const store of yield* orExit(findStores(settings))) {
     errors.push(...(yield* Effect.catch(checkStore(store), ({ message }) => Effect.succeed([message]))))
@@ -69,7 +72,6 @@ const lossText = (loss: Loss): string => {
 
 /** A store that cannot be repaired does not keep the others from it. */
 export const repair = Effect.fnUntraced(function* (settings: Settings) {
-  if (keepsNothing(settings)) return yield* nothingKept
   const stores = yield* orExit(findStores(settings))
   const errors: Array<string> = []
   for (const store of stores) {
@@ -87,7 +89,6 @@ export const repair = Effect.fnUntraced(function* (settings: Settings) {
 })
 
 export const stats = Effect.fnUntraced(function* (settings: Settings, json: boolean) {
-  if (keepsNothing(settings)) return yield* nothingKept
   const stores = yield* orExit(Effect.scoped(Effect.flatMap(
     openAllReaders(settings),
     Effect.forEach(({ reader: { description, highest, stats }, worker }) =>
@@ -98,7 +99,7 @@ export const stats = Effect.fnUntraced(function* (settings: Settings, json: bool
 })
 
 const onlySqlite = (settings: Settings, instead: string) =>
-  keepsNothing(settings) ? nothingKept : settings.store.engine === "postgres"
+  settings.store.engine === "postgres"
     ? exitWith(ExitCode.Usage, [
       `emqttd: this command needs SQLite. For PostgreSQL use ${instead}, or emqttd store export and import`
     ])
@@ -122,7 +123,6 @@ export const restore = Effect.fnUntraced(function* (settings: Settings, from: st
 })
 
 export const prepareForJoin = Effect.fnUntraced(function* (settings: Settings, flags: JoinFlags) {
-  if (keepsNothing(settings)) return yield* nothingKept
   if (!flags.dryRun && (yield* isBrokerRunning(settings))) {
     return yield* exitWith(ExitCode.Refused, [
       `emqttd: a broker runs with the data directory ${settings.node.dataDir}. Stop it first. Nothing was changed.`
@@ -138,26 +138,25 @@ const prepared = (settings: Settings) =>
     Effect.catch((error) => exitWith(ExitCode.InputOutput, [`emqttd: ${error.message}`]))
   )
 
-const writeAll = (handle: number, text: string, file: string) =>
+const onFile = <A>(action: "create" | "read" | "write", file: string, work: () => A) =>
   Effect.try({
-    try: () => {
-      const bytes = Buffer.from(text)
-      for (let at = 0; at < bytes.length;) at += fs.writeSync(handle, bytes, at)
-    },
-    catch: (error) => storeFailure("other", `cannot write ${file}: ${fileErrorReason(error)}`)
+    try: work,
+    catch: (error) => storeFailure("other", `cannot ${action} ${file}: ${fileErrorReason(error)}`)
+  })
+
+const writeAll = (handle: number, text: string, file: string) =>
+  onFile("write", file, () => {
+    const bytes = Buffer.from(text)
+    for (let at = 0; at < bytes.length;) at += fs.writeSync(handle, bytes, at)
   })
 
 export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string | undefined) {
-  if (keepsNothing(settings)) return yield* nothingKept
   const name = file ?? "stdout"
   const newer = new NewerContent()
   const damaged = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const stores = yield* openAllReaders(settings)
     const handle = file === undefined ? 1 : yield* Effect.acquireRelease(
-      Effect.try({
-        try: () => fs.openSync(file, "wx", 0o600),
-        catch: (error) => storeFailure("other", `cannot create ${file}: ${fileErrorReason(error)}`)
-      }),
+      onFile("create", file, () => fs.openSync(file, "wx", 0o600)),
       (opened, exit) =>
         Effect.sync(() => {
           fs.closeSync(opened)
@@ -190,17 +189,47 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
 })
 
 export const importFrom = Effect.fnUntraced(function* (settings: Settings, file: string) {
-  if (keepsNothing(settings)) return yield* nothingKept
   yield* prepared(settings)
   const { lines, stores } = yield* orExit(Effect.scoped(Effect.gen(function* () {
     const handle = yield* Effect.acquireRelease(
-      Effect.try({
-        try: () => fs.openSync(file, "r"),
-        catch: (error) => storeFailure("other", `cannot read ${file}: ${fileErrorReason(error)}`)
-      }),
+      onFile("read", file, () => fs.openSync(file, "r")),
       (opened) => Effect.sync(() => fs.closeSync(opened))
     )
     return yield* importNode(settings, linesOf(handle), log)
   })))
   yield* Console.log(`${stores.join(", ")}: ${lines} lines imported`)
+})
+
+/**
+ * Each store of the export goes to the worker with the same number. If the node has no such worker, its next start
+ * takes the store over.
+ */
+export const importNode = Effect.fnUntraced(function* (settings: Settings, texts: Iterable<string>, log: LogSink) {
+  const opened: Array<{ readonly engine: Engine; readonly name: string }> = []
+  const open = Effect.fnUntraced(function* (worker: number, workers: ReadonlyArray<number>) {
+    const hasWorkers = worker > 1 || workers.length > 1 || settings.node.workers > 1
+    const member = hasWorkers ? settingsOfWorker(settings, worker) : settings
+    const engine = yield* openEmpty(member, log)
+    opened.push({ engine, name: nodeNameOf(member) })
+    return engine
+  })
+  const lines = yield* importStores(open, texts, yield* Clock.currentTimeMillis)
+  for (const { engine, name } of opened) {
+    const outdated = yield* enterOwners(engine, name)
+    if (outdated > 0) {
+      yield* Console.error(`emqttd: ${outdated} clients of ${name} have a later session, which stays in force`)
+    }
+  }
+  return { lines, stores: opened.map(({ engine }) => engine.description) }
+}, Effect.scoped)
+
+const openEmpty = Effect.fnUntraced(function* (member: Settings, log: LogSink) {
+  const store = yield* memberStore(member)
+  // The engine would migrate the store of an earlier release. The reader fails if there is no store yet.
+  yield* Effect.scoped(Effect.flatMap(openReader(store), requireEmpty)).pipe(
+    Effect.catchTag("StoreFailure", () => Effect.void)
+  )
+  const { dataDir } = member.node
+  yield* onFile("create", dataDir, () => createDataFolder(dataDir))
+  return yield* openNodeEngine(member, log)
 })

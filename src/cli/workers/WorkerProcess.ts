@@ -49,15 +49,11 @@ export class WorkerProcess {
       if (message === restartMessage) return events.asksToRestart()
       if (message !== readyMessage || this.isReady) return
       this.isReady = true
-      if (this.isOwedHangUp) this.send("SIGHUP")
+      if (this.isOwedHangUp) this.signal("SIGHUP")
       events.ready()
     })
     this.child.once("exit", (code, signal) => ended(code ?? undefined, signal ?? undefined))
     this.child.once("error", () => ended(undefined, undefined))
-  }
-
-  signal(signal: "SIGTERM" | "SIGKILL"): void {
-    this.send(signal)
   }
 
   /**
@@ -65,7 +61,7 @@ export class WorkerProcess {
    * listens.
    */
   hangUp(): void {
-    if (this.isReady) this.send("SIGHUP")
+    if (this.isReady) this.signal("SIGHUP")
     else this.isOwedHangUp = true
   }
 
@@ -76,7 +72,7 @@ export class WorkerProcess {
   }
 
   /** Does not use child.kill: on Deno that also closes the channel, and then the worker stops. */
-  private send(signal: "SIGTERM" | "SIGHUP" | "SIGKILL"): void {
+  signal(signal: "SIGTERM" | "SIGHUP" | "SIGKILL"): void {
     const { pid } = this.child
     if (pid === undefined || this.isOver) return
     try {

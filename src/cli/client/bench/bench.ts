@@ -1,12 +1,12 @@
 // Measures for `emqttd bench` how fast a broker delivers, with which latency, and how many messages it loses.
 import { performance } from "node:perf_hooks"
+import { setTimeout as sleep } from "node:timers/promises"
 import { hostPort } from "../../../platform/hostPort.ts"
 import { onSignals } from "../../../platform/Signals.ts"
 import { type ClientArguments, UsageError } from "../ClientArguments.ts"
 import { brokerOf, versionOf } from "../brokerOf.ts"
 import type { benchOptions } from "../options.ts"
 import { printError, type Warn } from "../printError.ts"
-import { pause } from "../reconnecting.ts"
 import { GeneratorLoad } from "./GeneratorLoad.ts"
 import { Load, type LoadRequest } from "./Load.ts"
 
@@ -40,7 +40,7 @@ const patienceMillis = 3_000
 /** Waits for the messages under way. */
 const settle = async (load: Load): Promise<void> => {
   for (let last = load.received, quietSince = performance.now(); load.received < load.expected;) {
-    await pause(20)
+    await sleep(20)
     if (load.received !== last) quietSince = performance.now()
     else if (performance.now() - quietSince > patienceMillis) return
     last = load.received
@@ -67,7 +67,7 @@ const measure = async (load: Load, seconds: number) => {
   let offSignals = () => {}
   load.start()
   await Promise.race([
-    pause(seconds * 1000),
+    sleep(seconds * 1000),
     // An interrupted measurement has a result too.
     new Promise<void>((resolve) => offSignals = onSignals(["SIGINT", "SIGTERM"], () => resolve()))
   ])

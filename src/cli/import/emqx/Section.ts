@@ -2,6 +2,7 @@
 // Invariant: `noteRest` names every value that nobody has asked for.
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { flattenHocon } from "../flatSettings.ts"
+import { on } from "../KeyTable.ts"
 import { type Hocon, hoconAt } from "./parseHocon.ts"
 
 /** These values are only for people, or tune parts of EMQX that emqttd does not have. */
@@ -59,7 +60,7 @@ export class Section implements ForeignLine {
 
   isOn(key: string, absent: boolean): boolean {
     const value = this.get(key)
-    return value === undefined ? absent : /^(?:true|on|yes|1)$/.test(value)
+    return value === undefined ? absent : on.test(value)
   }
 
   /** No value within this section is named later, because a note covers them all or they have no effect. */

@@ -56,6 +56,16 @@ const mergeInto = (entries: Map<string, Hocon>, later: HoconTable): void => {
 export const hoconAt = (value: Hocon | undefined, keys: ReadonlyArray<string>): Hocon | undefined =>
   keys.reduce((above, key) => above?._tag === "Table" ? above.entries.get(key) : undefined, value)
 
+/** Returns the table of `a.b = value`. */
+export const nestedTable = (location: string, [key = "", ...rest]: ReadonlyArray<string>, value: Hocon): HoconTable => {
+  const tableOf = (below: Hocon, name: string): HoconTable => ({
+    _tag: "Table",
+    location,
+    entries: new Map([[name, below]])
+  })
+  return tableOf(rest.reduceRight<Hocon>(tableOf, value), key)
+}
+
 const deepest = 32
 const quoted = /"(?:[^"\\\n]|\\.)*"/y
 const keyPart = /[^\s{}[\]=:,"#.$]+/y
@@ -140,13 +150,7 @@ class Reader {
     this.#skipBlank()
     if (this.#match(/[=:]|(?=[{[])/y) === undefined) this.#fail("expected =, : or { after a key", location)
     this.#skipBlank()
-    const tableOf = (value: Hocon, key: string): HoconTable => ({
-      _tag: "Table",
-      location,
-      entries: new Map([[key, value]])
-    })
-    const [first = "", ...rest] = keys
-    return tableOf(rest.reduceRight<Hocon>(tableOf, this.#value(depth + keys.length, true)), first)
+    return nestedTable(location, keys, this.#value(depth + keys.length, true))
   }
 
   #value(depth: number, isOfKey: boolean): Hocon {

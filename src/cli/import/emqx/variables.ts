@@ -1,7 +1,7 @@
 // Reads the variables `EMQX_…`, with which most containers of EMQX are configured. Plain code without I/O.
 import { emqxReleaseOf } from "../../../config/otherBrokers.ts"
 import { type FlatSetting, flatSetting } from "../flatSettings.ts"
-import { type Hocon, HoconError, type HoconTable, parseHocon } from "./parseHocon.ts"
+import { HoconError, type HoconTable, nestedTable, parseHocon } from "./parseHocon.ts"
 
 export interface Variable {
   readonly file: string
@@ -46,11 +46,5 @@ export const variablesAsTables = (variables: ReadonlyArray<Variable>, etc: strin
     const [location, text] = [`${file}:${line}`, value.trim().replaceAll("${EMQX_ETC_DIR}", () => etc)]
     const parsed = /^["[{]/.test(text) ? parseHocon(file, `${"\n".repeat(line - 1)}value = ${text}`) : undefined
     const read = parsed instanceof HoconError || parsed?.entries.size !== 1 ? undefined : parsed.entries.get("value")
-    const tableOf = (below: Hocon, name: string): HoconTable => ({
-      _tag: "Table",
-      location,
-      entries: new Map([[name, below]])
-    })
-    const [first = "", ...rest] = key.split(".")
-    return tableOf(rest.reduceRight<Hocon>(tableOf, read ?? { _tag: "Text", location, text }), first)
+    return nestedTable(location, key.split("."), read ?? { _tag: "Text", location, text })
   })

@@ -80,10 +80,8 @@ export const sectionsOf = (lines: ReadonlyArray<MosquittoLine>, to: Conversion):
     else if (rowOf(option) === undefined) {
       to.close("listeners", masked(line), "Mosquitto 2 has no such option; correct it or remove it")
     } else {
-      ;(listenerOptions.find(option) ? current.listener : ofSecurity.has(option) ? security : general).options.lines
-        .push(
-          line
-        )
+      const scope = listenerOptions.find(option) ? current.listener : ofSecurity.has(option) ? security : general
+      scope.options.lines.push(line)
     }
   }
 
