@@ -1,7 +1,7 @@
 // The program's entry point. `emqttd pub`, `sub` and `bench` do not load the rest of the program, so that they start
 // quickly. Everything else runs the command line of cli/Emqttd.ts and exits with its exit code.
 import { isClientCommand } from "./cli/client/options.ts"
-import { printError } from "./cli/client/printError.ts"
+import { printError } from "./cli/client/StandardOutput.ts"
 import { exactArguments } from "./cli/exactArguments.ts"
 import { deferCompiler, resumeCompiler } from "./platform/compiler.ts"
 

@@ -1,16 +1,23 @@
 // `emqttd acl test`: evaluates the configured access rules for one request, as the broker would, and prints the rule
 // that decides. The running broker is not asked; built-in rules are read from its store.
 import { Console, Data, Effect } from "effect"
+import * as fs from "node:fs"
 import { AddressRange } from "../access/rules/AddressRange.ts"
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import { makeRulesReaderAlone } from "../access/rules/makeRulesReader.ts"
 import { Permissions } from "../access/rules/Permissions.ts"
 import type { Action } from "../access/rules/Rule.ts"
+import { type KeptRule, keptRuleOf, ruleFileOf, ruleKind } from "../access/rules/RuleDatabase.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
+import type { Settings } from "../config/Settings.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
+import { eachRecord } from "../store/eachRecord.ts"
+import { storeFailure } from "../store/Engine.ts"
+import { storeFile } from "../store/openEngine.ts"
+import { memberStore } from "../store/workers/WorkerStore.ts"
+import { keepsNothing, openReader } from "../store/workers/workerStores.ts"
 import { ExitCode, exitWith } from "../terminal/Exit.ts"
-import { readBuiltInRules } from "./readBuiltInRules.ts"
 
 export interface Question {
   readonly client: string
@@ -73,4 +80,26 @@ export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings
   const { allowed, by } = decision
   yield* Console.log(`${allowed ? "allow" : "deny"}: ${by}`)
   if (!allowed) return yield* exitWith(ExitCode.Denied, [])
+}, Effect.scoped)
+
+/**
+ * Returns no access rules if the settings keep nothing on disk, if there is no store yet, or if no source is
+ * `built_in`.
+ */
+const readBuiltInRules = Effect.fnUntraced(function* (settings: Settings) {
+  const { authorization, node, store } = settings
+  const rules: Array<KeptRule> = []
+  const none = keepsNothing(settings) || (store.engine === "sqlite" && !fs.existsSync(storeFile(node.dataDir))) ||
+    authorization.sources.every(({ type }) => type !== "built_in")
+  if (none) return ruleFileOf(rules)
+  const reader = yield* openReader(yield* memberStore(settings))
+  yield* eachRecord(reader, ruleKind, ({ key, value }) => {
+    const rule = keptRuleOf(key, value)
+    if (rule !== undefined) rules.push(rule)
+  })
+  const [damaged] = reader.damaged
+  if (damaged !== undefined) {
+    return yield* Effect.fail(storeFailure("damaged", `${reader.description}: damaged row: ${damaged}`))
+  }
+  return ruleFileOf(rules)
 }, Effect.scoped)

@@ -1,6 +1,6 @@
 // When a worker that has ended is started again.
 import { describe, expect, it } from "vitest"
-import { Restarts } from "../../src/cli/workers/Restarts.ts"
+import { Restarts } from "../../src/cli/workers/runWorkers.ts"
 
 const minute = 60_000
 

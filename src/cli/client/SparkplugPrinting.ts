@@ -9,7 +9,7 @@ import { covers } from "../../mqtt/topicRelations.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
 import { Births } from "../../publish/Births.ts"
-import type { Warn } from "./printError.ts"
+import type { Warn } from "./StandardOutput.ts"
 
 const birthsMemory = 256 * 1024 * 1024
 /** Nobody else waits for this program, so it takes more values than the broker. */

@@ -1,5 +1,15 @@
-// Writes bytes to standard output. All bytes from one turn of the event loop go out in one write.
+// Writes bytes to standard output, and warnings to standard error. All bytes from one turn of the event loop go out in
+// one write.
 // Invariant: after `flush` the system has received everything.
+
+/** Prints a line after the name of the command. It does nothing with --quiet. */
+export type Warn = (line: string) => void
+
+/** On a terminal, Bun's console.error would print the line in red. */
+export const printError = (line: string): void => {
+  process.stderr.write(`${line}\n`)
+}
+
 export class StandardOutput {
   /** True while the reader is slower than the messages. `onDrain` follows. */
   isFull = false

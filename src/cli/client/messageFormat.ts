@@ -1,10 +1,9 @@
 // Formats the messages that `emqttd sub` prints: only the payload, the topic too (-v), or a format of the user (-F).
 // Invariant: payloads are printed unchanged. Therefore all texts here are bytes, in strings of the encoding latin1.
-import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
 import { Property } from "../../mqtt/Properties.ts"
+import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
 import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { UsageError } from "./ClientArguments.ts"
-import { prettyJson } from "./prettyJson.ts"
 import { strftime } from "./strftime.ts"
 
 export interface PrintedMessage {
@@ -111,6 +110,35 @@ const jsonPayload = (payload: Buffer): string | undefined => {
   const text = payload.toString()
   if (text.startsWith("\ufeff") || readJson(text, deepestPayload) instanceof JsonError) return undefined
   return payload.toString("latin1").replace(/("(?:\\.|[^"\\])*")|\s+/g, "$1")
+}
+
+/**
+ * Spreads JSON over lines for `emqttd sub --pretty`, in the layout of mosquitto_sub. Texts and numbers stay as they
+ * are. `json` is valid and has no space outside its texts.
+ */
+const prettyJson = (json: string): string => {
+  const open: Array<string> = []
+  const line = (): string => `\n${"\t".repeat(open.length)}`
+  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|[{}[\],:]/g, (token) => {
+    switch (token) {
+      case "{}":
+        return `{${line()}}`
+      case "{":
+      case "[":
+        open.push(token)
+        return token === "{" ? token + line() : token
+      case "}":
+      case "]":
+        open.pop()
+        return token === "}" ? line() + token : token
+      case ",":
+        return open.at(-1) === "{" ? token + line() : ", "
+      case ":":
+        return ":\t"
+      default:
+        return token
+    }
+  })
 }
 
 type Part = (message: PrintedMessage, time: Time, warn: (line: string) => void) => string

@@ -5,7 +5,7 @@ import { BrokerFailed, type Failure } from "../../bridge/client/BrokerFailed.ts"
 import { errorMessage } from "../../std/errors.ts"
 import { ClientArguments, UsageError } from "./ClientArguments.ts"
 import { type ClientCommandName, clientCommands } from "./options.ts"
-import { printError } from "./printError.ts"
+import { printError } from "./StandardOutput.ts"
 
 const exitCodeOf = (failure: Failure): number => {
   switch (failure._tag) {

@@ -1,16 +1,28 @@
 // `emqttd copy retained`: copies the retained messages of another broker to this node.
 // Invariant: without --replace, this node keeps the retained messages that it already has, because they are newer.
-import { Console, Effect } from "effect"
+import { Clock, Console, Effect, type Scope } from "effect"
 import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
+import { BrokerClient } from "../../bridge/client/BrokerClient.ts"
+import { reasonText } from "../../bridge/client/BrokerFailed.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
+import { isClustered } from "../../config/sections/cluster.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { NodeClient } from "../../manage/ctl/NodeClient.ts"
+import { adminSocketPath } from "../../manage/server/socket.ts"
+import type { Message } from "../../mqtt/Message.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { decodePem, decodeText } from "../../platform/decodeText.ts"
 import { hostPort } from "../../platform/Tcp.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { probeSocket } from "../../platform/unixSocket.ts"
+import { errorMessage } from "../../std/errors.ts"
+import { eachRetained } from "../../store/eachRecord.ts"
+import { growingChanges } from "../../store/Engine.ts"
+import { openEngine } from "../../store/openEngine.ts"
+import { contentOf } from "../../store/storedMessage.ts"
+import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
 import { plain } from "../../terminal/render.ts"
+import { prepareDataDirectory } from "../dataDirectory.ts"
 import { findRetained, withOwnQoS } from "./collectRetained.ts"
-import { connected, ownListener, runningNode, stoppedNode, talking } from "./CopyTarget.ts"
 
 /** The flags of the command. Undefined means that the flag is missing. */
 export interface CopyAsked {
@@ -106,4 +118,131 @@ export const copyRetained = Effect.fnUntraced(function* (settings: Settings, ask
     }
     if (errors.length > 0) return yield* exitWith(ExitCode.Refused, errors.map((error) => `emqttd: ${error}`))
   }))
+})
+
+interface Refusal {
+  readonly topic: string
+  readonly reason: string
+}
+
+/** A running node, through an MQTT connection, or the store of a stopped node. */
+interface CopyTarget {
+  readonly name: string
+  /** Topics that already have a retained message. */
+  readonly topics: ReadonlySet<string>
+  /** Returns the messages that the node did not retain. */
+  readonly put: (messages: ReadonlyArray<Message>) => Effect.Effect<ReadonlyArray<Refusal>, ExitWith>
+}
+
+/** Runs work of an MQTT client. A failure prints one line and ends the program. */
+const talking = <A>(work: () => Promise<A>): Effect.Effect<A, ExitWith> =>
+  Effect.catch(
+    Effect.tryPromise({ try: work, catch: errorMessage }),
+    (message) => exitWith(ExitCode.Unavailable, [`emqttd: ${message}`])
+  )
+
+/** Connects to a broker. The connection closes with the scope. */
+const connected = (broker: BrokerAccess): Effect.Effect<BrokerClient, ExitWith, Scope.Scope> =>
+  Effect.acquireRelease(talking(() => BrokerClient.open(broker)), (client) => Effect.promise(() => client.close()))
+
+const mostInflight = 100
+
+const publishAll = async (client: BrokerClient, messages: ReadonlyArray<Message>, now: number) => {
+  const refused: Array<Refusal> = []
+  const atOnce = Math.min(client.receiveMaximum, mostInflight)
+  for (let from = 0; from < messages.length; from += atOnce) {
+    await Promise.all(
+      messages.slice(from, from + atOnce).map(async (message) => {
+        const code = await client.publish(message, now)
+        if (code >= 0x80) refused.push({ topic: message.topic, reason: reasonText(code) })
+      })
+    )
+  }
+  await client.ping()
+  return refused
+}
+
+/** `topicFilter` selects the messages that are copied. */
+const runningNode = Effect.fnUntraced(function* (broker: BrokerAccess, topicFilter: string) {
+  const reader = yield* connected(broker)
+  const writer = yield* connected(broker)
+  const before = yield* talking(() => findRetained(reader, topicFilter))
+  const target: CopyTarget = {
+    name: `the node on ${hostPort(broker.host, broker.port)}`,
+    topics: new Set(before.messages.keys()),
+    put: (messages) =>
+      Effect.gen(function* () {
+        const now = yield* Clock.currentTimeMillis
+        const refused = yield* talking(() => publishAll(writer, messages, now))
+        // A broker cannot refuse a QoS 0 or MQTT 3 message. So read the retained messages again, and find the missing
+        // ones.
+        const after = yield* talking(() => findRetained(reader, topicFilter))
+        const reported = new Set(refused.map(({ topic }) => topic))
+        const lost = messages.filter(({ topic }) => !reported.has(topic) && !after.messages.has(topic))
+        return [
+          ...refused,
+          ...lost.map(({ topic }) => ({ topic, reason: "the node did not retain it. Its log may name the reason." }))
+        ]
+      })
+  }
+  return target
+})
+
+const orExit = <A, R>(work: Effect.Effect<A, { readonly message: string }, R>) =>
+  Effect.catch(work, ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`]))
+
+const groupBytes = 4 * 1024 * 1024
+
+const stoppedNode = Effect.fnUntraced(function* (settings: Settings) {
+  const { cluster, node, store } = settings
+  if (store.engine === "memory" || store.durability === "memory") {
+    const why =
+      "no node runs here, and with these values of store.engine and store.durability it has no store. Start the node first."
+    return yield* exitWith(ExitCode.Unavailable, [`emqttd: ${why}`])
+  }
+  if (isClustered(cluster)) {
+    return yield* exitWith(ExitCode.Unavailable, [
+      "emqttd: start the node first. In a cluster, it has to send retained messages to the other nodes."
+    ])
+  }
+  yield* orExit(prepareDataDirectory(node.dataDir))
+  const engine = yield* orExit(openEngine(store, node.dataDir, (_, message) => console.error(message)))
+  const topics = new Set<string>()
+  yield* orExit(eachRetained(engine, ({ topic }) => topics.add(topic)))
+  const target: CopyTarget = {
+    name: engine.description,
+    topics,
+    put: (messages) =>
+      Effect.gen(function* () {
+        const now = yield* Clock.currentTimeMillis
+        let group = growingChanges()
+        let bytes = 0
+        for (const [index, message] of messages.entries()) {
+          group.retained.push({ topic: message.topic, message: contentOf(message) })
+          bytes += message.end - message.start
+          if (bytes < groupBytes && index < messages.length - 1) continue
+          yield* orExit(engine.commit(group, now))
+          group = growingChanges()
+          bytes = 0
+        }
+        return []
+      })
+  }
+  return target
+})
+
+/** Returns an address of the running node that this machine can reach. Returns undefined if no node runs. */
+const ownListener = Effect.fnUntraced(function* (settings: Settings) {
+  const socket = adminSocketPath(settings)
+  const found = socket === undefined ? "nothing" : yield* Effect.orElseSucceed(probeSocket(socket), () => "nothing")
+  if (socket === undefined || found !== "alive") return undefined
+  const listeners = yield* new NodeClient([socket]).ask((api) => api.listeners.list())
+  const plain = listeners.find(({ state, type }) => type === "tcp" && state === "running")
+  if (plain === undefined) {
+    return yield* exitWith(ExitCode.Unavailable, [
+      "emqttd: the node has no open listener of type tcp. Name an address of the node with --to."
+    ])
+  }
+  const { address, port } = plain
+  return { host: address === "0.0.0.0" ? "127.0.0.1" : address === "::" ? "::1" : address, port }
 })

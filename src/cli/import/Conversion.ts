@@ -4,10 +4,10 @@
 // closed, whatever a converter sets before or afterwards.
 import { Result } from "effect"
 import { decodeSettings, formatError } from "../../config/decodeSettings.ts"
+import { formatDuration, parseDuration, parseSize } from "../../config/Quantity.ts"
 import { treeToToml } from "../../config/renderSettings.ts"
-import type { Settings } from "../../config/Settings.ts"
+import { sections, type Settings } from "../../config/Settings.ts"
 import { isTree, mergeTrees, type Path, type Tree, valueAt, withoutPaths } from "../../config/SettingsSource.ts"
-import { nearestValue } from "./nearestValue.ts"
 
 /** A line of the other broker's settings. */
 export interface ForeignLine {
@@ -36,6 +36,23 @@ const gateOf = ([table = "", name]: Path): Gate | undefined =>
     : /^(?:auth|access)/.test(table)
     ? "authentication"
     : undefined
+
+/**
+ * Fits a limit into the range that our setting declares. Infinity means "no limit". Returns the value itself if it fits
+ * or is no amount.
+ */
+const nearestValue = (path: string, value: unknown): unknown => {
+  const keys = path.replace(/^zones\.[^.]+\./, "").split(".")
+  const fields = Object.entries(sections).find(([name]) => name === keys[0])?.[1].fields ?? {}
+  const codec = Object.values(fields).find(({ key }) => key === keys.at(-1))?.codec
+  if (codec?.shape.kind !== "number") return value
+  const { also, maximum, minimum, unit } = codec.shape
+  const parse = unit === "milliseconds" ? parseDuration : unit === "bytes" ? parseSize : Number
+  const amount = typeof value === "number" ? value : parse(String(value)) ?? Number.NaN
+  const written = (bound: number) => unit === "milliseconds" ? formatDuration(bound) : bound
+  if (amount > maximum) return also === "never" ? also : written(maximum)
+  return amount < minimum && !(amount === 0 && also === "0s") ? written(minimum) : value
+}
 
 interface Alternative {
   readonly path: string

@@ -5,7 +5,7 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { type ExitWith, failIfInterrupted } from "../../terminal/Exit.ts"
 import { switchFlag, textFlag } from "../../terminal/flags.ts"
-import type { SharedFlags } from "./prepareSettingsFile.ts"
+import type { SharedFlags } from "./newFiles.ts"
 
 export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>
   Command.make("init", {

@@ -3,23 +3,25 @@
 import { Clock, Console, Effect, Record, Result, type Schema } from "effect"
 import * as path from "node:path"
 import { type Upload, uploadRecord } from "../../access/uploads/Upload.ts"
-import { makeUser } from "../../access/users/makeUser.ts"
+import { makeUser, userError } from "../../access/users/makeUser.ts"
 import { storedUser, userKind } from "../../access/users/User.ts"
 import { storeSettings } from "../../app/settings/storedOnDisk.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { tomlValue } from "../../config/renderSettings.ts"
+import type { Settings } from "../../config/Settings.ts"
 import { changeValues } from "../../config/stored/changeValues.ts"
 import { shownValue } from "../../config/stored/shownValues.ts"
 import { errorLine, fixedAt, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
 import { issueCertificate } from "../../listener/certificates/issueCertificate.ts"
 import { planForAccessRules, planForUsers } from "../../manage/activation/plans.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { plain } from "../../terminal/render.ts"
-import { checkFlags, getAnswers, type InitFlags } from "./answers.ts"
-import { createFile, createUploadFile } from "./newFiles.ts"
+import { askLine, hasPerson } from "../../terminal/askLine.ts"
+import { askPassword } from "../../terminal/askPassword.ts"
+import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
+import { printNotice } from "../../terminal/printNotice.ts"
+import { aligned, plain, timeText } from "../../terminal/render.ts"
+import { createFile, createUploadFile, prepareSettingsFile, type SharedFlags } from "./newFiles.ts"
 import { openIdleStore } from "./openIdleStore.ts"
-import { prepareSettingsFile, type SharedFlags } from "./prepareSettingsFile.ts"
-import { reportOf } from "./report.ts"
 
 type Values = Readonly<Record<string, Schema.Json>>
 
@@ -94,3 +96,107 @@ export const init = (flags: InitFlags, shared: SharedFlags) =>
       ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`])
     )
   )
+
+interface InitFlags {
+  readonly user: string | undefined
+  readonly hosts: string | undefined
+  readonly noTls: boolean
+}
+
+interface Answers {
+  readonly user: string
+  readonly password: string
+  /** Empty if no certificate is wanted. */
+  readonly hosts: ReadonlyArray<string>
+}
+
+const badUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${plain(message)}`])
+
+const hostsIn = (list: string) => readHosts(list.split(/[\s,]+/).filter((host) => host !== ""))
+
+const hostsOfFlag = (list: string) =>
+  Effect.catch(Effect.fromResult(hostsIn(list)), (error) => badUsage(`--hosts: ${error}`))
+
+/** Runs before anything is written. */
+const checkFlags = Effect.fnUntraced(function* ({ hosts, noTls, user }: InitFlags) {
+  if (user === undefined && !hasPerson()) {
+    return yield* badUsage("there is no terminal for questions. Run: emqttd init --user NAME < password.txt")
+  }
+  if (hosts !== undefined && noTls) return yield* badUsage("--hosts and --no-tls do not fit. Remove one of the two.")
+  if (hosts !== undefined) yield* hostsOfFlag(hosts)
+})
+
+const askOrEnd = (question: string): Effect.Effect<string, ExitWith> =>
+  Effect.flatMap(
+    askLine(question),
+    (line) => line === undefined ? badUsage("the input has ended. Nothing was changed.") : Effect.succeed(line)
+  )
+
+const askHosts = Effect.gen(function* () {
+  printNotice(
+    `\nClients check the name or address in the certificate for TLS. This machine has:\n  ${ownHosts().join(", ")}`
+  )
+  for (;;) {
+    const answer = yield* askOrEnd('Press Enter to take these, name others, or type "none" for no TLS: ')
+    if (answer === "") return ownHosts()
+    if (/^(none|no|n)$/i.test(answer)) return []
+    const hosts = hostsIn(answer)
+    if (Result.isSuccess(hosts)) return hosts.success
+    printNotice(plain(hosts.failure))
+  }
+})
+
+/** Gets the first user and the hosts of the certificate, from flags or from questions in a terminal. */
+const getAnswers = Effect.fnUntraced(function* (flags: InitFlags): Effect.fn.Return<Answers, ExitWith> {
+  const user = flags.user ?? ((yield* askOrEnd("Name of the first user [mqtt]: ")) || "mqtt")
+  const password = yield* Effect.catch(askPassword(plain(user)), ({ message }) => badUsage(message))
+  const error = userError(user, password)
+  if (error !== undefined) return yield* badUsage(`the user is not valid: ${error}`)
+  if (flags.noTls) return { user, password, hosts: [] }
+  if (flags.hosts !== undefined) return { user, password, hosts: yield* hostsOfFlag(flags.hosts) }
+  return { user, password, hosts: flags.user === undefined ? yield* askHosts : ownHosts() }
+})
+
+interface Outcome {
+  readonly file: string
+  readonly isNewFile: boolean
+  readonly settings: Settings
+  readonly user: string
+  readonly certificate:
+    | { readonly hosts: ReadonlyArray<string>; readonly expiresAt: number; readonly caFile: string }
+    | undefined
+  readonly consequences: ReadonlyArray<string>
+  /** The keys that could not be stored, because their location `origin` sets them. `value` is in TOML. */
+  readonly blocked: ReadonlyArray<{ readonly key: string; readonly origin: string; readonly value: string }>
+  /** The flags that the start needs, such as "--data". */
+  readonly startFlags: ReadonlyArray<string>
+}
+
+const certificateRows = ({ certificate }: Outcome): ReadonlyArray<ReadonlyArray<string>> =>
+  certificate === undefined ? [["certificate", "none was made"]] : [
+    ["certificate", `for ${certificate.hosts.join(", ")}; valid until ${timeText(certificate.expiresAt).slice(0, 10)}`],
+    ["CA", `${certificate.caFile} (give this file to the clients)`]
+  ]
+
+/** Says what the command has made, who gets in, and what is left to do. */
+const reportOf = (outcome: Outcome): string => {
+  const { blocked, consequences, file, isNewFile, settings: { listeners, node }, startFlags, user } = outcome
+  const ports = listeners.filter(({ enabled }) => enabled).map(({ name, port }) => `${name} on ${port}`)
+  const lines = [
+    "",
+    ...aligned([
+      ["settings", isNewFile ? file : `${file} (it existed, and stays as it is)`],
+      ["data", path.resolve(node.dataDir)],
+      ["user", user],
+      ...certificateRows(outcome),
+      ["listeners", ports.join(", ")]
+    ]),
+    "",
+    ...consequences,
+    ...blocked.map(({ key, origin, value }) => `To do: ${origin} sets ${key}. Give it the value ${value} there.`),
+    "",
+    "Start the broker with: emqttd",
+    ...startFlags.length === 0 ? [] : [`Give it the same ${startFlags.join(" and ")} as this command.`]
+  ]
+  return lines.map(plain).join("\n")
+}

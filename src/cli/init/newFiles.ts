@@ -4,7 +4,15 @@ import { Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { Upload } from "../../access/uploads/Upload.ts"
+import { environmentFile, environmentSource, processEnvironment } from "../../config/environment.ts"
 import { filesFolder } from "../../config/guard/filesFolder.ts"
+import { loadSettings, usualFiles } from "../../config/loadSettings.ts"
+import { treeToToml } from "../../config/renderSettings.ts"
+import { defaultSettings } from "../../config/Settings.ts"
+import { type Assignment, assignmentSource, mergeTrees, valueAt } from "../../config/SettingsSource.ts"
+import { sectionOf, settingAt } from "../../config/stored/keys.ts"
+import { writtenValue } from "../../config/stored/shownValues.ts"
+import { isFileOnly } from "../../config/table.ts"
 import { createDataFile, createDataFolder } from "../../platform/dataFiles.ts"
 import { errorCode } from "../../std/errors.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
@@ -35,3 +43,67 @@ export const createUploadFile = (dataDir: string, { name, text }: Upload) => {
     return createDataFile(file, text)
   })
 }
+
+/** The flags that all commands have. */
+export interface SharedFlags {
+  readonly config: string | undefined
+  readonly assignments: ReadonlyArray<Assignment>
+}
+
+const heading =
+  `# The settings that the broker needs before it can open its store. The store has the others, so the dashboard and
+# \`emqttd ctl config set\` can change them. A key in this file wins, and then they cannot change it.
+
+`
+
+const keyOf = (assignment: Assignment): string => assignment.path.join(".")
+
+const belongsInFile = (assignment: Assignment): boolean => {
+  const [section, setting] = [sectionOf(keyOf(assignment)), settingAt(keyOf(assignment))]
+  return section !== undefined && setting !== undefined && isFileOnly(section, setting)
+}
+
+const isSecret = (assignment: Assignment): boolean => settingAt(keyOf(assignment))?.codec.isSecret === true
+
+/** A flag has only text. The file gets numbers and lists. */
+const typed = (assignment: Assignment): Assignment => {
+  const setting = isSecret(assignment) ? undefined : settingAt(keyOf(assignment))
+  return { ...assignment, value: (setting && writtenValue(setting, assignment.value)) ?? assignment.value }
+}
+
+const fileText = (file: string, assignments: ReadonlyArray<Assignment>): string => {
+  const { tree } = assignmentSource(assignments.map(typed))
+  const given = valueAt(mergeTrees(environmentSource(processEnvironment()).tree, tree), ["node", "data_dir"])
+  const dataDir = typeof given === "string" ? given : defaultSettings.node.dataDir
+  // A broker whose file is in another folder may be started from anywhere.
+  const isHere = path.dirname(path.resolve(file)) === process.cwd()
+  return heading + treeToToml(mergeTrees(tree, { node: { data_dir: isHere ? dataDir : path.resolve(dataDir) } }))
+}
+
+/**
+ * Finds the settings file, or writes a short one. A new file has only settings that cannot be stored, because the
+ * dashboard cannot change the keys of a file.
+ */
+export const prepareSettingsFile = Effect.fnUntraced(function* ({ assignments, config }: SharedFlags) {
+  const file = config ?? environmentFile(processEnvironment()) ?? usualFiles.find((one) => fs.existsSync(one)) ??
+    "emqttd.toml"
+  const flags = assignments.filter(belongsInFile)
+  const isNew = !fs.existsSync(file)
+  if (isNew && /\.ya?ml$/i.test(file)) {
+    return yield* exitWith(ExitCode.Usage, [
+      `emqttd: ${file}: the command writes TOML. Choose a name that ends with .toml.`
+    ])
+  }
+  if (isNew) yield* createFile(file, fileText(file, flags), { isSecret: flags.some(isSecret) })
+  const stored = assignments.filter((assignment) => !belongsInFile(assignment))
+  return {
+    file,
+    isNew,
+    /** The settings of the file, the environment, and the flags that cannot be stored. */
+    base: yield* loadSettings({ file, flags }),
+    /** The flags that the start needs again. An existing file does not get their values. */
+    startFlags: [...config === undefined ? [] : ["--config"], ...isNew ? [] : flags.map(({ origin }) => origin)],
+    /** The values of the other flags by their keys. */
+    given: Object.fromEntries(stored.map((assignment) => [keyOf(assignment), String(assignment.value)]))
+  }
+})

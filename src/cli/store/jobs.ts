@@ -3,18 +3,24 @@
 import { Clock, Console, Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { StringDecoder } from "node:string_decoder"
 import { NewerContent } from "../../app/store/NewerContent.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { createDataFolder } from "../../platform/dataFiles.ts"
+import { sumOf } from "../../std/collections.ts"
 import { backUpNode } from "../../store/backup/backUpNode.ts"
 import { restoreBackup } from "../../store/backup/restoreBackup.ts"
-import { type Engine, type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import { type Engine, type StoreFailure, storeFailure, type StoreStats } from "../../store/Engine.ts"
 import { nameOf } from "../../store/log/LossRecorder.ts"
-import { type Loss, newLoss, writeLoss } from "../../store/Loss.ts"
+import { type Loss, lossKind, newLoss, readLoss, writeLoss } from "../../store/Loss.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
+import { attempt } from "../../store/sqlite/openReader.ts"
+import { salvage } from "../../store/sqlite/salvage.ts"
+import { requireNoRestore, takeLock } from "../../store/sqlite/takeLock.ts"
 import { exportStore } from "../../store/transfer/exportStore.ts"
 import { enterOwners, type ImportRefused, importStores, requireEmpty } from "../../store/transfer/importStores.ts"
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
@@ -22,12 +28,10 @@ import { memberStore, type WorkerStore } from "../../store/workers/WorkerStore.t
 import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { aligned } from "../../terminal/render.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { isBrokerRunning } from "../init/openIdleStore.ts"
-import { linesOf } from "./linesOf.ts"
 import { type JoinFlags, prepareJoin } from "./prepareJoin.ts"
-import { repairStore } from "./repairStore.ts"
-import { megabytes, statsJson, statsLines } from "./statsText.ts"
 
 const orExit = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
   failIfInterrupted(Effect.catch(work, (failure) => exitWith(ExitCode.InputOutput, [`emqttd: ${failure.message}`])))
@@ -88,6 +92,43 @@ export const repair = Effect.fnUntraced(function* (settings: Settings) {
   if (errors.length > 0) return yield* exitWith(ExitCode.InputOutput, errors)
 })
 
+/**
+ * Does at once what a broker does when it meets damage: rebuild the indexes, remove the damaged rows, and store the
+ * losses. `member` has the settings of the store's worker. Returns all losses that no operator has accepted yet.
+ */
+const repairStore = Effect.fnUntraced(function* (store: WorkerStore, member: Settings, log: LogSink) {
+  // The reader also fails if there is no store, where the engine would create one.
+  const [error] = yield* Effect.scoped(Effect.flatMap(openReader(store), ({ errors }) => errors)).pipe(
+    Effect.catchIf(({ kind }) => kind === "damaged", ({ message }) => Effect.succeed([message]))
+  )
+  if (store.store.engine === "sqlite" && error !== undefined) yield* rebuildFile(store, error, log)
+  const engine = yield* openNodeEngine(member, log)
+  if (store.store.engine === "postgres") {
+    const { reindex } = yield* Effect.promise(() => import("../../store/workers/postgresStores.ts"))
+    yield* Effect.catch(
+      reindex(store.store),
+      ({ message }) => Effect.sync(() => log("warning", `warning: the indexes are not rebuilt: ${message}`, {}))
+    )
+  }
+  yield* exportStore(engine, () => Effect.void)
+  yield* Effect.repeat(engine.tidy, { while: (hasMore) => hasMore })
+  const losses: Array<Loss> = []
+  yield* eachRecord(engine, lossKind, (row) => losses.push(readLoss(row)))
+  return { description: engine.description, losses }
+}, Effect.scoped)
+
+const rebuildFile = ({ file, store }: WorkerStore, error: string, log: LogSink) =>
+  attempt(file, () => {
+    const options = { file, name: file, sync: store.durability === "fsync" }
+    const lock = takeLock(options)
+    try {
+      requireNoRestore(options)
+      salvage(options, { part: error }, log)
+    } finally {
+      lock.close()
+    }
+  })
+
 export const stats = Effect.fnUntraced(function* (settings: Settings, json: boolean) {
   const stores = yield* orExit(Effect.scoped(Effect.flatMap(
     openAllReaders(settings),
@@ -97,6 +138,71 @@ export const stats = Effect.fnUntraced(function* (settings: Settings, json: bool
   )))
   yield* Console.log(json ? JSON.stringify(statsJson(stores)) : statsLines(stores).join("\n"))
 })
+
+interface Figures {
+  readonly counts: StoreStats
+  /** In ms since 1970. 0 if there was no commit. */
+  readonly committedAt: number
+}
+
+interface WorkerFigures extends Figures {
+  readonly worker: number
+  readonly description: string
+}
+
+const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
+
+const totalOf = (stores: ReadonlyArray<Figures>): Figures => {
+  const sum = (name: keyof StoreStats) => sumOf(stores, ({ counts }) => counts[name])
+  return {
+    counts: {
+      sessions: sum("sessions"),
+      subscriptions: sum("subscriptions"),
+      messages: sum("messages"),
+      deliveries: sum("deliveries"),
+      // Each worker has a copy of all retained messages.
+      retained: Math.max(...stores.map(({ counts }) => counts.retained)),
+      records: sum("records"),
+      bytes: sum("bytes")
+    },
+    committedAt: Math.max(...stores.map(({ committedAt }) => committedAt))
+  }
+}
+
+const lastCommit = ({ committedAt }: Figures): string | null =>
+  committedAt === 0 ? null : new Date(committedAt).toISOString()
+
+const jsonOf = (figures: Figures) => ({ ...figures.counts, last_commit: lastCommit(figures) })
+
+const statsJson = (stores: ReadonlyArray<WorkerFigures>): object => ({
+  store: stores[0]?.description,
+  ...jsonOf(totalOf(stores)),
+  ...(stores.length > 1 && {
+    workers: stores.map((store) => ({ worker: store.worker, store: store.description, ...jsonOf(store) }))
+  })
+})
+
+const statsLines = (stores: ReadonlyArray<WorkerFigures>): ReadonlyArray<string> => {
+  const total = totalOf(stores)
+  const { bytes, ...counts } = total.counts
+  const rows = { ...counts, size: megabytes(bytes), "last commit": lastCommit(total) ?? "never" }
+  const lines = Object.entries(rows).map(([name, value]) => `${name.padEnd(14)} ${value}`)
+  if (stores.length === 1) return [...stores.map(({ description }) => description), ...lines]
+  return [
+    ...lines,
+    "",
+    ...aligned([
+      ["WORKER", "SESSIONS", "DELIVERIES", "SIZE", "STORE"],
+      ...stores.map(({ counts, description, worker }) => [
+        String(worker),
+        String(counts.sessions),
+        String(counts.deliveries),
+        megabytes(counts.bytes),
+        description
+      ])
+    ])
+  ]
+}
 
 const onlySqlite = (settings: Settings, instead: string) =>
   settings.store.engine === "postgres"
@@ -233,3 +339,21 @@ const openEmpty = Effect.fnUntraced(function* (member: Settings, log: LogSink) {
   yield* onFile("create", dataDir, () => createDataFolder(dataDir))
   return yield* openNodeEngine(member, log)
 })
+
+const chunkSize = 1 << 20
+
+/** It never holds the whole file in memory. */
+function* linesOf(handle: number): Generator<string, void> {
+  const decoder = new StringDecoder("utf8")
+  const chunk = new Uint8Array(chunkSize)
+  let rest = ""
+  while (true) {
+    const size = fs.readSync(handle, chunk, 0, chunkSize, null)
+    if (size === 0) break
+    const lines = (rest + decoder.write(chunk.subarray(0, size))).split("\n")
+    rest = lines.pop() ?? ""
+    yield* lines
+  }
+  rest += decoder.end()
+  if (rest !== "") yield rest
+}

@@ -8,13 +8,13 @@ import { serviceEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { workersError, workersFile } from "../../config/workerSettings.ts"
 import { replaceDataFile } from "../../platform/dataFiles.ts"
+import { backoffMillis } from "../../std/backoff.ts"
 import { errorCode } from "../../std/errors.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { claimDataDirectory } from "../dataDirectory.ts"
 import { logLayer } from "../logLayer.ts"
 import { systemd } from "../systemd.ts"
 import { fitStoresToWorkers } from "./fitStoresToWorkers.ts"
-import { Restarts } from "./Restarts.ts"
 import { WorkerProcess } from "./WorkerProcess.ts"
 
 /** The parent kills workers that still run this long after node.shutdown_timeout. */
@@ -146,3 +146,46 @@ export const runWorkers = (
       yield* stopWorkers
     }).pipe(Effect.onInterrupt(() => stop))
   }).pipe(Effect.scoped, Effect.provide(logLayer(loaded.settings.log)))
+
+const firstBackoffMillis = 500
+const maxBackoffMillis = 30_000
+/** After a run of this length, the next back-off is the shortest one again. */
+const soundAfterMillis = 60_000
+/** The node stops when every worker has crashed this many times in a row. That takes about a minute. */
+const mostInARow = 8
+
+interface Course {
+  /** Crashes in a row. A long run resets it. */
+  times: number
+  /** Start of the present run, in milliseconds. Undefined while the worker does not run. */
+  runsSince: number | undefined
+}
+
+/**
+ * A worker that crashes again and again restarts for ever, with exponential back-off, because the other workers still
+ * serve clients. The node stops only if all its workers are in such a crash loop.
+ */
+export class Restarts {
+  private readonly courses = new Map<number, Course>()
+
+  started(worker: number, now: number): void {
+    const { times = 0 } = this.courses.get(worker) ?? {}
+    this.courses.set(worker, { times, runsSince: now })
+  }
+
+  /** Returns the number of crashes in a row, and the back-off before the next start. */
+  ended(worker: number, now: number): { readonly times: number; readonly pauseMillis: number } {
+    const course = this.courses.get(worker) ?? { times: 0, runsSince: undefined }
+    const times = isSound(course, now) ? 1 : course.times + 1
+    this.courses.set(worker, { times, runsSince: undefined })
+    return { times, pauseMillis: backoffMillis(firstBackoffMillis, maxBackoffMillis, times - 1) }
+  }
+
+  isPointless(now: number): boolean {
+    const all = [...this.courses.values()]
+    return all.length > 0 && all.every((course) => course.times >= mostInARow && !isSound(course, now))
+  }
+}
+
+const isSound = ({ runsSince }: Course, now: number): boolean =>
+  runsSince !== undefined && now - runsSince > soundAfterMillis

@@ -1,7 +1,7 @@
 // What `emqttd bench` computes, without a broker.
 import { assert, describe, it } from "@effect/vitest"
-import { GeneratorLoad } from "../../../src/cli/client/bench/GeneratorLoad.ts"
-import { Latencies } from "../../../src/cli/client/bench/Latencies.ts"
+import { GeneratorLoad } from "../../../src/cli/client/bench/bench.ts"
+import { Latencies } from "../../../src/cli/client/bench/Load.ts"
 
 describe("Latencies", () => {
   it("percentiles are right to 2 %, from a microsecond to minutes", () => {

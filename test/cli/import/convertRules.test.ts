@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Conversion } from "../../../src/cli/import/Conversion.ts"
 import { convertRules } from "../../../src/cli/import/emqx/convertRules.ts"
 import { Section } from "../../../src/cli/import/emqx/Section.ts"
-import { ensureStart } from "../../../src/cli/import/ensureStart.ts"
+import { ensureStart } from "../../../src/cli/import/importSettings.ts"
 import { hocon, read } from "./converted.ts"
 
 const emqx = async (...lines: ReadonlyArray<string>) => {

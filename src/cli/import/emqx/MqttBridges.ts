@@ -4,9 +4,8 @@
 // rule denies both to clients.
 import { parseSharedFilter } from "../../../mqtt/Topic.ts"
 import type { Conversion } from "../Conversion.ts"
-import { type Action, tlsFilesOf } from "./Action.ts"
+import { type Action, filterOfTemplate, tlsFilesOf } from "./Action.ts"
 import type { Section } from "./Section.ts"
-import { filterOfTemplate } from "./templates.ts"
 
 /** The SQL for the topic that an incoming message has at the remote broker. */
 export const remoteTopic = String.raw`regex_replace(topic, '^[$]incoming/[^/]*/', '')`

@@ -4,8 +4,7 @@ import type { Conversion } from "../Conversion.ts"
 import { off, on } from "../KeyTable.ts"
 import type { ConvertedListener } from "./convertListeners.ts"
 import type { Installation } from "./Installation.ts"
-import { inZone, type Line, type Lines, named } from "./Lines.ts"
-import { duration, items, number } from "./values.ts"
+import { duration, inZone, items, type Line, type Lines, named, number } from "./keys.ts"
 
 /** Returns the line that counts for each listener. */
 type InForce = (name: string) => ReadonlyArray<Line | undefined>

@@ -6,9 +6,18 @@ import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type FlatSetting, flatSetting } from "../flatSettings.ts"
 import { off, on, protecting } from "../KeyTable.ts"
 import type { Installation } from "./Installation.ts"
-import { listenerGroups, listenerKeys } from "./keys.ts"
-import { inZone, type Line, type Lines, named, reportUnsupported } from "./Lines.ts"
-import { items, none, rate } from "./values.ts"
+import {
+  inZone,
+  items,
+  type Line,
+  type Lines,
+  listenerGroups,
+  listenerKeys,
+  named,
+  none,
+  rate,
+  reportUnsupported
+} from "./keys.ts"
 
 const types = new Map<string, ListenerType>([
   ["tcp", "tcp"],

@@ -6,11 +6,10 @@ import { parseRule } from "../../../messageRules/sql/parseRule.ts"
 import { overlaps } from "../../../mqtt/topicRelations.ts"
 import { InputError } from "../../../std/InputError.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
-import { type Action, actionsOf, isEnabled, referenceOf } from "./Action.ts"
+import { type Action, actionsOf, filterOfTemplate, isEnabled, payloadChange, referenceOf } from "./Action.ts"
 import { convertSink } from "./convertSink.ts"
 import { MqttBridges, remoteTopic } from "./MqttBridges.ts"
 import type { Section } from "./Section.ts"
-import { filterOfTemplate, payloadChange } from "./templates.ts"
 import { maySelect, withCondition, withField, withOurReasons, withSources } from "./translateSql.ts"
 
 /** The tables that this file converts or names. */

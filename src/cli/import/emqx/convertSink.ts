@@ -1,9 +1,8 @@
 // Converts an action of EMQX that writes to a web service or a database, with its connector, to a sink and a template.
 // Plain code without I/O.
 import { InputError } from "../../../std/InputError.ts"
-import { type Action, tlsFilesOf } from "./Action.ts"
+import { type Action, payloadChange, tlsFilesOf } from "./Action.ts"
 import type { Section } from "./Section.ts"
-import { payloadChange } from "./templates.ts"
 
 export interface ConvertedSink {
   /** The keys of `[sinks.<name>]`. */

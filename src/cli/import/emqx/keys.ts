@@ -1,6 +1,38 @@
-// The keys of EMQX 4 and 5, with their names in the original emqttd and in EMQ.
-import { converted, irrelevant, KeyTable, off, on, protecting, unsupported } from "../KeyTable.ts"
-import { duration, flag, items, limit, none, number, rate, renamed, size } from "./values.ts"
+// The keys of EMQX 4 and 5, with their names in the original emqttd and in EMQ, and the readers of their values. A
+// value that is not understood stays as it is, so the check of the settings refuses it.
+import { parseDuration, parseSize } from "../../../config/Quantity.ts"
+import type { Conversion, Gate } from "../Conversion.ts"
+import type { FlatSetting } from "../flatSettings.ts"
+import { converted, irrelevant, type KeyRow, KeyTable, off, on, protecting, unsupported } from "../KeyTable.ts"
+
+export const none = /^(?:infinity|disabled?|none|undefined|false|off|0[a-z]*|)$/i
+
+const flag = (value: string) => on.test(value) ? true : off.test(value) ? false : value
+export const number = (value: string) => /^\d+(?:\.\d+)?$/.test(value) ? Number(value) : value
+
+/** In these brokers, KB means 1,024 bytes. */
+const size = (value: string) => number(value.replace(/^(\d+)([KMG])B?$/i, "$1$2iB"))
+
+/** A number without a unit means seconds. */
+export const duration = (value: string) => value === "infinity" ? Infinity : /^\d+$/.test(value) ? `${value}s` : value
+
+/** The words for "no limit" become `unlimited`. */
+export const limit = (read: (value: string) => unknown, unlimited: unknown = Infinity) => (value: string) =>
+  none.test(value) ? unlimited : read(value)
+
+/** Converts "1000", "1000/s" and "100KB,10s" to an amount per second. */
+export const rate = limit((value) => {
+  const [amount = "", time = "s"] = value.split(/\s*[,/]\s*/)
+  const perSecond = 1000 * Number(parseSize(String(size(amount)))) / Number(parseDuration(time.replace(/^(?=\D)/, "1")))
+  return Number.isFinite(perSecond) ? Math.max(1, Math.floor(perSecond)) : value
+}, 0)
+
+export const items = (value: string): ReadonlyArray<string> =>
+  value.split(",").map((one) => one.trim()).filter((one) => one !== "")
+
+/** Replaces the words that differ in emqttd. */
+const renamed = (names: Readonly<Record<string, string>>) => (value: string) =>
+  Object.hasOwn(names, value) ? names[value] : value
 
 /** Splits off the zone, and the groups in which the releases have kept the same key. */
 export const splitKey = (key: string): { readonly zone: string | undefined; readonly name: string } => {
@@ -220,3 +252,27 @@ export const listenerKeys = new KeyTable([
     none
   )
 ])
+
+/** A line of the whole broker or of one listener, with its name in these tables. */
+export interface Line extends FlatSetting {
+  readonly name: string
+  readonly zone?: string | undefined
+}
+
+export type Lines = ReadonlyArray<Line>
+
+export const named = (lines: Lines, ...names: ReadonlyArray<string>): Lines =>
+  lines.filter(({ name }) => names.includes(name))
+
+/** Returns the line that counts for the clients of a zone. */
+export const inZone = (lines: Lines, zone: string | undefined, ...names: ReadonlyArray<string>): Line | undefined => {
+  const all = named(lines, ...names)
+  return all.findLast((line) => line.zone === zone) ?? all.findLast((line) => line.zone === undefined)
+}
+
+/** Names an unsupported line, and closes what it has protected. `listener` is the one that the line belongs to. */
+export const reportUnsupported = (to: Conversion, line: Line, row: KeyRow, listener?: Gate): void => {
+  if (row.status !== "unsupported" || row.kept?.test(line.value)) return
+  if (row.closes === undefined) to.note(line, row.text)
+  else for (const gate of row.closes) to.close(listener ?? gate, line, row.text)
+}

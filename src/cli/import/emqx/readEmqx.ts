@@ -1,13 +1,15 @@
-// Reads the files of EMQ and EMQX in their order of precedence, adds the variables of a container, and converts the
-// whole. The dashboard of EMQX 5 saves its changes in cluster.hocon, so that file is read together with emqx.conf.
-import { Effect, type FileSystem } from "effect"
+// Reads the files of the original emqttd, EMQ and EMQX in their order of precedence, adds the variables of a container,
+// and converts the whole. The dashboard of EMQX 5 saves its changes in cluster.hocon, so that file is read together
+// with emqx.conf.
+import { Effect, type FileSystem, Result } from "effect"
 import { basename, dirname, isAbsolute, resolve } from "node:path"
 import { readTextFile, TextFileUnreadable } from "../../../config/readTextFile.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { convertEmq } from "../convertEmq.ts"
-import { type FlatSetting, flatSetting, flattenHocon, flattenLines } from "../flatSettings.ts"
+import { convertRewriteFile } from "../convertTopics.ts"
+import { type FlatSetting, flatSetting, flattenHocon, flattenLines, flattenTerms } from "../flatSettings.ts"
 import { convertRules, tablesOfRules } from "./convertRules.ts"
-import type { Installation } from "./Installation.ts"
+import { type Installation, installationAround } from "./Installation.ts"
 import { hoconAt, HoconError, type HoconTable, mergeTables, parseHocon } from "./parseHocon.ts"
 import { Section } from "./Section.ts"
 import { type Variable, variablesAsLines, variablesAsTables } from "./variables.ts"
@@ -138,4 +140,20 @@ const readLines = Effect.fnUntraced(function* (
     else if (!within.includes(other)) lines.push(...yield* readLines(other, [...within, resolve(file)], home))
   }
   return lines
+})
+
+/** Reads the files of the original emqttd, and converts them. Its emqttd.config may name a file with rewrite rules. */
+export const readOriginal = Effect.fnUntraced(function* (file: string, text: string, to: Conversion) {
+  const lines = flattenTerms(basename(file), text)
+  const rewrite = lines.find(({ key }) => key === "emqttd.modules.rewrite.file")
+  convertEmq(lines.filter((line) => line !== rewrite), installationAround(file, 1), to)
+  if (rewrite === undefined) return to
+  // The path begins at the directory of the installation. The two files may also have been copied elsewhere.
+  const [etc, name] = [dirname(file), basename(rewrite.value)]
+  const read = yield* Effect.result(
+    Effect.catch(readTextFile(resolve(etc, "..", rewrite.value)), () => readTextFile(resolve(etc, name)))
+  )
+  if (Result.isSuccess(read)) return convertRewriteFile(name, read.success, to)
+  to.note(rewrite, `the rewrite rules are missing: ${read.failure.message}`)
+  return to
 })

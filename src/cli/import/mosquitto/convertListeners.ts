@@ -1,9 +1,8 @@
 // Converts the listeners of Mosquitto: addresses, TLS and limits. convertSecurity.ts decides who may use them. Plain
 // code without I/O.
 import type { Conversion, ForeignLine } from "../Conversion.ts"
-import type { Machine } from "./Machine.ts"
 import { type MosquittoLine, type Options, wordOf, wordsOf } from "./Options.ts"
-import type { Listener } from "./sectionsOf.ts"
+import type { Listener, Machine } from "./sectionsOf.ts"
 
 export interface ConvertedListener extends Listener {
   readonly name: string

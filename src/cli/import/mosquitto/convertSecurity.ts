@@ -5,10 +5,9 @@ import { InputError } from "../../../std/InputError.ts"
 import type { Conversion } from "../Conversion.ts"
 import { isStorePlugin } from "./convertGeneral.ts"
 import type { ConvertedListener } from "./convertListeners.ts"
-import type { Machine } from "./Machine.ts"
-import { type MosquittoLine, wordOf } from "./Options.ts"
-import type { Plugin, Scope, Sections } from "./sectionsOf.ts"
 import { isKept, masked, noteFor } from "./keys.ts"
+import { type MosquittoLine, wordOf } from "./Options.ts"
+import type { Machine, Plugin, Scope, Sections } from "./sectionsOf.ts"
 
 /** A file or plugin that checks clients. emqttd cannot do the check of the kind "unknown". */
 interface Check {

@@ -10,9 +10,12 @@ import { ascending } from "../../../std/collections.ts"
 import { InputError } from "../../../std/InputError.ts"
 import { fileErrorReason } from "../../../terminal/fileErrorReason.ts"
 import type { Conversion } from "../Conversion.ts"
-import { convertMosquitto } from "../convertMosquitto.ts"
+import { convertBridge } from "./convertBridge.ts"
+import { convertGeneral } from "./convertGeneral.ts"
+import { convertListeners } from "./convertListeners.ts"
+import { convertSecurity } from "./convertSecurity.ts"
 import { type MosquittoLine, mosquittoLines } from "./Options.ts"
-import { pluginOptionOf } from "./sectionsOf.ts"
+import { type Machine, pluginOptionOf, sectionsOf } from "./sectionsOf.ts"
 
 export const readMosquitto = Effect.fnUntraced(function* (main: ReadonlyArray<MosquittoLine>, to: Conversion) {
   const lines: Array<MosquittoLine> = []
@@ -28,6 +31,19 @@ export const readMosquitto = Effect.fnUntraced(function* (main: ReadonlyArray<Mo
   const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ family }) => family === "IPv6"))
   return convertMosquitto(lines, { hostName: hostname(), hasIpv6, dynamicSecurity }, to)
 })
+
+/** For Mosquitto 2.0 and 2.1, without I/O. Each line keeps its effect or is named in a note. */
+export const convertMosquitto = (lines: ReadonlyArray<MosquittoLine>, machine: Machine, to: Conversion): Conversion => {
+  const sections = sectionsOf(lines, to)
+  const general = sections.general.options
+  const listeners = convertListeners(to, sections.listeners, machine)
+  convertSecurity(to, sections, listeners, machine)
+  convertGeneral(to, sections)
+  const context = { hostName: machine.hostName, ports: listeners.map(({ port }) => port), general }
+  for (const bridge of sections.bridges) convertBridge(to, bridge, context)
+  for (const options of [general, ...listeners.map((listener) => listener.options)]) options.noteRest()
+  return to
+}
 
 /** Mosquitto sorts the files by their letters, and puts a capital letter before the same small one. */
 const inOrder = (a: string, b: string): number => {

@@ -1,9 +1,11 @@
 // Sorts the lines of mosquitto.conf into the broker's options, listeners, bridges and plugins. Plain code without I/O.
 // The order of lines matters: options after `listener` belong to that listener, options after `connection` to that
 // bridge, and options after `plugin` to that plugin, each up to the end of its file.
+import type { DynamicSecurity } from "../../../access/dynamicSecurity/parseDynamicSecurity.ts"
+import type { InputError } from "../../../std/InputError.ts"
 import type { Conversion } from "../Conversion.ts"
-import { type MosquittoLine, Options } from "./Options.ts"
 import { bridgeOptions, listenerOptions, masked, rowOf } from "./keys.ts"
+import { type MosquittoLine, Options } from "./Options.ts"
 
 export interface Plugin {
   readonly line: MosquittoLine
@@ -33,6 +35,17 @@ export interface Sections {
   readonly bridges: ReadonlyArray<Bridge>
   /** All that are loaded, also those that no listener uses. */
   readonly plugins: ReadonlyArray<Plugin>
+}
+
+/**
+ * The meaning of mosquitto.conf depends on these properties too, besides its lines. readMosquitto.ts finds them out.
+ */
+export interface Machine {
+  /** Mosquitto makes the client id of a bridge from it. */
+  readonly hostName: string
+  readonly hasIpv6: boolean
+  /** The files that `plugin_opt_config_file` names, by their paths. */
+  readonly dynamicSecurity: ReadonlyMap<string, DynamicSecurity | InputError>
 }
 
 /** These belong to a listener only with `per_listener_settings true`. */
