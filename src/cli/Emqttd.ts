@@ -1,6 +1,6 @@
 // Defines the command line: its commands and flags, their help, and the response to wrong usage. config/ loads the
-// settings; each subcommand has a file of its own, which is loaded when the command runs.
-// Invariant: every failure is printed once, on stderr, and has its own exit code.
+// settings; each subcommand has a file of its own, which is loaded when the command runs. Every failure is printed
+// once, on stderr, and has its own exit code.
 import * as NodeServices from "@effect/platform-node/NodeServices"
 import { Console, Effect } from "effect"
 import { Argument, CliConfig, CliError, CliOutput, Command, Flag, GlobalFlag } from "effect/cli"

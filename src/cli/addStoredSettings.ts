@@ -1,6 +1,6 @@
 // Adds the stored settings for commands that work without a broker, such as `check`, `config dump` and `bridge test`.
-// Invariant: an error of the store or of stored settings is only a warning. So `emqttd check && emqttd` still starts a
-// broker that can be repaired.
+// An error of the store or of stored settings is only a warning. So `emqttd check && emqttd` still starts a broker that
+// can be repaired.
 import { Console, Effect } from "effect"
 import { usableOnDisk } from "../app/settings/storedOnDisk.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"

@@ -1,6 +1,6 @@
 // Gives the arguments of the program without loss. The runtime replaces bytes that are not UTF-8 with U+FFFD, so this
-// file reads such arguments again from the system.
-// Invariant: an argument that is not UTF-8 becomes a text that is not well formed, so nobody takes it for text.
+// file reads such arguments again from the system. An argument that is not UTF-8 becomes a text that is not well
+// formed, so nobody takes it for text.
 import { isUtf8 } from "node:buffer"
 import { existsSync, readFileSync } from "node:fs"
 

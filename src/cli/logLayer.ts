@@ -1,7 +1,6 @@
 // Writes the log to stderr, one event a line: readable text for a terminal, logfmt or JSON for programs. start.ts and
-// workers/runWorkers.ts install it for all code of the process.
-// Invariant: an event takes one line, with its time, level, message and fields. Only a crash takes more lines, and only
-// in the text for terminals.
+// workers/runWorkers.ts install it for all code of the process. An event takes one line, with its time, level, message
+// and fields. Only a crash takes more lines, and only in the text for terminals.
 import { Layer, Logger, LogLevel, References } from "effect"
 import type { LogLevel as LevelSetting, LogSettings } from "../config/Settings.ts"
 import { LogTail } from "../manage/support/LogTail.ts"

@@ -1,5 +1,5 @@
 // Reads the settings again and applies them to the running broker. start.ts uses it for SIGHUP and `emqttd ctl reload`.
-// Invariant: no failure, not even a crash in this code, stops the broker or prevents the next reload.
+// No failure, not even a crash in this code, stops the broker or prevents the next reload.
 import { Cause, Effect, Queue, Semaphore } from "effect"
 import type { Reloaded, ReloadPreview } from "../manage/node/api.ts"
 import { type LoadedSettings, lostSettings, SettingsInvalid } from "../config/loadSettings.ts"

@@ -1,7 +1,7 @@
 // `emqttd` without a subcommand: starts the broker, reloads its settings on SIGHUP, and stops it on a signal. The
-// command line loads this file only to start a broker, so `--help` and `check` stay fast.
-// Invariant: SIGINT and SIGTERM always end the process in order, also during the start. That takes at most
-// node.shutdown_timeout. A second SIGINT ends the process at once.
+// command line loads this file only to start a broker, so `--help` and `check` stay fast. SIGINT and SIGTERM always
+// cause a graceful shutdown, also during the start. That takes at most node.shutdown_timeout. A second SIGINT ends the
+// process at once.
 import { Deferred, Effect, type Scope } from "effect"
 import { serviceEnvironment } from "../config/environment.ts"
 import type { LoadedSettings, SettingsInvalid } from "../config/loadSettings.ts"

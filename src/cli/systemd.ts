@@ -1,7 +1,6 @@
-// Tells the service manager (systemd) that the broker is ready, reloads, stops or is alive. Used by start.ts,
-// reloadSettings.ts and workers/runWorkers.ts.
-// Invariant: without NOTIFY_SOCKET nothing is sent. If systemd cannot be reached, the broker logs a warning and runs
-// on.
+// Tells the service manager (systemd, by sd_notify) that the broker is ready, reloads, stops or is alive. Used by
+// start.ts, reloadSettings.ts and workers/runWorkers.ts. Without NOTIFY_SOCKET nothing is sent. If systemd cannot be
+// reached, the broker logs a warning and runs on.
 import { Effect, type Scope } from "effect"
 import type { ServiceEnvironment } from "../config/environment.ts"
 import { notifySocket } from "../platform/notifySocket.ts"

@@ -1,6 +1,5 @@
 // Asks for a password for `emqttd passwd` and `emqttd ctl users`. On a terminal it asks twice, without echo. Otherwise
-// it reads the first line of standard input.
-// Invariant: at the end the terminal is in its former state, after a failure too.
+// it reads the first line of standard input. At the end the terminal is in its former state, after a failure too.
 import { Data, Effect } from "effect"
 
 export class PasswordNotGiven extends Data.TaggedError("PasswordNotGiven")<{ readonly message: string }> {}

@@ -1,5 +1,5 @@
-// Formats values and tables as text, for the subcommands of `emqttd ctl` and other commands. Plain functions.
-// Invariant: text from clients, such as a client id, cannot control the terminal.
+// Formats values and tables as text, for the subcommands of `emqttd ctl` and other commands. Plain functions. Text from
+// clients, such as a client id, cannot control the terminal.
 
 export { bytesText } from "../std/text.ts"
 

@@ -1,5 +1,5 @@
 // `emqttd bridge test`: connects to each address of a bridge step by step, and says which step fails and what to do.
-// Invariant: exit code 0 means that the bridge works with all of its addresses.
+// Exit code 0 means that the bridge works with all of its addresses.
 import { Console, Effect } from "effect"
 import { savedIdentity } from "../../app/bridgeIdentity.ts"
 import { adviceFor } from "../../bridge/dryRun/advice.ts"

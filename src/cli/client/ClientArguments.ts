@@ -1,6 +1,6 @@
 // Reads the options after `emqttd pub`, `sub` or `bench`. Effect's command line cannot read them: a message may begin
-// with "-", `-D` has three or four values, and `-h` and `-p` have another meaning elsewhere in emqttd.
-// Invariant: wrong usage throws a UsageError with a message that says what to do.
+// with "-", `-D` has three or four values, and `-h` and `-p` have another meaning elsewhere in emqttd. Wrong usage
+// throws a UsageError with a message that says what to do.
 import { nearest } from "../../config/suggest.ts"
 import { bytesOfArgument } from "../exactArguments.ts"
 import type { ClientOption, ClientOptions } from "./options.ts"

@@ -1,5 +1,5 @@
 // `emqttd sub --since`: makes the topic filters that read a stream, and understands the broker's responses and notices.
-// Invariant: a history that is refused or incomplete never ends with exit code 0.
+// A history that is refused or incomplete never ends with exit code 0.
 import type { BrokerClient } from "../../bridge/client/BrokerClient.ts"
 import { reasonText } from "../../bridge/client/BrokerFailed.ts"
 import { Property } from "../../mqtt/Properties.ts"

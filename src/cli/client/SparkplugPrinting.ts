@@ -1,5 +1,5 @@
-// Turns payloads of Sparkplug B into JSON for `emqttd sub`, with the names of the births that it has seen.
-// Invariant: a birth that the user has not subscribed to is not printed, and names no message that is older than itself.
+// Turns payloads of Sparkplug B into JSON for `emqttd sub`, with the names of the births that it has seen. A birth that
+// the user has not subscribed to is not printed, and names no message that is older than itself.
 import { decodeSparkplug, type SparkplugPayload } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufError, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"

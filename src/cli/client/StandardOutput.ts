@@ -1,6 +1,5 @@
 // Writes bytes to standard output, and warnings to standard error. All bytes from one turn of the event loop go out in
-// one write.
-// Invariant: after `flush` the system has received everything.
+// one write. After `flush` the system has received everything.
 
 /** Prints a line after the name of the command. It does nothing with --quiet. */
 export type Warn = (line: string) => void

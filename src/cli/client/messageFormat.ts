@@ -1,5 +1,5 @@
 // Formats the messages that `emqttd sub` prints: only the payload, the topic too (-v), or a format of the user (-F).
-// Invariant: payloads are printed unchanged. Therefore all texts here are bytes, in strings of the encoding latin1.
+// Payloads are printed unchanged. Therefore all texts here are bytes, in strings of the encoding latin1.
 import { Property } from "../../mqtt/Properties.ts"
 import { type PropertyEntry, type PropertyList, propertyNames, type PropertyValue } from "../../mqtt/propertyList.ts"
 import { JsonError, readJson } from "../../platform/json/readJson.ts"

@@ -1,6 +1,5 @@
-// Runs `emqttd pub`, `sub` and `bench`. They do not use Effect, so they start quickly in scripts.
-// Invariant: each failure prints one line on stderr. Exit code 2 means wrong usage; the others are those of the
-// mosquitto clients.
+// Runs `emqttd pub`, `sub` and `bench`. They do not use Effect, so they start quickly in scripts. Each failure prints
+// one line on stderr. Exit code 2 means wrong usage; the others are those of the mosquitto clients.
 import { BrokerFailed, type Failure } from "../../bridge/client/BrokerFailed.ts"
 import { errorMessage } from "../../std/errors.ts"
 import { ClientArguments, UsageError } from "./ClientArguments.ts"

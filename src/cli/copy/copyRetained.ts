@@ -1,5 +1,5 @@
-// `emqttd copy retained`: copies the retained messages of another broker to this node.
-// Invariant: without --replace, this node keeps the retained messages that it already has, because they are newer.
+// `emqttd copy retained`: copies the retained messages of another broker to this node. Without --replace, this node
+// keeps the retained messages that it already has, because they are newer.
 import { Clock, Console, Effect, type Scope } from "effect"
 import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
 import { BrokerClient } from "../../bridge/client/BrokerClient.ts"

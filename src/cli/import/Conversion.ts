@@ -1,5 +1,5 @@
 // Collects the result of `emqttd import`: the converted settings, and notes on what was not converted or has another
-// effect now. Plain code without I/O.
+// effect now. The import fails closed. Plain code without I/O.
 // Invariants: the settings are valid, because a value that emqttd would refuse becomes a note. A closed gate stays
 // closed, whatever a converter sets before or afterwards.
 import { Result } from "effect"

@@ -1,6 +1,5 @@
 // Converts settings of the original emqttd, EMQ and EMQX for `emqttd import`, by the table in emqx/keys.ts. Plain code
-// without I/O.
-// Invariant: an unknown line that may concern listeners, authentication or access rules closes them.
+// without I/O. An unknown line that may concern listeners, authentication or access rules closes them.
 import { zoneTables } from "../../config/sections/zone.ts"
 import { nearest } from "../../config/suggest.ts"
 import type { Conversion, Gate } from "./Conversion.ts"

@@ -1,6 +1,5 @@
 // Converts topic rewrite, subscriptions at connect and delayed publishing of the original emqttd, EMQ and EMQX. Plain
-// code without I/O.
-// Invariant: a topic gets the rewrite rule that the other broker would have chosen, or a note names that rule.
+// code without I/O. A topic gets the rewrite rule that the other broker would have chosen, or a note names that rule.
 import { readTerms, type Term } from "../../access/rules/ErlangTerms.ts"
 import type { RewriteRule } from "../../config/sections/rewrite.ts"
 import { rewriteRuleError, subscriptionError } from "../../config/topicErrors.ts"

@@ -1,7 +1,6 @@
 // Reads the settings files of the original emqttd and its successors into one list of dotted keys, for convertEmq.ts.
 // Plain code without I/O. emq.conf already has dotted keys, EMQX 5 has nested ones (HOCON), and the first versions have
-// Erlang terms.
-// Invariant: the text for notes has a value only if that cannot be a secret.
+// Erlang terms. The text for notes has a value only if that cannot be a secret.
 import { readTerms, type Term } from "../../access/rules/ErlangTerms.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import type { ForeignLine } from "./Conversion.ts"

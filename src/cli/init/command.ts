@@ -1,6 +1,6 @@
-// Defines the command `emqttd init` with its help. init.ts does the work and is loaded only when the command runs.
-// Invariant: exit code 0 on success, 1 if something would be overwritten, 2 for wrong usage, 74 if a file or the store
-// cannot be written, 78 if the settings have errors.
+// Defines the command `emqttd init` with its help. init.ts does the work and is loaded only when the command runs. Exit
+// code 0 on success, 1 if something would be overwritten, 2 for wrong usage, 74 if a file or the store cannot be
+// written, 78 if the settings have errors.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { type ExitWith, failIfInterrupted } from "../../terminal/Exit.ts"

@@ -1,5 +1,6 @@
-// `emqttd init`: sets up a broker that does not run yet, with a first user, a certificate and its first stored settings.
-// Invariants: it overwrites nothing. User, certificate and settings reach the store in one commit, which is the last step.
+// `emqttd init`: sets up a broker that does not run yet, with a first user, a certificate and its first stored
+// settings. It overwrites nothing. User, certificate and settings reach the store in one commit, which is the last
+// step.
 import { Clock, Console, Effect, Record, Result, type Schema } from "effect"
 import * as path from "node:path"
 import { type Upload, uploadRecord } from "../../access/uploads/Upload.ts"

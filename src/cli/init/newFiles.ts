@@ -1,5 +1,5 @@
-// Writes the files of `emqttd init`.
-// Invariants: no existing file changes. If the command fails later, the new files are removed again.
+// Writes the files of `emqttd init`. No existing file changes. If the command fails later, the new files are removed
+// again.
 import { Effect, Exit } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"

@@ -1,5 +1,5 @@
-// Opens the store of a node for `emqttd init`, and reads what it has already.
-// Invariant: it fails for a node that runs or has stored settings, because `emqttd ctl` changes those.
+// Opens the store of a node for `emqttd init`, and reads what it has already. It fails for a node that runs or has
+// stored settings, because `emqttd ctl` changes those.
 import { Effect } from "effect"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { type Upload, uploadOf } from "../../access/uploads/Upload.ts"

@@ -1,6 +1,6 @@
 // Defines the command `emqttd passwd` with its help. passwd.ts does the work and is loaded only when the command runs.
-// Invariant: exit code 0 on success, 1 for an unknown user, 2 for wrong usage, 74 if the file cannot be read or
-// written, 78 if it has errors.
+// Exit code 0 on success, 1 for an unknown user, 2 for wrong usage, 74 if the file cannot be read or written, 78 if it
+// has errors.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { algorithms } from "../../access/authentication/passwords/PasswordHash.ts"

@@ -1,6 +1,6 @@
-// `emqttd passwd`: sets the password of one user in a password file, or deletes the user.
-// Invariants: a reader always finds a complete file, the old one or the new one. All other lines keep their text. The
-// password itself is neither printed nor stored, only its hash.
+// `emqttd passwd`: sets the password of one user in a password file, or deletes the user. A reader always finds a
+// complete file, the old one or the new one. All other lines keep their text. The password itself is neither printed
+// nor stored, only its hash.
 import { Console, Data, Effect, Result } from "effect"
 import { type FileHandle, open, realpath, rename, rm, stat } from "node:fs/promises"
 import { dirname } from "node:path"

@@ -1,7 +1,6 @@
-// Defines the command `emqttd plugin` with its help. newPlugin.ts and testPlugin.ts do the work and are loaded only when
-// a command runs.
-// Invariant: exit code 0 on success, 1 if the plugin fails or refuses the message, 2 for wrong usage, 74 if a file cannot
-// be written, 78 if the plugin has errors.
+// Defines the command `emqttd plugin` with its help. newPlugin.ts and testPlugin.ts do the work and are loaded only
+// when a command runs. Exit code 0 on success, 1 if the plugin fails or refuses the message, 2 for wrong usage, 74 if a
+// file cannot be written, 78 if the plugin has errors.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"

@@ -1,5 +1,5 @@
-// `emqttd plugin new`: writes a working plugin, and beside it a file of types for editors. Invariant: an existing
-// plugin is never overwritten.
+// `emqttd plugin new`: writes a working plugin, and beside it a file of types for editors. An existing plugin is never
+// overwritten.
 import { Console, Effect } from "effect"
 import { mkdir, writeFile } from "node:fs/promises"
 import { join } from "node:path"

@@ -1,7 +1,6 @@
 // Defines the command `emqttd store` with its help: check, copy and move the data of a node. jobs.ts does the work and
-// is loaded only when a command runs.
-// Invariant: exit code 0 on success, 74 if the store cannot be used or is damaged, 2 if the engine does not support the
-// command.
+// is loaded only when a command runs. Exit code 0 on success, 74 if the store cannot be used or is damaged, 2 if the
+// engine does not support the command.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
 import type { LoadedSettings } from "../../config/loadSettings.ts"

@@ -1,7 +1,6 @@
 // Both ends of the channel between a worker process and its parent (runWorkers.ts). The worker reports over this
 // channel that it listens. When the channel closes, the worker stops, even during its start, so a killed parent leaves
-// no workers running.
-// Invariant: `ended` is called exactly once.
+// no workers running. `ended` is called exactly once.
 import { type ChildProcess, spawn } from "node:child_process"
 import { availableParallelism } from "node:os"
 import { workerEnvironment } from "../../config/environment.ts"

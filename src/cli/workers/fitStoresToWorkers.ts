@@ -1,6 +1,6 @@
 // Runs before a node starts, and decides which stores have to give their content away because the number of workers has
-// changed. app/workers/ moves the content. Used by start.ts and runWorkers.ts.
-// Invariant: no client can connect to this node before that has ended. After a kill, the next start goes on with it.
+// changed. app/workers/ moves the content. Used by start.ts and runWorkers.ts. No client can connect to this node
+// before that has ended. After a kill, the next start goes on with it.
 import { Effect } from "effect"
 import type { Regrouping, StoreOwner } from "../../app/workers/Regrouping.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"

@@ -1,7 +1,7 @@
-// `emqttd --workers N`: the parent process of N workers, which share the same ports and form a cluster. It starts and
-// restarts them, forwards signals, and ends after them. It has no clients and no state.
-// Invariant: if a worker fails during the first start, the node ends with that worker's exit code. A later crash only
-// disconnects the clients of that worker.
+// `emqttd --workers N`: the parent process and supervisor of N workers, which share the same ports and form a cluster.
+// It starts and restarts them, forwards signals, and ends after them. It has no clients and no state. If a worker fails
+// during the first start, the node ends with that worker's exit code. A later crash only disconnects the clients of
+// that worker.
 import { Deferred, Effect, Queue } from "effect"
 import * as fs from "node:fs"
 import { serviceEnvironment } from "../../config/environment.ts"
@@ -84,7 +84,7 @@ export const runWorkers = (
       pool.set(worker, one)
     }
 
-    /** Restarts the worker after a pause. Ends the node if all workers crash again and again. */
+    /** Restarts the worker after a back-off. Ends the node if all workers crash again and again. */
     const onEnding = Effect.fnUntraced(function* ({ code, signal, worker }: Ending) {
       const now = performance.now()
       const { pauseMillis, times } = restarts.ended(worker, now)

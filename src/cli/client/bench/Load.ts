@@ -1,5 +1,5 @@
-// Makes the traffic of `emqttd bench` and counts what arrives. Without a rate, a publisher sends the next message when
-// the broker has delivered an earlier one. So queues stay short, and latencies are meaningful.
+// Makes the traffic of `emqttd bench` and counts what arrives. Without a rate it is a closed loop: a publisher sends
+// the next message when the broker has delivered an earlier one. So queues stay short, and latencies are meaningful.
 // Invariant: `expected` counts a message once for each subscriber of its topic.
 import { performance } from "node:perf_hooks"
 import type { BrokerAccess } from "../../../bridge/client/BrokerAccess.ts"

@@ -1,5 +1,5 @@
-// One table in the settings of EMQX, such as a message rule or a connector. Plain code without I/O.
-// Invariant: `noteRest` names every value that nobody has asked for.
+// One table in the settings of EMQX, such as a message rule or a connector. Plain code without I/O. `noteRest` names
+// every value that nobody has asked for.
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { flattenHocon } from "../flatSettings.ts"
 import { on } from "../KeyTable.ts"

@@ -1,5 +1,5 @@
 // Converts who may connect to the original emqttd, EMQ or EMQX, and which access rules apply. Plain code without I/O.
-// Invariant: where the zones of the listeners differ, the strictest one counts for all.
+// Where the zones of the listeners differ, the strictest one counts for all.
 import type { Conversion } from "../Conversion.ts"
 import { off, on } from "../KeyTable.ts"
 import type { ConvertedListener } from "./convertListeners.ts"

@@ -1,5 +1,5 @@
-// Converts the listeners of the original emqttd, EMQ and EMQX. Plain code without I/O.
-// Invariant: a listener with an unknown key or value is closed.
+// Converts the listeners of the original emqttd, EMQ and EMQX. Plain code without I/O. A listener with an unknown key
+// or value is closed.
 import { type ListenerType, usualPorts } from "../../../config/sections/listener.ts"
 import { isLoopback } from "../../../platform/addresses.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"

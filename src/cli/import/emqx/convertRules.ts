@@ -1,6 +1,5 @@
 // Converts the rules of EMQX to message rules, one for each action, and with them the connectors that they use. Plain
-// code without I/O.
-// Invariant: a rule, action, source or connector that is not converted is named with the reason.
+// code without I/O. A rule, action, source or connector that is not converted is named with the reason.
 import { eventOf, isEventSource } from "../../../messageRules/sources.ts"
 import { parseRule } from "../../../messageRules/sql/parseRule.ts"
 import { overlaps } from "../../../mqtt/topicRelations.ts"

@@ -1,5 +1,5 @@
-// Parses HOCON as EMQX 5 reads and writes it. Every value knows its file and line. Plain code without I/O.
-// Invariant: a text is read completely or not at all. An error names its line and quotes no value.
+// Parses HOCON as EMQX 5 reads and writes it. Every value knows its file and line. Plain code without I/O. A text is
+// read completely or not at all. An error names its line and quotes no value.
 
 export interface HoconTable {
   readonly _tag: "Table"

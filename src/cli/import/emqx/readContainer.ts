@@ -1,6 +1,6 @@
 // Reads how an env file or a Compose file configures a container of EMQX, and converts that for this machine: with the
-// published ports, and with the paths of the mounted files.
-// Invariant: settings that the import cannot see, as in a named volume, close what they may protect.
+// published ports, and with the paths of the mounted files. Settings that the import cannot see, as in a named volume,
+// close what they may protect.
 import { Effect, Result } from "effect"
 import { basename, dirname, join, posix, resolve } from "node:path"
 import { emqxReleaseOf } from "../../../config/otherBrokers.ts"

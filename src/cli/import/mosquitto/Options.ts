@@ -1,5 +1,5 @@
 // The lines of one section of mosquitto.conf, and their values as Mosquitto reads them. Plain code without I/O.
-// Invariant: `noteRest` names every line that nobody has asked for, unless emqttd behaves as that line says.
+// `noteRest` names every line that nobody has asked for, unless emqttd behaves as that line says.
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { isKept, noteFor, rowOf } from "./keys.ts"
 

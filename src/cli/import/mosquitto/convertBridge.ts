@@ -1,6 +1,6 @@
-// Converts a `connection` section of Mosquitto's settings. Plain code without I/O.
-// Invariants: the remote broker sees the same client as before, or a note says what differs. A bridge that names any
-// form of TLS never becomes a bridge without TLS.
+// Converts a `connection` section of Mosquitto's settings. Plain code without I/O. The remote broker sees the same
+// client as before, or a note says what differs. A bridge that names any form of TLS never becomes a bridge without
+// TLS.
 import { validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { overlaps } from "../../../mqtt/topicRelations.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"

@@ -1,5 +1,5 @@
-// Converts the options of Mosquitto that concern the whole broker. Plain code without I/O.
-// Invariant: if an option is absent, its default in Mosquitto becomes a setting or is named.
+// Converts the options of Mosquitto that concern the whole broker. Plain code without I/O. If an option is absent, its
+// default in Mosquitto becomes a setting or is named.
 import type { Conversion } from "../Conversion.ts"
 import { type Options, type Range, wordOf } from "./Options.ts"
 import type { Sections } from "./sectionsOf.ts"

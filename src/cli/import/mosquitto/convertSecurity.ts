@@ -1,5 +1,5 @@
-// Converts who may connect to each listener of Mosquitto, and which access rules apply. Plain code without I/O.
-// Invariant: no client gets a right that it did not have. A listener that would lose a protection is disabled.
+// Converts who may connect to each listener of Mosquitto, and which access rules apply. Plain code without I/O. No
+// client gets a right that it did not have. A listener that would lose a protection is disabled.
 import type { DynamicSecurity } from "../../../access/dynamicSecurity/parseDynamicSecurity.ts"
 import { InputError } from "../../../std/InputError.ts"
 import type { Conversion } from "../Conversion.ts"

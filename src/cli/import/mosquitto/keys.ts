@@ -1,5 +1,5 @@
-// The options of Mosquitto 2.0 and 2.1, by the section that they belong to.
-// Invariant: a note shows a value only if its option is known to hold no secret.
+// The options of Mosquitto 2.0 and 2.1, by the section that they belong to. A note shows a value only if its option is
+// known to hold no secret.
 import type { ForeignLine } from "../Conversion.ts"
 import { converted, irrelevant, type KeyRow, KeyTable, protecting, unsupported } from "../KeyTable.ts"
 
