@@ -12,6 +12,7 @@ import { contentOf } from "../../src/store/storedMessage.ts"
 import { run } from "../cli/EmqttdProcess.ts"
 import { changes } from "../store/rows.ts"
 import { skipUnless } from "../support/applicable.ts"
+import { eventually } from "../support/eventually.ts"
 import { freePort } from "../support/freePort.ts"
 import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { releaseOnly } from "../support/releaseCheck.ts"
@@ -70,6 +71,9 @@ describe("the stores of workers", () => {
     assert.deepStrictEqual(await sessionsOfWorkers(other), await sessionsOfWorkers(node))
     await node.start(2)
     await wakeAll(node.port, ["first"])
+    // The former worker of a session deletes its copy at the end of the move.
+    const stats = async () => JSON.parse(await node.succeeds("store", "stats", "--json"))
+    await eventually("all moves have ended", async () => (await stats()).sessions === devices.length)
     assert.lengthOf(await sessionsOfWorkers(node), 2)
   })
 

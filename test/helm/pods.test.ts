@@ -157,7 +157,7 @@ describe("the pods of the chart", { timeout: 240_000, ...onlyIf(isWanted) }, () 
       assert.strictEqual(await resume(newFirst, "meter"), "before the kill\n")
     })
 
-    it("each begin alone with clients of their own, and become one cluster when the DNS knows them", async () => {
+    it("each begin alone, and become one cluster when the DNS knows them", async () => {
       await begin()
       release.install(cluster)
       const nodes: Array<Pod> = []
@@ -166,16 +166,28 @@ describe("the pods of the chart", { timeout: 240_000, ...onlyIf(isWanted) }, () 
         await eventually("the pod has started", () => pod.passes("startupProbe"))
         nodes.push(pod)
       }
-      for (const pod of nodes) {
+      const serve = async (pod: Pod) => {
         await pod.untilReady()
-        assert.notInclude(pod.log, "link up")
-        addUser(pod)
         await openSession(pod, pod.name)
         await publish(pod, `to/${pod.name}`, "alone")
         await publish(pod, `state/${pod.name}`, pod.name, "-r")
       }
+      // The database tells later pods that a cluster exists, so they wait for its users and access rules.
+      const waiting = store === stores.PostgreSQL ? nodes.slice(1) : []
+      for (const pod of nodes) {
+        if (waiting.includes(pod)) {
+          await eventually("the pod waits", () => pod.log.includes("waits for the settings, users and access rules"))
+          assert.isFalse(await pod.passes("readinessProbe"))
+        } else {
+          await pod.untilReady()
+          addUser(pod)
+          await serve(pod)
+        }
+        assert.notInclude(pod.log, "link up")
+      }
       publishPods()
       await untilOneCluster(...nodes)
+      for (const pod of waiting) await serve(pod)
       for (const [index, pod] of nodes.entries()) {
         const other = nodes.at(index - 1) ?? pod
         const states = await network.client(
