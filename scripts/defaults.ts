@@ -3,13 +3,11 @@
 import { Schema } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { paragraphsOf } from "../src/config/explanation.ts"
 import { tomlValue } from "../src/config/renderSettings.ts"
-import { listenerTypes, usualPorts } from "../src/config/sections/listener.ts"
-import { webSocketFields } from "../src/config/sections/webSocket.ts"
+import { listenerTypes, usualPorts, webSocketFields } from "../src/config/sections/listener.ts"
 import { choice, integer, type ValueShape } from "../src/config/settingCodecs.ts"
 import { sections } from "../src/config/Settings.ts"
-import { isLive, type Section, type Setting, setting } from "../src/config/table.ts"
+import { isLive, paragraphsOf, type Section, type Setting, setting } from "../src/config/table.ts"
 import { settingsTypes } from "./settingsTypes.ts"
 
 const introduction = `

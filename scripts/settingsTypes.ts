@@ -1,13 +1,12 @@
 // Makes the text of packaging/generated/BrokerSettings.ts: the settings as types, in the form of the file,
 // with their explanations for editors. scripts/defaults.ts writes it. Types that TypeScript derives would bring Effect
 // into the declarations.
-import { paragraphsOf } from "../src/config/explanation.ts"
 import { sourceTypes } from "../src/config/sections/authorization.ts"
-import { webSocketFields } from "../src/config/sections/webSocket.ts"
+import { webSocketFields } from "../src/config/sections/listener.ts"
 import { zoneTables } from "../src/config/sections/zone.ts"
 import type { ValueShape } from "../src/config/settingCodecs.ts"
 import { sections } from "../src/config/Settings.ts"
-import type { Fields, Section, Setting } from "../src/config/table.ts"
+import { type Fields, paragraphsOf, type Section, type Setting } from "../src/config/table.ts"
 
 type Lines = ReadonlyArray<string>
 

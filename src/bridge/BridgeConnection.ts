@@ -3,8 +3,8 @@
 // time.
 import type { Effect, Fiber, FileSystem } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import { bridgeClientId } from "../config/bridgeNames.ts"
 import { remoteLimits } from "../config/remoteLimits.ts"
+import { bridgeClientId } from "../config/sessionIds.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import { shownAddress } from "../config/shownAddress.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"

@@ -3,7 +3,7 @@
 // Invariants: no message is lost when the number changes, and the messages of a publisher keep their order. So surplus
 // connections end when their queues are empty, and new ones begin after the earlier messages are sent.
 import { Effect } from "effect"
-import { bridgeClientId, bridgeZone } from "../config/bridgeNames.ts"
+import { bridgeClientId, bridgeZone } from "../config/sessionIds.ts"
 import type { ConsumerParts } from "../consumer/SessionClient.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"

@@ -3,6 +3,9 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, Result } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import { withMadeBridges } from "../config/madeBridges.ts"
+import { formatDuration } from "../config/Quantity.ts"
+import { remoteLimits } from "../config/remoteLimits.ts"
 import {
   bridgeClientId,
   bridgeZone,
@@ -10,10 +13,7 @@ import {
   isOfBridge,
   mostBridgeConnections,
   remoteClientId
-} from "../config/bridgeNames.ts"
-import { withMadeBridges } from "../config/madeBridges.ts"
-import { formatDuration } from "../config/Quantity.ts"
-import { remoteLimits } from "../config/remoteLimits.ts"
+} from "../config/sessionIds.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { openSession } from "../consumer/SessionOpener.ts"

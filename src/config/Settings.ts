@@ -2,75 +2,80 @@
 // and checks them. All higher folders read the settings. Nobody changes them after the start. Durations are
 // milliseconds and end in Millis; MQTT's own seconds end in Seconds; sizes are bytes. `Infinity` means "never".
 import { Record } from "effect"
-import { access } from "./sections/access.ts"
-import { admin } from "./sections/admin.ts"
-import { authCertificate } from "./sections/authCertificate.ts"
-import { authClientIdFile, authDynamicSecurity, authPasswordFile } from "./sections/authFiles.ts"
+import {
+  access,
+  authCertificate,
+  authClientIdFile,
+  authDynamicSecurity,
+  authentication,
+  authPasswordFile,
+  authScram,
+  authUsers
+} from "./sections/authentication.ts"
 import { authHttp } from "./sections/authHttp.ts"
 import { authJwt } from "./sections/authJwt.ts"
-import { authLdap } from "./sections/authLdap.ts"
-import { authScram, authUsers } from "./sections/authUsers.ts"
-import { authentication } from "./sections/authentication.ts"
 import { authorization } from "./sections/authorization.ts"
 import { autoSubscribe } from "./sections/autoSubscribe.ts"
-import { bans } from "./sections/bans.ts"
 import { bridges } from "./sections/bridges.ts"
 import { cluster } from "./sections/cluster.ts"
 import { connection } from "./sections/connection.ts"
-import { databaseSections } from "./sections/databases.ts"
+import { authLdap, databaseSections } from "./sections/databases.ts"
 import { delayed } from "./sections/delayed.ts"
 import { history } from "./sections/history.ts"
 import { http, httpListeners } from "./sections/http.ts"
-import { limits } from "./sections/limits.ts"
+import { bans, limits, overload } from "./sections/limits.ts"
 import { listeners } from "./sections/listener.ts"
 import { log } from "./sections/log.ts"
 import { messageRules } from "./sections/messageRules.ts"
-import { node } from "./sections/node.ts"
+import { admin, node } from "./sections/node.ts"
 import { outbound } from "./sections/outbound.ts"
-import { overload } from "./sections/overload.ts"
 import { plugins, pluginSettings } from "./sections/plugins.ts"
 import { queue } from "./sections/queue.ts"
 import { quotas } from "./sections/quotas.ts"
 import { retain } from "./sections/retain.ts"
 import { rewrite } from "./sections/rewrite.ts"
-import { router } from "./sections/router.ts"
-import { session } from "./sections/session.ts"
-import { shared } from "./sections/shared.ts"
+import { router, shared } from "./sections/router.ts"
+import { session, will } from "./sections/session.ts"
 import { sinks } from "./sections/sinks.ts"
 import { sparkplug } from "./sections/sparkplug.ts"
 import { store } from "./sections/store.ts"
 import { streams } from "./sections/streams.ts"
 import { sys } from "./sections/sys.ts"
-import { will } from "./sections/will.ts"
 import { zones } from "./sections/zone.ts"
 import type { Section } from "./table.ts"
 
-export type { AccessSettings, AnonymousAccess } from "./sections/access.ts"
-export type { AuthCertificateSettings } from "./sections/authCertificate.ts"
+export type {
+  AccessSettings,
+  AnonymousAccess,
+  AuthCertificateSettings,
+  AuthClientIdFileSettings,
+  AuthenticationSettings,
+  AuthenticatorType,
+  AuthUsersSettings
+} from "./sections/authentication.ts"
 export type { AuthHttpSettings } from "./sections/authHttp.ts"
 export type { AuthJwtSettings } from "./sections/authJwt.ts"
-export type { AuthUsersSettings } from "./sections/authUsers.ts"
-export type { AuthClientIdFileSettings } from "./sections/authFiles.ts"
-export type { AuthLdapSettings } from "./sections/authLdap.ts"
-export type { AuthRedisSettings } from "./sections/authRedis.ts"
-export type { AuthSqlSettings } from "./sections/authSql.ts"
-export type { DatabaseSettings, DatabaseType } from "./sections/databases.ts"
-export type { AuthenticationSettings, AuthenticatorType } from "./sections/authentication.ts"
+export type {
+  AuthLdapSettings,
+  AuthRedisSettings,
+  AuthSqlSettings,
+  BackendSettings,
+  DatabaseSettings,
+  DatabaseType
+} from "./sections/databases.ts"
 export type { AuthorizationSettings, RuleSource, RuleSourceType } from "./sections/authorization.ts"
 export type { ClusterSettings } from "./sections/cluster.ts"
-export type { BansSettings } from "./sections/bans.ts"
+export type { BansSettings, LimitsSettings } from "./sections/limits.ts"
 export type { MessageRuleSettings } from "./sections/messageRules.ts"
 export type { SinkSettings, SinkType } from "./sections/sinks.ts"
 export type { PluginPolicy, PluginSettings, PluginsSettings } from "./sections/plugins.ts"
 export type { BridgeSettings, BridgeTopic } from "./sections/bridges.ts"
-export type { BackendSettings } from "./sections/backend.ts"
 export type { ConnectionSettings } from "./sections/connection.ts"
 export type { HttpListenerSettings, HttpSettings, NamedHttpListener } from "./sections/http.ts"
-export type { LimitsSettings } from "./sections/limits.ts"
 export type { ListenerSettings, ListenerType } from "./sections/listener.ts"
 export type { LogFormat, LogLevel, LogSettings } from "./sections/log.ts"
 export type { RetainSettings } from "./sections/retain.ts"
-export type { SharedStrategy } from "./sections/shared.ts"
+export type { SharedStrategy } from "./sections/router.ts"
 export type { StoreSettings } from "./sections/store.ts"
 export type { StreamSettings } from "./sections/streams.ts"
 export type { SysSettings } from "./sections/sys.ts"

@@ -1,7 +1,6 @@
-// The common part of tomlPositions.ts and yamlPositions.ts: a cursor that knows its line, and the lines of the keys
-// found so far. Pure.
+// The common part of parseToml.ts and parseYaml.ts: a cursor that knows its line, the lines of the keys found so far,
+// and advice for syntax errors. Pure.
 // Invariant: `steps` grows linearly with the length of the text. Tests check this.
-import { backslashAdvice } from "./syntaxAdvice.ts"
 
 /** Limit of nested tables and lists. The deepest setting has four levels. */
 export const maxDepth = 32
@@ -97,3 +96,25 @@ export class SettingsScan {
 }
 
 export const joinPath = (path: string, key: string | number): string => path === "" ? String(key) : `${path}.${key}`
+
+export const backslashAdvice =
+  `a backslash in double quotes begins an escape: \\t is a tab. Write a path in single quotes, as in 'C:\\temp\\new'`
+
+/** These characters come from web pages and word processors, and are hard to see. */
+const strange: ReadonlyArray<readonly [found: RegExp, advice: string]> = [
+  [/[\u201c-\u201f\u2018-\u201b\u00ab\u00bb]/, `there are typographic quotes on this line; type " instead`],
+  [/[\u00a0\u2000-\u200b\u202f\u3000]/, "there is a no-break or another special space on this line; type a normal one"],
+  [/[\uff01-\uff5e]/, "there are full-width characters on this line; type normal ones"]
+]
+
+const fence = /^\s*(?:```|~~~)/
+const fenceAdvice = "the lines with ``` or ~~~ belong to the page that the text was copied from; remove them"
+
+/** Returns advice for a line with a syntax error, or "". */
+export const adviceForLine = (text: string, line: number | undefined): string => {
+  const content = line === undefined ? "" : text.split("\n")[line - 1] ?? ""
+  const advice = fence.test(text) || fence.test(content)
+    ? fenceAdvice
+    : strange.find(([found]) => found.test(content))?.[1]
+  return advice === undefined ? "" : `; ${advice}`
+}

@@ -6,15 +6,20 @@ import { bridgeErrors } from "./bridgeErrors.ts"
 import { withBridgePresets } from "./bridgePresets.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
-import { httpErrors } from "./httpErrors.ts"
-import { namesListeners, withListenerDefaults } from "./listenerDefaults.ts"
-import { type CrossError, listenerErrors } from "./listenerErrors.ts"
-import { quotaErrors } from "./quotaErrors.ts"
+import { type CrossError, httpErrors, listenerErrors } from "./listenerErrors.ts"
+import { type ListenerType, listenerTypes, usualPorts } from "./sections/listener.ts"
 import { describeValue } from "./settingCodecs.ts"
 import { defaultListener, defaultSettings, sections, type Settings } from "./Settings.ts"
 import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
-import { mergeTrees, type Path, type SettingsSource, type Tree, valueAt, withoutPaths } from "./SettingsSource.ts"
-import { streamErrors } from "./streamErrors.ts"
+import {
+  isTree,
+  mergeTrees,
+  type Path,
+  type SettingsSource,
+  type Tree,
+  valueAt,
+  withoutPaths
+} from "./SettingsSource.ts"
 import { nearest } from "./suggest.ts"
 import { topicErrors } from "./topicErrors.ts"
 import { zonedSettings } from "./zonedSettings.ts"
@@ -108,6 +113,25 @@ const urlErrors = (settings: Settings, tree: Tree, storedKeys: ReadonlyArray<str
     const lacksType = path[0] === "sinks" && valueAt(tree, path.with(2, "type")) === undefined
     return lacksType || storedKeys.includes(key) ? [] : [{ paths: [path], message }]
   })
+
+const quotaErrors = ({ quotas: { users } }: Settings): ReadonlyArray<CrossError> => {
+  const lastIndex = new Map(users.map(({ name }, index) => [name, index]))
+  return users.flatMap(({ name }, index) => {
+    if (name !== "" && lastIndex.get(name) === index) return []
+    const table = ["quotas", "users", String(index)]
+    const message = name === "" ? "missing: this setting is required" : `${JSON.stringify(name)} has two tables`
+    return [{ paths: [[...table, "name"], table, ["quotas", "users"]], message }]
+  })
+}
+
+const streamErrors = ({ streams }: Settings): ReadonlyArray<CrossError> =>
+  streams.flatMap(({ filters, name }) =>
+    !/^[\w-]{1,64}$/.test(name)
+      ? { paths: [["streams", name]], message: "a stream's name has 1 to 64 letters a-z, digits, - and _" }
+      : filters.length === 0
+      ? { paths: [["streams", name, "filters"]], message: "a stream needs at least one topic filter" }
+      : []
+  )
 
 /** Errors that depend on several settings. */
 const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
@@ -216,3 +240,29 @@ const byOrigin = (a: SettingError, b: SettingError): number => {
   return left === right ? 0 : left - right
 }
 const lineOf = ({ origin }: SettingError): number => Number(/:(\d+)$/.exec(origin ?? "")?.[1] ?? Infinity)
+
+const listenerTypeOf = (text: unknown): ListenerType | undefined => listenerTypes.find((type) => type === text)
+
+/** These defaults depend on the name: `[listeners.tls]` uses TLS on port 8883. So they are added before decoding. */
+const withTypeAndPort = (name: string, listener: Tree): Tree => {
+  const type = listener["type"] ?? listenerTypeOf(name) ?? "tcp"
+  return mergeTrees({ type, port: usualPorts[listenerTypeOf(type) ?? "tcp"] }, listener)
+}
+
+/** True if the settings have a key of any listener. An empty table does not count. */
+export const namesListeners = (tree: Tree): boolean => {
+  const listeners = tree["listeners"] ?? {}
+  return !isTree(listeners) || Object.values(listeners).some((one) => !isTree(one) || Object.keys(one).length > 0)
+}
+
+/**
+ * Adds the missing type and port of each listener. The listener `tcp` exists even if the settings do not mention it.
+ */
+const withListenerDefaults = (tree: Tree): Tree => {
+  const listeners = tree["listeners"] ?? {}
+  if (!isTree(listeners)) return tree
+  const all: Tree = mergeTrees({ tcp: {} }, listeners)
+  const complete = Object.entries(all).map(([name, one]) => [name, isTree(one) ? withTypeAndPort(name, one) : one])
+  const { listeners: _, ...rest } = tree
+  return mergeTrees(rest, { listeners: Object.fromEntries(complete) })
+}

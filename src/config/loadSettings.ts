@@ -3,9 +3,7 @@
 // for each key separately.
 import { Data, Effect, FileSystem, Result } from "effect"
 import { isWindows } from "../platform/windows/isWindows.ts"
-import { settingsWarnings } from "./settingsWarnings.ts"
 import { decodeSettings, formatError } from "./decodeSettings.ts"
-import { doubtfulVariables } from "./doubtfulVariables.ts"
 import { type Environment, environmentFile, environmentSource, processEnvironment } from "./environment.ts"
 import { allSources, findMembership, type KeptMembership, type MembershipSources } from "./KeptMembership.ts"
 import { hasToken } from "./nodeAddresses.ts"
@@ -13,7 +11,9 @@ import { otherBroker, otherBrokerNames } from "./otherBrokers.ts"
 import { parseSettings } from "./parseSettings.ts"
 import { readTextFile } from "./readTextFile.ts"
 import type { Settings } from "./Settings.ts"
+import { knownKeys } from "./SettingsSchema.ts"
 import { type Assignment, assignmentSource, type Path, type SettingsSource } from "./SettingsSource.ts"
+import { settingsWarnings } from "./settingsWarnings.ts"
 
 export interface LoadedSettings {
   readonly settings: Settings
@@ -184,3 +184,35 @@ const firstUsualFile = Effect.gen(function* () {
   }
   return undefined
 })
+
+const variablePrefix = "EMQTTD_"
+
+/** Warns of each variable that separates its levels with one underscore, such as EMQTTD_LISTENERS_TCP_PORT. */
+export const doubtfulVariables = (environment: Environment): ReadonlyArray<string> =>
+  Object.keys(environment).flatMap((name) => {
+    if (!name.startsWith(variablePrefix) || name.includes("__")) return []
+    const path = intendedPath(name.slice(variablePrefix.length).toLowerCase())
+    return path === undefined
+      ? []
+      : [`${name} is not a setting and has no effect. Did you mean ${variablePrefix}${path.join("__").toUpperCase()}?`]
+  })
+
+/** Finds the setting whose variable would have this name if each `__` were written as `_`. */
+const intendedPath = (name: string): ReadonlyArray<string> | undefined => {
+  let found: ReadonlyArray<string> | undefined
+  for (const [table, keys] of knownKeys) {
+    const [first = "", isNamed, isList] = table.split(".")
+    if (!name.startsWith(`${first}_`) || isList !== undefined) continue
+    const rest = name.slice(first.length + 1)
+    for (const key of keys) {
+      if (isNamed === undefined && rest === key) return [first, key]
+      const listener = rest.slice(0, -key.length - 1)
+      // Chooses the longest key: in listeners_tcp_max_connections it is max_connections.
+      const isLonger = key.length > (found?.at(-1)?.length ?? 0)
+      if (isNamed !== undefined && listener !== "" && rest.endsWith(`_${key}`) && isLonger) {
+        found = [first, listener, key]
+      }
+    }
+  }
+  return found
+}

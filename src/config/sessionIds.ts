@@ -1,4 +1,4 @@
-// Decides the kind of a session from its id. The registry, the cluster's directory, the event history and the
+// Makes the ids of sessions, and tells their kinds apart. The registry, the cluster's directory, the event history and the
 // `publisher` of a message all use these ids. Pure.
 //
 //   bridge   "bridge:cloud"          bridgeNames.ts
@@ -50,3 +50,33 @@ export const shownId = (sessionId: string): string =>
 export const sessionIdOfRow = (
   { clientId, zone = "" }: { readonly clientId: string; readonly zone?: string }
 ): string => kindOf(zone) === kindOf(clientId) ? clientId : sessionIdOf(clientId)
+
+/** Each bridge has its own zone. Its name cannot clash with any [zones.<name>]. */
+export const bridgeZone = (bridge: string): string => `bridge:${bridge}`
+
+export const isBridgeZone = (zone: string): boolean => kindOf(zone) === "bridge"
+
+/** Limit of the setting `connections`. */
+export const mostBridgeConnections = 64
+
+/** The client id of a session of this bridge. Each of its connections has one. The first connection has the number 0. */
+export const bridgeClientId = (bridge: string, connection: number): string =>
+  connection === 0 ? `bridge:${bridge}` : `bridge:${bridge}:${connection + 1}`
+
+/** The client id at the remote broker if the settings have none. `identity` is the name of the broker or cluster. */
+export const remoteClientId = (identity: string, bridge: string): string => `emqttd-${identity}-${bridge}`
+
+/** Takes the id of a session or the publisher of a message, and never a client id from outside. */
+export const isOfAnyBridge = (clientId: string): boolean => kindOf(clientId) === "bridge"
+
+export const isOfBridge = (clientId: string, bridge: string): boolean =>
+  isOfAnyBridge(clientId) && (clientId === `bridge:${bridge}` || clientId.startsWith(`bridge:${bridge}:`))
+
+/** Each message rule has its own zone. Its name cannot clash with any [zones.<name>]. */
+export const ruleZone = (rule: string): string => `rule:${rule}`
+
+export const isRuleZone = (zone: string): boolean => kindOf(zone) === "rule"
+
+/** The client id contains `node`, because each node has its own session. */
+export const ruleClientId = (rule: string, isKept: boolean, node: string): string =>
+  `rule:${rule}:${isKept ? "" : "unkept:"}${node}`

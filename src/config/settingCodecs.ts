@@ -5,9 +5,9 @@ import { Effect, Predicate, Redacted, Schema, SchemaIssue, SchemaTransformation 
 import { networkOf } from "../platform/network.ts"
 import { formatDuration, formatSize, parseDuration, parseSize } from "./Quantity.ts"
 import { type Secret, shownCommand, shownSecret } from "./Secret.ts"
+import { backslashAdvice } from "./SettingsScan.ts"
 import { isTree } from "./SettingsSource.ts"
 import { hidden, shownAddress } from "./shownAddress.ts"
-import { backslashAdvice } from "./syntaxAdvice.ts"
 
 /** Describes the values of a setting for a form. */
 export type ValueShape =

@@ -1,11 +1,50 @@
 // The warnings that follow from the values of the settings, wherever these come from.
-import { bridgeWarnings } from "./bridgeWarnings.ts"
+import { hostname, networkInterfaces } from "node:os"
+import { dialAddress } from "../platform/outbound/dialAddress.ts"
+import { InputError } from "../std/InputError.ts"
+import { azureTopics } from "./bridgePresets.ts"
 import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
-import type { Settings } from "./Settings.ts"
+import type { BridgeSettings, Settings } from "./Settings.ts"
 
 export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
   ...bridgeWarnings(settings),
   ...clusterWarnings(settings),
   ...databaseWarnings(settings)
 ]
+
+/** The broker gives this advice to a bridge that has reached it from the same broker or cluster. */
+export const ownBridgeAdvice =
+  `with MQTT 5 a broker drops its own messages as duplicates; write protocol = "3.1.1", or use a message rule`
+
+const isLoopback = (host: string): boolean => /^(?:localhost|127\.[\d.]+|::1)$/i.test(host)
+
+const isThisMachine = (host: string): boolean =>
+  isLoopback(host) || host.toLowerCase() === hostname().toLowerCase() ||
+  Object.values(networkInterfaces()).flat().some((one) => one?.address === host)
+
+const isOwnListener = ({ listeners }: Settings, address: string): boolean => {
+  const read = dialAddress(address)
+  return !(read instanceof InputError) && listeners.some(({ address: bound, enabled, port }) => {
+    if (!enabled || port !== read.port) return false
+    if (["", "0.0.0.0", "::"].includes(bound)) return isThisMachine(read.host)
+    return bound === read.host || (isLoopback(bound) && read.host.toLowerCase() === "localhost")
+  })
+}
+
+const warningsOfBridge = (settings: Settings, bridge: BridgeSettings): ReadonlyArray<string> => {
+  const { addresses, clientId, name, peer, protocol, remoteStatusTopic } = bridge
+  const found: Array<string> = []
+  if (protocol !== "3.1.1" && addresses.some((address) => isOwnListener(settings, address))) {
+    found.push(`bridges.${name}.addresses: the remote broker is this broker itself, and ${ownBridgeAdvice}`)
+  }
+  const { events } = azureTopics(clientId)
+  if (peer === "azure-iot-hub" && remoteStatusTopic !== "" && !remoteStatusTopic.startsWith(events)) {
+    found.push(`bridges.${name}.remote_status_topic: Azure IoT Hub only accepts messages to "${events}"`)
+  }
+  return found
+}
+
+/** Finds settings of bridges that cannot work, but with which the broker still starts. */
+export const bridgeWarnings = (settings: Settings): ReadonlyArray<string> =>
+  settings.bridges.flatMap((bridge) => warningsOfBridge(settings, bridge))

@@ -2,7 +2,8 @@
 // Settings.ts lists the tables. Types, defaults, decoding, a reload, the comparison of nodes, etc/emqttd.toml and
 // docs/defaults.md all follow from the declarations. A declaration is data, so a form can read it too.
 import { Effect, Record, Schema, SchemaIssue, SchemaTransformation } from "effect"
-import { describeValue, type SettingCodec, type ValueCodec } from "./settingCodecs.ts"
+import { formatDuration, formatSize } from "./Quantity.ts"
+import { describeValue, grouped, type SettingCodec, type ValueCodec, type ValueShape } from "./settingCodecs.ts"
 
 /**
  * - "live": a reload applies the setting, although it does not apply the rest of the table.
@@ -157,3 +158,24 @@ export const tableSchema = <S extends Values>(fields: Fields, absent: S): Schema
 /** The schema of a table that may be missing, and in which a missing key stays missing. */
 export const partialTableSchema = <F extends Fields>(fields: F) =>
   withDefault(tableSchema<Partial<ValuesOf<F>>>(fields, {}), {})
+
+const sizeText = (bytes: number): string => bytes % 1024 === 0 ? `"${formatSize(bytes)}"` : `${grouped(bytes)} bytes`
+const durationText = (millis: number): string => `"${formatDuration(millis)}"`
+
+const rangeOf = (shape: ValueShape | undefined): string => {
+  if (shape?.kind !== "number") throw new Error("Only the explanation of a number can have a {range}.")
+  const write = shape.unit === "bytes" ? sizeText : shape.unit === "milliseconds" ? durationText : grouped
+  return `${write(shape.minimum)} to ${write(shape.maximum)}`
+}
+
+/**
+ * Returns the paragraphs, each on one line. An empty line in the source gives "". A line that is indented more than the
+ * first one is an example: it stays on its own line and keeps the additional blanks.
+ */
+export const paragraphsOf = (explanation: string, shape?: ValueShape): ReadonlyArray<string> => {
+  const indent = /^\n( *)/.exec(explanation)?.[1] ?? ""
+  return explanation.replaceAll(`\n${indent}`, "\n").trim()
+    .replace(/(?<=^\S.*)\n(?=\S)/gm, " ")
+    .replace("{range}", () => rangeOf(shape))
+    .split("\n")
+}

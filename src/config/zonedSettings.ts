@@ -1,8 +1,7 @@
 // The settings of one zone: those of the node, except values that [zones.<name>] changes. Pure.
-import { bridgeZone, isBridgeZone } from "./bridgeNames.ts"
-import { isRuleZone, ruleZone } from "./ruleNames.ts"
 import { bridgeDefaults } from "./sections/bridges.ts"
 import { messageRuleDefaults } from "./sections/messageRules.ts"
+import { bridgeZone, isBridgeZone, isRuleZone, ruleZone } from "./sessionIds.ts"
 import type { Settings } from "./Settings.ts"
 
 /**

@@ -4,7 +4,7 @@
 import { Data, Effect, Scope, Semaphore } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
-import type { EventFollowers } from "../metrics/EventFollowers.ts"
+import type { EventFollowers } from "../metrics/EventFollower.ts"
 import type { Family } from "../metrics/Family.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Sessions } from "../session/Sessions.ts"

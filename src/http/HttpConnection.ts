@@ -2,15 +2,44 @@
 // each socket.
 // Invariant: the next request is not read before the response to the present one is written. So a client that does not
 // read its responses fills only the kernel's buffers.
+import { STATUS_CODES } from "node:http"
 import { endOfHead } from "../platform/httpHead.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import { GrowingBytes } from "../std/GrowingBytes.ts"
-import type { HttpError } from "./HttpError.ts"
-import type { HttpLimits } from "./HttpLimits.ts"
 import { type HttpRequest, parseRequest } from "./parseRequest.ts"
-import { RequestBodyReader } from "./RequestBodyReader.ts"
 import { type Upgraded, upgradeOf } from "./Upgrade.ts"
-import { errorResponse, responseHead } from "./writeResponse.ts"
+
+/** They protect the broker from clients that send much, or slowly, or nothing. */
+export interface HttpLimits {
+  /** True if no setting changes these limits. A refusal then names none. */
+  readonly isFixed?: boolean
+  readonly maxConnections: number
+  /** Requests that are served at the same time. A streamed response stops counting when its stream begins. */
+  readonly maxRequests: number
+  readonly maxHeaderBytes: number
+  /** Size limit of one body. */
+  readonly maxBodyBytes: number
+  /** Size limit of the bodies of all requests together. */
+  readonly maxBodyMemoryBytes: number
+  /** Time limit for the client to send a whole request. */
+  readonly requestMillis: number
+  /** Time without a request after which a connection is closed. */
+  readonly idleMillis: number
+  /** Time limit for a client that does not read its response. */
+  readonly sendMillis: number
+  /** Time limit for a client that does not close its side of the connection. */
+  readonly closeMillis: number
+}
+
+/** Describes a request that is refused before it reaches its handler. The reason goes to the client and to the log. */
+export interface HttpError {
+  readonly status: number
+  readonly reason: string
+  /** The setting whose limit was reached, such as "http.max_body". */
+  readonly limit?: string | undefined
+  /** The principal that has used its share of the limit. Only the log names it. */
+  readonly principal?: string | undefined
+}
 
 /** The server as a connection sees it. */
 export interface ConnectionHost {
@@ -335,4 +364,153 @@ const notHttp = (first: number): string => {
   if (first === 0x16) return "this port speaks HTTP without TLS: use http:// instead of https://"
   if (first === 0x10) return "this port speaks HTTP, not MQTT: MQTT clients need the port of a listener in [listeners]"
   return "this port speaks HTTP"
+}
+
+const invalid = (reason: string): HttpError => ({ status: 400, reason })
+const tooLarge = (maximum: number): HttpError => ({
+  status: 413,
+  reason: `the body has more than ${maximum} bytes`,
+  limit: "http.max_body"
+})
+
+/** The size limits for the line before a chunk, and for all lines after the last chunk. */
+const maximumLine = 1024
+
+/**
+ * Takes a body out of the received bytes: with Content-Length, or in chunks (RFC 9112 sections 6 and 7). Extensions of
+ * chunks and trailers are not kept, and their size is limited too.
+ * Invariant: it holds at most `maximum` bytes, and reads no byte of the next request.
+ */
+class RequestBodyReader {
+  private readonly maximum: number
+  private readonly isChunked: boolean
+  /** Bytes that are missing in the body, or in the present chunk. */
+  private missing: number
+  /** The position in a chunked body: before a chunk, in one, at the line break after one, or after the last one. */
+  private phase: "size" | "data" | "end" | "trailers"
+  private trailerBytes = 0
+  private extensionBytes = 0
+  private readonly received = new GrowingBytes()
+  isComplete = false
+
+  private constructor(maximum: number, length: number | "chunked") {
+    this.maximum = maximum
+    this.isChunked = length === "chunked"
+    this.missing = length === "chunked" ? 0 : length
+    this.phase = length === "chunked" ? "size" : "data"
+    this.isComplete = length === 0
+  }
+
+  /** Returns undefined for a request without a body. */
+  static of(request: HttpRequest, maximum: number): RequestBodyReader | HttpError | undefined {
+    const lengths = request.headers.get("content-length")
+    const codings = request.header("transfer-encoding")
+    if (codings !== undefined) {
+      // Two different lengths would let a client hide a second request from a proxy.
+      if (lengths !== undefined) return invalid("the request has both Content-Length and Transfer-Encoding")
+      if (codings.toLowerCase() !== "chunked" || request.version === "1.0") {
+        return { status: 501, reason: "the only supported Transfer-Encoding is chunked" }
+      }
+      return new RequestBodyReader(maximum, "chunked")
+    }
+    if (lengths === undefined) return undefined
+    const [length = "", ...more] = lengths
+    if (!/^\d{1,15}$/.test(length) || more.length > 0) return invalid("Content-Length must be one number")
+    return Number(length) > maximum ? tooLarge(maximum) : new RequestBodyReader(maximum, Number(length))
+  }
+
+  /** Returns how many bytes belong to the body, or an error. Call it again with the remaining bytes and new ones. */
+  take(input: Buffer): number | HttpError {
+    if (!this.isChunked) return this.takeData(input, 0)
+    let at = 0
+    while (!this.isComplete) {
+      if (this.phase === "data") {
+        at += this.takeData(input, at)
+        if (this.missing > 0) return at
+        this.phase = "end"
+        continue
+      }
+      const end = input.indexOf("\r\n", at, "latin1")
+      if (end < 0) return input.length - at > maximumLine ? invalid("a line in the chunked body is too long") : at
+      const line = input.toString("latin1", at, end)
+      const error = this.takeLine(line)
+      if (error !== undefined) return error
+      at = end + 2
+    }
+    return at
+  }
+
+  get length(): number {
+    return this.received.length
+  }
+
+  /** The bytes so far. */
+  get body(): Buffer {
+    return this.received.bytes
+  }
+
+  private takeData(input: Buffer, at: number): number {
+    const taken = Math.min(this.missing, input.length - at)
+    if (taken > 0) {
+      const data = input.subarray(at, at + taken)
+      // The first data stay where they are. A few bytes must not keep a large input in memory.
+      this.received.append(this.length === 0 && this.isChunked ? Buffer.from(data) : data)
+      this.missing -= taken
+    }
+    if (!this.isChunked && this.missing === 0) this.isComplete = true
+    return taken
+  }
+
+  private takeLine(line: string): HttpError | undefined {
+    if (line.length > maximumLine) return invalid("a line in the chunked body is too long")
+    if (this.phase === "end") {
+      if (line !== "") return invalid("a chunk is longer than its size")
+      this.phase = "size"
+      return undefined
+    }
+    if (this.phase === "trailers") {
+      this.trailerBytes += line.length
+      if (this.trailerBytes > maximumLine) return invalid("the chunked body has too many lines after its end")
+      this.isComplete = line === ""
+      return undefined
+    }
+    // Extensions after a semicolon are allowed and mean nothing here.
+    const size = /^([\dA-Fa-f]{1,8})[ \t]*(?:;.*)?$/.exec(line)?.[1]
+    if (size === undefined) return invalid("a chunk has no valid size")
+    this.missing = Number.parseInt(size, 16)
+    this.extensionBytes += line.length - size.length
+    if (this.length + this.extensionBytes + this.missing > this.maximum) return tooLarge(this.maximum)
+    this.phase = this.missing === 0 ? "trailers" : "data"
+    return undefined
+  }
+}
+
+/** How the client finds the end of the body: after this number of bytes, by chunks, or when the connection closes. */
+type BodyLength = number | "chunked" | "until closed" | "none"
+
+/** These headers belong to the connection, not to the handler. */
+const ownHeaders: ReadonlySet<string> = new Set(["connection", "content-length", "date", "transfer-encoding"])
+
+const lineOf = (status: number): string => `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n`
+
+const responseHead = (response: Response, length: BodyLength, isKept: boolean): Buffer => {
+  let head = lineOf(response.status)
+  for (const [name, value] of response.headers) {
+    if (!ownHeaders.has(name)) head += `${name}: ${value}\r\n`
+  }
+  head += `date: ${new Date().toUTCString()}\r\n`
+  if (typeof length === "number") head += `content-length: ${length}\r\n`
+  if (length === "chunked") head += "transfer-encoding: chunked\r\n"
+  head += `connection: ${isKept && length !== "until closed" ? "keep-alive" : "close"}\r\n\r\n`
+  return Buffer.from(head, "latin1")
+}
+
+/** The whole response to a request that cannot be read. It contains nothing that the client sent. */
+const errorResponse = ({ limit, reason, status }: HttpError): Buffer => {
+  const message = limit === undefined ? reason : `${reason} (${limit})`
+  const body = `${JSON.stringify({ _tag: "HttpFault", message })}\n`
+  return Buffer.from(
+    `${lineOf(status)}content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n` +
+      `${status === 503 ? "retry-after: 1\r\n" : ""}connection: close\r\n\r\n${body}`
+  )
 }

@@ -3,7 +3,7 @@ import { Effect, type Scope } from "effect"
 import { tcp } from "../platform/runtimeTcp.ts"
 import type { ListenFailed } from "../platform/Tcp.ts"
 import { listenPrivately } from "../platform/unixSocket.ts"
-import type { HttpLimits } from "./HttpLimits.ts"
+import type { HttpLimits } from "./HttpConnection.ts"
 import { HttpServer } from "./HttpServer.ts"
 
 const owner = { name: "owner", role: "administrator" }

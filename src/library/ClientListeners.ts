@@ -2,8 +2,7 @@
 // Invariants: the listeners run after the turn of the broker, in the order of the events. A broker without listeners has
 // no follower, so its events cost nothing.
 import { isOfClient, shownId } from "../config/sessionIds.ts"
-import type { EventFollower, FollowedClientInfo } from "../metrics/EventFollower.ts"
-import type { EventFollowers } from "../metrics/EventFollowers.ts"
+import type { EventFollower, EventFollowers, FollowedClientInfo } from "../metrics/EventFollower.ts"
 import { shown } from "../plugin/readOutcome.ts"
 import type { Calls } from "./Calls.ts"
 import type { BrokerEvents, ConnectedClient } from "./LibraryApi.ts"

@@ -10,12 +10,10 @@ import { type CrashReport, Supervisor } from "../otp/Supervisor.ts"
 import type { Tcp, TcpListener } from "../platform/Tcp.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { bind } from "./bind.ts"
-import { dropRevoked } from "./dropRevoked.ts"
 import type { TableExpiry } from "./expiring.ts"
 import { Listener } from "./Listener.ts"
 import { shareOpenFiles, withinShares } from "./openFiles.ts"
 import type { Overload } from "./Overload.ts"
-import { sameAddress, sameSettings } from "./sameSettings.ts"
 import { ListenerFailed, plainTransport, type Transport, transportOf } from "./transport.ts"
 
 export interface ListenersOptions {
@@ -391,3 +389,54 @@ export class Listeners {
 
 const unknownListener = (name: string) =>
   new ListenerFailed({ listener: name, detail: "the settings have no listener of this name", exitCode: 78 })
+
+const connectionsPerSlice = 1_024
+
+/** Disconnects clients whose certificate was revoked. It works in slices, so other clients are not delayed. */
+const dropRevoked = Effect.fnUntraced(function* (
+  listener: Pick<Listener, "connections" | "currentSettings">,
+  revoked: ReadonlySet<string>
+) {
+  const { authentication } = listener.currentSettings
+  if (revoked.size === 0 || authentication.whenRevoked === "keep") return
+  let looked = 0
+  for (const connection of listener.connections) {
+    if (++looked % connectionsPerSlice === 0) yield* Effect.sleep(0)
+    const id = connection.socket.peerCertificate?.id
+    if (id === undefined || !revoked.has(id)) continue
+    const reason = "its certificate was revoked"
+    connection.services.counters.connections_revoked_total++
+    connection.services.log.warning("client disconnected: not allowed any more", {
+      client_id: connection.clientId,
+      user_name: connection.subject.userName,
+      reason
+    })
+    const shownReason = "not allowed any more"
+    const detail = `${shownReason}: ${reason}`
+    connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: shownReason, detail })
+  }
+})
+
+/** Settings that are read for each new client, so they need no new socket. */
+const looseKeys: ReadonlySet<string> = new Set<keyof ListenerSettings>([
+  "name",
+  "enabled",
+  "maxConnections",
+  "maxConnectionRate",
+  "connectTimeoutMillis",
+  "allow",
+  "deny",
+  "mountpoint",
+  "zone",
+  "authentication",
+  "certificateAs"
+])
+
+const tied = (settings: ListenerSettings): string =>
+  JSON.stringify(Object.entries(settings).filter(([key]) => !looseKeys.has(key)).toSorted())
+
+/** True if the listening socket can stay open. */
+const sameAddress = (a: ListenerSettings, b: ListenerSettings): boolean => tied(a) === tied(b)
+
+export const sameSettings = (a: ListenerSettings | undefined, b: ListenerSettings | undefined): boolean =>
+  JSON.stringify(a) === JSON.stringify(b)

@@ -7,8 +7,7 @@ import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { networkKey } from "../platform/addresses.ts"
-import { AddressRates } from "./AddressRates.ts"
-import { Handshakes } from "./Handshakes.ts"
+import { TokenBucket } from "../std/TokenBucket.ts"
 import type { OpenFileShares } from "./openFiles.ts"
 
 export interface OverloadOptions {
@@ -215,5 +214,78 @@ export class Overload {
       reasonCode === ReasonCode.ConnectionRateExceeded
     if (isOwnLimit || connection.serverReference === "" || overload.redirect === "none") return reasonCode
     return overload.redirect === "server_moved" ? ReasonCode.ServerMoved : ReasonCode.UseAnotherServer
+  }
+}
+
+/**
+ * Limits how fast each network opens connections, with an LRU cache of token buckets. An evicted network starts again
+ * with a full bucket.
+ */
+export class AddressRates {
+  private buckets = new Map<string, TokenBucket>()
+  private perSecond = 0
+  private burst = 0
+  private bound = 1
+
+  /** 0 per second = no limit. If the rate changes, all networks start again with a full bucket. */
+  change(perSecond: number, burst: number, bound: number): void {
+    if (perSecond !== this.perSecond || burst !== this.burst) this.buckets = new Map()
+    this.perSecond = perSecond
+    this.burst = burst
+    this.bound = bound
+    this.shrink()
+  }
+
+  get isOff(): boolean {
+    return this.perSecond === 0
+  }
+
+  /** Counts a connection of this network (`networkKey`). Returns false if the network is too fast. */
+  admits(network: string, now: number): boolean {
+    const known = this.buckets.get(network)
+    const bucket = known ?? new TokenBucket(this.perSecond, this.burst, now)
+    // The map keeps the networks in the order of their last connection.
+    if (known !== undefined) this.buckets.delete(network)
+    this.buckets.set(network, bucket)
+    this.shrink()
+    return bucket.take(1, now)
+  }
+
+  private shrink(): void {
+    for (const oldest of this.buckets.keys()) {
+      if (this.buckets.size <= this.bound) return
+      this.buckets.delete(oldest)
+    }
+  }
+}
+
+/** Counts connections that have not got a successful CONNACK yet, in total and by network. The listeners update it. */
+export class Handshakes {
+  private readonly networks = new Map<object, string>()
+  private readonly counts = new Map<string, number>()
+
+  get size(): number {
+    return this.networks.size
+  }
+
+  /** `network` comes from `networkKey`. "" is not counted by network. */
+  begin(connection: object, network: string): void {
+    this.networks.set(connection, network)
+    if (network !== "") this.counts.set(network, this.from(network) + 1)
+  }
+
+  /** Call this when the connection was accepted or closed. A second call does nothing. */
+  end(connection: object): void {
+    const network = this.networks.get(connection)
+    if (network === undefined) return
+    this.networks.delete(connection)
+    if (network === "") return
+    const left = this.from(network) - 1
+    if (left > 0) this.counts.set(network, left)
+    else this.counts.delete(network)
+  }
+
+  from(network: string): number {
+    return this.counts.get(network) ?? 0
   }
 }

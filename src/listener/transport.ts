@@ -3,14 +3,16 @@
 // Invariant: each listener type of the settings has its transport here.
 import { Clock, Data, Effect } from "effect"
 import type { AccessSettings, ListenerSettings } from "../config/Settings.ts"
-import { tcp } from "../platform/runtimeTcp.ts"
-import type { Tcp } from "../platform/Tcp.ts"
-import { makeTls } from "../platform/Tls.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { tcp } from "../platform/runtimeTcp.ts"
+import type { Tcp, TcpSocket } from "../platform/Tcp.ts"
+import { makeTls } from "../platform/Tls.ts"
+import { CloseCode } from "../platform/websocket/FrameDecoder.ts"
+import type { SessionServices } from "../session/SessionServices.ts"
 import { readCertificates, versionOf } from "./certificateFiles.ts"
 import { expiriesOf, expiring, type Expiry } from "./expiring.ts"
 import type { Overload } from "./Overload.ts"
-import { overWebSocket, type WebSocketServices } from "./webSocketTransport.ts"
+import { webSocketHandlers, type WebSocketOptions } from "./websocket/WebSocketSocket.ts"
 
 /** One line for the operator, and the exit code if it happens at the start: 69 for an address, 78 for a setting. */
 export class ListenerFailed extends Data.TaggedError("ListenerFailed")<{
@@ -153,4 +155,69 @@ export const encryptedTransport = Effect.fnUntraced(function* (
     })
   }
   return transport
+})
+
+type WebSocketServices = Pick<SessionServices, "counters" | "log" | "scheduler" | "wheel">
+
+const webSocketOptions = (
+  settings: ListenerSettings,
+  { counters, log, scheduler, wheel }: WebSocketServices,
+  access: () => AccessSettings
+): WebSocketOptions => {
+  let isLogged = false
+  const addressOf = (socket: TcpSocket): string => `${socket.remoteAddress}:${socket.remotePort}`
+  return {
+    rules: {
+      paths: [settings.path].flat(),
+      requireSubprotocol: settings.wsRequireSubprotocol,
+      allowedOrigins: settings.wsAllowedOrigins,
+      trustForwardedFor: settings.trustForwardedFor,
+      // A reload can change this setting while the listener stays open.
+      get favoursLoopback() {
+        return access().anonymous === "loopback"
+      }
+    },
+    maxMessageSize: settings.wsMaxFrameSize,
+    maxHeaderSize: settings.wsMaxHeaderSize,
+    onRefused: ({ reason, status }, socket) => {
+      counters.websocket_refused_total++
+      const limit = status === 431 ? `listeners.${settings.name}.ws_max_header_size` : undefined
+      log.warning("websocket refused", { listener: settings.name, peer: addressOf(socket), status, reason, limit })
+      log.history.turnedAway(socket.remoteAddress, `WebSocket refused with ${status}: ${reason}`, limit)
+    },
+    onUntrustedProxy: () => {
+      if (isLogged) return
+      isLogged = true
+      log.warning("clients of a proxy on this machine do not count as local, and their own addresses are not known", {
+        listener: settings.name,
+        remedy: `set listeners.${settings.name}.trust_forwarded_for = true if only the proxy reaches this listener`
+      })
+    },
+    onError: (code, reason, socket) => {
+      counters.websocket_errors_total++
+      const limit = code === CloseCode.MessageTooBig ? `listeners.${settings.name}.ws_max_frame_size` : undefined
+      log.warning("websocket error", { listener: settings.name, peer: addressOf(socket), code, reason, limit })
+    },
+    pingMillis: settings.wsPingIntervalMillis,
+    after: (millis, timed) => {
+      const timer = wheel.schedule(scheduler.refresh() + millis, timed)
+      return () => wheel.cancel(timer)
+    }
+  }
+}
+
+/**
+ * Returns a transport with WebSocket between the bytes of `tcp` and the handlers. `access` returns the current
+ * settings.
+ */
+const overWebSocket = (
+  tcp: Tcp,
+  settings: ListenerSettings,
+  services: WebSocketServices,
+  access: () => AccessSettings
+): Tcp => ({
+  listen: (listenOptions, handlers) =>
+    Effect.suspend(() =>
+      tcp.listen(listenOptions, webSocketHandlers(webSocketOptions(settings, services, access), handlers))
+    )
 })

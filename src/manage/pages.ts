@@ -3,7 +3,7 @@
 // Invariant: an entry that exists during all requests is on exactly one page, even if other entries come and go between
 // requests.
 import { Schema } from "effect"
-import { readRoundedJson } from "../platform/json/readRoundedJson.ts"
+import { readRoundedJson } from "../platform/json/readJson.ts"
 import { ascending } from "../std/collections.ts"
 import { missing } from "./combining.ts"
 

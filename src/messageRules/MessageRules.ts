@@ -3,7 +3,7 @@
 // the others.
 import { Effect, Exit, Redacted, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
-import { ruleZone } from "../config/ruleNames.ts"
+import { ruleZone } from "../config/sessionIds.ts"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { openSession } from "../consumer/SessionOpener.ts"

@@ -2,7 +2,7 @@
 // has left the cluster, or from a former name of this node. Invariant: every session of the rule that is on this node
 // is read until it is empty.
 import { Effect } from "effect"
-import { ruleClientId } from "../config/ruleNames.ts"
+import { ruleClientId } from "../config/sessionIds.ts"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { type ConsumerParts, nowhere, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"

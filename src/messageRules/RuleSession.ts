@@ -1,6 +1,6 @@
 // The session of a message rule. It keeps the results of the rule instead of the messages. So messages without a result
 // are never stored, and its results do not change when they are tried again.
-import { ruleZone } from "../config/ruleNames.ts"
+import { ruleZone } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { Route } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscription.ts"

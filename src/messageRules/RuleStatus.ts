@@ -1,6 +1,6 @@
 // The status of a message rule, for `emqttd ctl message-rules`, the HTTP API and the metrics.
 import { Effect } from "effect"
-import { ruleZone } from "../config/ruleNames.ts"
+import { ruleZone } from "../config/sessionIds.ts"
 import { WaitingMessages } from "../consumer/WaitingMessages.ts"
 import type { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
 import type { DeadLetters } from "./DeadLetters.ts"

@@ -1,6 +1,6 @@
 // The sources that a message rule can name after FROM: a topic filter, "$bridges/mqtt:NAME" for the incoming messages
 // of a bridge, or an event such as "$events/client_connected". Pure.
-import { isOfBridge } from "../config/bridgeNames.ts"
+import { isOfBridge } from "../config/sessionIds.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { matches } from "../mqtt/Topic.ts"

@@ -1,8 +1,9 @@
 // The counters of the broker. The code that causes an event adds to a plain integer, so a counter costs one addition on
 // the packet path. The names are those of the metrics, without the prefix `emqttd_`.
-import type { EventFollower } from "./EventFollower.ts"
 import { PacketType } from "../mqtt/Packet.ts"
-import { Times } from "./Times.ts"
+import type { EventFollower } from "./EventFollower.ts"
+import { Histogram } from "./Histogram.ts"
+import { PublishTimes } from "./PublishTimes.ts"
 
 /** Packet types, and whether clients and the broker send them. */
 const packets: ReadonlyArray<readonly [name: string, type: number, byClients: boolean, byBroker: boolean]> = [
@@ -327,5 +328,22 @@ export class Counters {
       ...Object.entries(this).filter((pair): pair is [string, number] => typeof pair[1] === "number"),
       ...byType
     ])
+  }
+}
+
+/** The histograms of a node: they show whether it is slow, and where. */
+class Times {
+  readonly publish = new PublishTimes()
+  /** From the moment at which the store gets a batch until the batch is on disk. Failed attempts count too. */
+  readonly storeCommit = new Histogram()
+  /** How late the clock of the broker ticks, ten times a second. All clients wait that long. */
+  readonly eventLoopDelay = new Histogram()
+  /** The results of each authenticator, by its type in the settings. */
+  readonly authenticators = new Map<string, Histogram>()
+
+  authenticator(name: string): Histogram {
+    let found = this.authenticators.get(name)
+    if (found === undefined) this.authenticators.set(name, found = new Histogram())
+    return found
   }
 }

@@ -2,10 +2,8 @@
 // so that no client can fill a disk. The app provides the sink (Effect's logger); nothing here waits.
 // Invariant: no field is much longer than `longestField`. So a long client id cannot make a line that a journal would
 // split.
-
-import { shownId } from "../config/sessionIds.ts"
 import { historyDefaults } from "../config/sections/history.ts"
-import { LastLines } from "./LastLines.ts"
+import { shownId } from "../config/sessionIds.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"
 
 export type LogLevel = "debug" | "info" | "warning" | "error"
@@ -180,5 +178,29 @@ export class EventLog {
     }
     kind.lines++
     this.sink(level, message, made(fields))
+  }
+}
+
+interface KeptLine {
+  /** A time of the broker's clock. */
+  readonly at: number
+  readonly level: string
+  readonly message: string
+  readonly fields: Readonly<Record<string, string | number | boolean | undefined>>
+}
+
+const mostLastLines = 200
+
+export class LastLines {
+  private readonly lines: Array<KeptLine> = []
+
+  add(line: KeptLine): void {
+    this.lines.push(line)
+    if (this.lines.length > mostLastLines) this.lines.shift()
+  }
+
+  /** The oldest line comes first. */
+  get all(): ReadonlyArray<KeptLine> {
+    return this.lines
   }
 }

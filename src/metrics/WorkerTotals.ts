@@ -2,8 +2,7 @@
 // and counts the whole value again. So this class remembers what each worker has counted. When a worker restarts, its
 // former counts stay in the sum. While a worker does not respond, the sum uses its last counts.
 // Invariant: no sum of counters goes down while the first worker runs.
-import { combineFamilies } from "./combineFamilies.ts"
-import type { Family } from "./Family.ts"
+import { combineFamilies, type Family } from "./Family.ts"
 
 type Families = ReadonlyArray<Family>
 

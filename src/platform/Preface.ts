@@ -10,9 +10,9 @@ import {
   type PrefaceRead,
   type TcpHandlers,
   type TcpSocket,
-  unknownAddress
+  unknownAddress,
+  WrappedSocket
 } from "./Tcp.ts"
-import { WrappedSocket } from "./WrappedSocket.ts"
 
 /** No valid preface is longer. This limits the memory that an unknown client can use. */
 const maximumBytes = 64 * 1024

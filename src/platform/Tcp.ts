@@ -1,11 +1,9 @@
-/**
- * The TCP interface of the broker on all runtimes. TcpBun, TcpNode and Tls implement it, also for Unix sockets, and all
- * pass the same tests (test/platform/Tcp.test.ts).
- * Invariant: each accepted connection gets one `open`, then any number of `data` and `drain`, then one `close`, and
- * nothing after it.
- */
-import { Data } from "effect"
-import type { Effect, Scope } from "effect"
+// The TCP interface of the broker on all runtimes. TcpBun, TcpNode and Tls implement it, also for Unix sockets, and all
+// pass the same tests (test/platform/Tcp.test.ts).
+// Invariant: each accepted connection gets one `open`, then any number of `data` and `drain`, then one `close`, and
+// nothing after it.
+import { Data, type Effect, type Scope } from "effect"
+import { errorCode, errorMessage } from "../std/errors.ts"
 import { hostPort } from "./hostPort.ts"
 
 export { hostPort, unixPath } from "./hostPort.ts"
@@ -53,6 +51,47 @@ export interface TcpSocket {
   resume(): void
   /** Undefined if the client sent no certificate or the connection does not use TLS. */
   readonly peerCertificate?: PeerCertificate | undefined
+}
+
+/** Passes each call on to another socket. WebSockets and the sockets behind a PROXY header extend it. */
+export class WrappedSocket implements TcpSocket {
+  protected readonly raw: TcpSocket
+
+  constructor(raw: TcpSocket) {
+    this.raw = raw
+  }
+
+  get remoteAddress(): string {
+    return this.raw.remoteAddress
+  }
+
+  get remotePort(): number {
+    return this.raw.remotePort
+  }
+
+  get bufferedBytes(): number {
+    return this.raw.bufferedBytes
+  }
+
+  write(buffer: Buffer, start: number, end: number): boolean {
+    return this.raw.write(buffer, start, end)
+  }
+
+  end(): void {
+    this.raw.end()
+  }
+
+  destroy(): void {
+    this.raw.destroy()
+  }
+
+  pause(): void {
+    this.raw.pause()
+  }
+
+  resume(): void {
+    this.raw.resume()
+  }
 }
 
 /** A header before the first bytes of a connection: a PROXY header. */
@@ -135,4 +174,33 @@ export interface Tcp {
     options: TcpListenOptions,
     handlers: TcpHandlers<S>
   ) => Effect.Effect<TcpListener, ListenFailed, Scope.Scope>
+}
+
+const notAvailable: [ListenFailure, string] = ["AddressNotAvailable", "no interface of this machine has the address"]
+
+const nameUnknown: [ListenFailure, string] = [
+  "AddressNotAvailable",
+  "this is not an IP address, and no host of this name is known"
+]
+
+const listenReasons: Readonly<Record<string, [ListenFailure, string]>> = {
+  EADDRINUSE: ["AddressInUse", "the address is in use"],
+  EACCES: ["PermissionDenied", "permission denied"],
+  EPERM: ["PermissionDenied", "permission denied"],
+  ENOENT: ["Other", "there is no such directory"],
+  EADDRNOTAVAIL: notAvailable,
+  // Deno reports EADDRNOTAVAIL as EINVAL.
+  EINVAL: notAvailable,
+  ENOTFOUND: nameUnknown,
+  EAI_AGAIN: nameUnknown
+}
+
+/** Gives a failed listen the same reason and text on all runtimes. */
+export const listenFailed = (options: TcpListenOptions, error: unknown): ListenFailed => {
+  const code = errorCode(error)
+  const message = errorMessage(error)
+  // Bun reports an unknown host name with this message and without a code.
+  const unknown = code === "" && message === `Failed to listen at ${options.address}`
+  const [reason, detail] = (unknown ? nameUnknown : listenReasons[code]) ?? ["Other", message]
+  return new ListenFailed({ reason, detail, address: options.address, port: options.port })
 }

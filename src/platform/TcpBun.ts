@@ -1,17 +1,14 @@
-/**
- * TCP with Bun's own sockets, which need a fifth of the memory of node:net for each connection. Bun's `write` ignores
- * bytes that the kernel does not accept, and its `end` drops unsent bytes and resets the connection. So this class
- * keeps unsent bytes itself and half-closes.
- * Invariant: while unsent bytes wait, no later bytes are sent before them.
- */
+// TCP with Bun's own sockets, which need a fifth of the memory of node:net for each connection. Bun's `write` ignores
+// bytes that the kernel does not accept, and its `end` drops unsent bytes and resets the connection. So this class
+// keeps unsent bytes itself and half-closes.
+// Invariant: while unsent bytes wait, no later bytes are sent before them.
 import type { Socket, SocketHandler, UnixSocketOptions } from "bun"
 import { Effect } from "effect"
 import type { Socket as NodeSocket } from "node:net"
+import { setImmediate } from "node:timers"
 import { errorMessage } from "../std/errors.ts"
-import { closeInTurn } from "./closeInTurn.ts"
-import { listenFailed } from "./listenFailed.ts"
 import { withPreface } from "./Preface.ts"
-import { type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unixPath } from "./Tcp.ts"
+import { listenFailed, type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unixPath } from "./Tcp.ts"
 import { tuneListener } from "./tuneListener.ts"
 import { keepingOthersOut, onUnixPath } from "./unixSocket.ts"
 
@@ -159,6 +156,27 @@ class UnixBunSocket<S> extends BunSocket<S> {
   constructor(socket: Socket<BunSocket<S> | undefined>, handlers: TcpHandlers<S>) {
     super(socket, handlers, "127.0.0.1", 0)
   }
+}
+
+/**
+ * The limit of sockets that one turn of the event loop closes after their remote ends have gone. The kernel needs 10 to
+ * 20 µs for each. If thousands of clients leave at once, the others would otherwise have to wait for all of them.
+ */
+export const closesPerTurn = 64
+
+const waitingCloses: Array<() => void> = []
+let closesInTurn = 0
+
+/** Calls `close` at once, or in a later turn if this one has reached its limit. */
+export const closeInTurn = (close: () => void): void => {
+  if (closesInTurn === closesPerTurn) return void waitingCloses.push(close)
+  if (closesInTurn++ === 0) setImmediate(nextTurn)
+  close()
+}
+
+const nextTurn = (): void => {
+  closesInTurn = 0
+  for (const close of waitingCloses.splice(0, closesPerTurn)) closeInTurn(close)
 }
 
 const bunHandlers = <S>(reasonOf: (error: Error) => string): SocketHandler<BunSocket<S> | undefined> => ({

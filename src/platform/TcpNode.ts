@@ -6,10 +6,10 @@
 import { Effect } from "effect"
 import { createServer, type Server, type Socket } from "node:net"
 import type { Duplex } from "node:stream"
-import { listenFailed } from "./listenFailed.ts"
 import { withPreface } from "./Preface.ts"
 import {
   type ListenFailed,
+  listenFailed,
   type Tcp,
   type TcpHandlers,
   type TcpListener,
@@ -85,7 +85,7 @@ const guarded = (socket: Duplex, handle: () => void): void => {
 }
 
 /**
- * Connects a socket to the handlers. `seen` is the socket that the handlers get, and `messageWithCauses` makes the text
+ * Connects a socket to the handlers. `seen` is the socket that the handlers get, and `reasonOf` makes the text
  * for `close`.
  */
 export const accept = <S>(

@@ -1,5 +1,5 @@
 // Reads DER, the binary form of certificates and revocation lists, without copying it. Used by revocation.ts and
-// peerName.ts.
+// Tls.ts.
 // Invariant: no element ends after the bytes that contain it.
 
 export interface Element {

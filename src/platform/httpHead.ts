@@ -1,6 +1,7 @@
 // Reads the head of HTTP requests and responses: the HTTP server and both sides of WebSocket use it. Pure.
 // Invariant: the cost depends only on the number of bytes. So no expression may read the same bytes repeatedly, and
 // blanks around a value are skipped by hand.
+import { createHash } from "node:crypto"
 
 /** The values of each header, by its name in lower case. */
 export type HttpHeaders = ReadonlyMap<string, ReadonlyArray<string>>
@@ -44,3 +45,7 @@ export const parseHeaders = (head: Buffer, start: number): HttpHeaders | undefin
 /** Splits the value of a header that is a list. */
 export const listOf = (value: string | undefined): ReadonlyArray<string> =>
   (value ?? "").split(",").map((one) => one.trim()).filter((one) => one !== "")
+
+/** The value of Sec-WebSocket-Accept for a Sec-WebSocket-Key (RFC 6455 section 4.2.2). */
+export const acceptanceOf = (key: string): string =>
+  createHash("sha1").update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`, "latin1").digest("base64")

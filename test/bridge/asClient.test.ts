@@ -1,6 +1,6 @@
 // A bridge keeps to the client's half of MQTT, and to the limits that the remote broker names in CONNACK.
 import { describe, expect, it } from "vitest"
-import { bridgeClientId } from "../../src/config/bridgeNames.ts"
+import { bridgeClientId } from "../../src/config/sessionIds.ts"
 import { eventually } from "../support/eventually.ts"
 import { publishPacket, ScriptedRemote } from "./support/ScriptedRemote.ts"
 

@@ -1,7 +1,7 @@
 // Bridges to a real RabbitMQ, which has no QoS 2: each version and QoS, in both directions, and through restarts.
 import { connect as connectTo, type MqttClient } from "mqtt"
 import { afterAll, beforeAll, describe, expect, it } from "vitest"
-import { bridgeClientId } from "../../src/config/bridgeNames.ts"
+import { bridgeClientId } from "../../src/config/sessionIds.ts"
 import { bridgeSettings } from "../support/bridgedBrokers.ts"
 import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"

@@ -2,7 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
-import { doubtfulVariables } from "../../src/config/doubtfulVariables.ts"
+import { doubtfulVariables } from "../../src/config/loadSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 
 const errorsOf = (file: string, text: string): string => {

@@ -3,7 +3,6 @@ import { assert, describe, it } from "@effect/vitest"
 import { Redacted, Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { bridgeWarnings } from "../../src/config/bridgeWarnings.ts"
 import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { type Environment, environmentSource } from "../../src/config/environment.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
@@ -12,6 +11,7 @@ import { remoteLimits } from "../../src/config/remoteLimits.ts"
 import { renderJson, renderToml } from "../../src/config/renderSettings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../src/config/sections/bridges.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
+import { bridgeWarnings } from "../../src/config/settingsWarnings.ts"
 
 const decode = (
   text: string,

@@ -3,11 +3,10 @@ import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { changedForRestart, withLiveTables } from "../../src/config/changedSettings.ts"
 import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
-import { paragraphsOf } from "../../src/config/explanation.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
 import { duration } from "../../src/config/settingCodecs.ts"
 import { defaultSettings, sections } from "../../src/config/Settings.ts"
-import { setting } from "../../src/config/table.ts"
+import { paragraphsOf, setting } from "../../src/config/table.ts"
 import { differentSettings, uniformSettings } from "../../src/config/uniformSettings.ts"
 
 const decoded = (text: string) => decodeSettings([Result.getOrThrow(parseSettings("a.toml", text))])

@@ -1,9 +1,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Result } from "effect"
 import { Toml, Yaml } from "effect/encoding"
+import { scanToml } from "../../src/config/parseToml.ts"
+import { scanYaml } from "../../src/config/parseYaml.ts"
 import type { SettingsScan } from "../../src/config/SettingsScan.ts"
-import { scanToml } from "../../src/config/tomlPositions.ts"
-import { scanYaml } from "../../src/config/yamlPositions.ts"
 
 const tomlPositions = (text: string) => scanToml(text).positions
 const yamlPositions = (text: string) => scanYaml(text).positions

@@ -1,8 +1,7 @@
 // An HttpServer on a loopback port that the system chooses, and a client that sends exactly the bytes of a test.
 import { Effect, Exit, Scope } from "effect"
 import { connect, type Socket } from "node:net"
-import type { HttpError } from "../../src/http/HttpError.ts"
-import type { HttpLimits } from "../../src/http/HttpLimits.ts"
+import type { HttpError, HttpLimits } from "../../src/http/HttpConnection.ts"
 import { type HttpHandler, HttpServer, type HttpServerRules } from "../../src/http/HttpServer.ts"
 import { tcp } from "../../src/platform/runtimeTcp.ts"
 

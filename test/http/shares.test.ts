@@ -6,7 +6,7 @@ import {
   admitsWithin,
   type LimitedPrincipal
 } from "../../src/http/principalLimits.ts"
-import { Strangers } from "../../src/http/Strangers.ts"
+import { Strangers } from "../../src/http/Slots.ts"
 import { Tally } from "../../src/ledger/Tally.ts"
 import { type Client, statusOf, type TestServer, withServer } from "./TestServer.ts"
 

@@ -1,11 +1,10 @@
 // Which clients the node refuses and with which reason, and when an overload begins and ends.
 import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
-import { networkKey } from "../../src/platform/addresses.ts"
-import { Handshakes } from "../../src/listener/Handshakes.ts"
-import { Overload } from "../../src/listener/Overload.ts"
+import { Handshakes, Overload } from "../../src/listener/Overload.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
+import { networkKey } from "../../src/platform/addresses.ts"
 
 const setup = (overload: Partial<Settings["overload"]> = {}, serverReference = "") => {
   const lines: Array<string> = []

@@ -1,7 +1,6 @@
 // The sums of a node's workers while workers restart and do not respond.
 import { assert, describe, it } from "@effect/vitest"
-import { combineFamilies } from "../../src/metrics/combineFamilies.ts"
-import { type Family, gauge } from "../../src/metrics/Family.ts"
+import { combineFamilies, type Family, gauge } from "../../src/metrics/Family.ts"
 import { WorkerTotals } from "../../src/metrics/WorkerTotals.ts"
 
 const counted = (value: number, buckets?: ReadonlyArray<number>): Family => ({

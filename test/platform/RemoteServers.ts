@@ -2,7 +2,7 @@
 // byte.
 import { createServer as createTcpServer, type Server, type Socket } from "node:net"
 import { createServer as createTlsServer, type TlsOptions } from "node:tls"
-import { acceptanceOf } from "../../src/platform/websocket/acceptanceOf.ts"
+import { acceptanceOf } from "../../src/platform/httpHead.ts"
 import { closeFrame, longestFrameHeader, putHeaderBefore } from "../../src/platform/websocket/encodeFrame.ts"
 import { FrameDecoder } from "../../src/platform/websocket/FrameDecoder.ts"
 import { certificates } from "../support/certificates.ts"

@@ -9,12 +9,12 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { connect as connectTls } from "node:tls"
 import { afterAll } from "vitest"
-import { listenFailed } from "../../src/platform/listenFailed.ts"
 import { runtimeName } from "../../src/platform/runtimeName.ts"
 import { tcp } from "../../src/platform/runtimeTcp.ts"
 import {
   hostPort,
   ListenFailed,
+  listenFailed,
   type Tcp,
   type TcpHandlers,
   type TcpListener,

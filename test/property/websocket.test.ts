@@ -8,13 +8,13 @@ import {
   maskedBytes,
   maskedControl,
   putMasked
-} from "../../src/platform/websocket/encodeMasked.ts"
-import { FrameDecoder } from "../../src/platform/websocket/FrameDecoder.ts"
+} from "../../src/platform/outbound/openWebSocket.ts"
 import { closeFrame, longestFrameHeader, pongFrame, putHeaderBefore } from "../../src/platform/websocket/encodeFrame.ts"
+import { FrameDecoder } from "../../src/platform/websocket/FrameDecoder.ts"
 import { Random } from "../mqtt/generators.ts"
 import { growsNoFaster, Steps } from "../support/countedBytes.ts"
-import { clientFrame, serverFrame, WsReceiver } from "../support/wsPackage.ts"
 import { assert } from "../support/quickAssert.ts"
+import { clientFrame, serverFrame, WsReceiver } from "../support/wsPackage.ts"
 
 const runs = 500
 

@@ -2,8 +2,7 @@
 // of the original emqttd is the status alone, with the body "ignore" for an unknown client. A response that is not
 // understood is a failure, never an allow.
 import { Predicate } from "effect"
-import { deepestJson, JsonError } from "../../platform/json/readJson.ts"
-import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
+import { deepestJson, JsonError, readRoundedJson } from "../../platform/json/readJson.ts"
 import { InputError } from "../../std/InputError.ts"
 import type { HttpResponse } from "./HttpBackend.ts"
 

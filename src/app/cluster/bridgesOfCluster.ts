@@ -2,7 +2,7 @@
 // leaves.
 import { Effect } from "effect"
 import type { Placement } from "../../bridge/Placement.ts"
-import { bridgeClientId, mostBridgeConnections } from "../../config/bridgeNames.ts"
+import { bridgeClientId, mostBridgeConnections } from "../../config/sessionIds.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { until } from "../../otp/until.ts"
 import type { Sessions } from "../../session/Sessions.ts"

@@ -2,7 +2,7 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
-import { remoteClientId } from "../../config/bridgeNames.ts"
+import { remoteClientId } from "../../config/sessionIds.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
 import { remoteAccess } from "../remoteAccess.ts"
 import { type DryRun, StepFailed, tryRemote } from "./tryRemote.ts"

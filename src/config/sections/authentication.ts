@@ -1,7 +1,26 @@
-// `[authentication]`: which authenticators check a client, in which order, and what happens if one fails.
-import { databaseTypes } from "./databases.ts"
-import { choice, choiceList, duration, integer } from "../settingCodecs.ts"
+// `[access]` and `[authentication]`: which clients may connect, which authenticators check them, and in which order.
+// The tables of the authenticators that need no server follow: certificates, files, the node's own users and SCRAM.
+import { choice, choiceList, duration, filePath, integer, isTopicFilter, text, textList } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
+import { databaseTypes } from "./databases.ts"
+import { scramMechanisms } from "./scramMechanisms.ts"
+
+export const access = section({
+  isLive: true,
+  fields: {
+    anonymous: setting("anonymous", choice(["loopback", "anywhere", "nowhere"]), "loopback", "uniform")`
+      Which clients may connect without a user name, if authentication.links has "anonymous": "loopback" (clients on
+      this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If
+      this node does not check user names at all, it accepts any name that a client sends (docs/authentication.md).
+      On a network that you do not control, "anywhere" lets everybody use the broker.`,
+    refusedSubscriptions: setting("refused_subscriptions", textList("topic filters", isTopicFilter), [], "uniform")`
+      Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The
+      response is SUBACK 0x80 in all versions.`
+  }
+})
+
+export type AccessSettings = typeof access.defaults
+export type AnonymousAccess = AccessSettings["anonymous"]
 
 export const authenticatorTypes = [
   "client_id_file",
@@ -86,3 +105,96 @@ export const authentication = section({
 })
 
 export type AuthenticationSettings = typeof authentication.defaults
+
+export const authCertificate = section({
+  isLive: true,
+  explanation: `
+    The authenticator "certificate": a client may connect from any address with a certificate that the listener has
+    verified (listeners.*.ca, client_certificate). Its user name is the common name, or the subject if the listener has
+    certificate_as = "user_name_dn".`,
+  fields: {
+    listeners: setting("listeners", textList("names of listeners"), [])`
+      Names of listeners. Empty = all that verify client certificates.`,
+    commonNameRegex: setting("common_name_regex", text("a regular expression"), "")`
+      The whole common name must match this expression. "" = any.`
+  }
+})
+
+export type AuthCertificateSettings = typeof authCertificate.defaults
+
+const path = filePath("a path")
+
+export const authClientIdFile = section({
+  isLive: true,
+  explanation: `
+    The original's etc/clients.config: one client id a line, optionally with the address or network from which the
+    client must connect: "sensor1", "sensor2 10.0.0.0/8". From another address it gets CONNACK 0x87 Not authorized (3.x:
+    5). SIGHUP reads the file again.`,
+  fields: {
+    path: setting("path", path, "")`
+      The path of the file; "" = none.`,
+    unknown: setting("unknown", choice(["ignore", "deny"]), "ignore")`
+      For a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in the
+      original.`
+  }
+})
+
+export type AuthClientIdFileSettings = typeof authClientIdFile.defaults
+
+export const authPasswordFile = section({
+  isLive: true,
+  explanation: `
+    Users and password hashes, one a line, as \`emqttd passwd\` and mosquitto_passwd write them: "user:hash".
+    ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512),
+    scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$. A wrong password gets CONNACK 0x86
+    (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an
+    error, the old users stay.`,
+  fields: {
+    path: setting("path", path, "")`
+      The path of the file; "" = none.`
+  }
+})
+
+export const authDynamicSecurity = section({
+  isLive: true,
+  explanation: `
+    The clients in dynamic-security.json of Mosquitto, with their password hashes. A disabled client gets CONNACK 0x87
+    (3.x: 5), and so does one that is bound to another client id. The roles in the file apply if authorization.sources
+    names it too. SIGHUP reads the file again; if it has an error, the old users stay.`,
+  fields: {
+    path: setting("path", path, "")`
+      The path of the file; "" = none.`
+  }
+})
+
+export const authUsers = section({
+  isLive: true,
+  explanation: `
+    The users in the node's own store, which \`emqttd ctl users\` manages. They are used if authentication.links has
+    "users", and for enhanced authentication.`,
+  fields: {
+    key: setting("key", choice(["user_name", "client_id"]), "user_name")`
+      The field that identifies a user: "user_name" or "client_id".`,
+    maxUsers: setting("max_users", integer(0, 10_000_000), 100_000)`
+      Limit for \`emqttd ctl users add\`, {range}. Each user needs about 1 KB of memory.`
+  }
+})
+
+export type AuthUsersSettings = typeof authUsers.defaults
+
+export const authScram = section({
+  isLive: true,
+  explanation: `
+    Enhanced authentication of MQTT 5 (RFC 5802, RFC 7677). A client proves that it knows the password of a user of
+    [auth_users] without sending it. It can do so again while it is connected.`,
+  fields: {
+    mechanisms: setting("mechanisms", choiceList(scramMechanisms, () => true), [])`
+      "SCRAM-SHA-1", "SCRAM-SHA-256" and "SCRAM-SHA-512". Empty = a CONNECT with an authentication method gets 0x8C Bad
+      authentication method. A user can only use the methods that were in this list when the password was set. In the
+      environment: "SCRAM-SHA-256, SCRAM-SHA-512".`,
+    // RFC 7677, section 4: at least 4,096.
+    iterations: setting("iterations", integer(4_096, 1_000_000), 15_000)`
+      Rounds of the hash for new passwords, {range}. Each client must compute them. So must an attacker with a copy of
+      the store, for each guess.`
+  }
+})

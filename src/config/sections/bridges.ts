@@ -1,6 +1,6 @@
 // `[bridges.<name>]`: a connection from this broker to another one, and the topics that it carries.
 import type { Dialling } from "../../platform/outbound/addressGuard.ts"
-import { mostBridgeConnections } from "../bridgeNames.ts"
+import { mostBridgeConnections } from "../sessionIds.ts"
 import {
   addressList,
   choice,
@@ -17,8 +17,8 @@ import {
   textList,
   trueOrFalse
 } from "../settingCodecs.ts"
-import { defaultsOf, type Named, namedSection, setting, tableList, tableSchema, type ValuesOf } from "../table.ts"
 import { withShownQuery } from "../shownAddress.ts"
+import { defaultsOf, type Named, namedSection, setting, tableList, tableSchema, type ValuesOf } from "../table.ts"
 import { whenFull } from "./queue.ts"
 
 export const bridgeDirections = ["out", "in", "both"] as const

@@ -1,5 +1,6 @@
-// `[limits]`: how fast clients may connect and publish.
-import { choice, integer, size } from "../settingCodecs.ts"
+// The tables that protect a node from its clients. `[limits]`: how fast they may connect and publish. `[overload]`: when
+// the node rejects new ones. `[bans]`: how bans work, and when a client that reconnects too often is banned.
+import { choice, duration, integer, size, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 /** The limits of one client. A zone may change them. */
@@ -40,3 +41,58 @@ export const limits = section({
 })
 
 export type LimitsSettings = typeof limits.defaults
+
+export const overload = section({
+  isLive: true,
+  explanation: `
+    Limits above which new clients are rejected, so that connected clients keep their service. Similar limits are
+    listeners.*.max_connections, listeners.*.max_connection_rate and node.memory_high_watermark. The log gets one line
+    when a limit is reached and one when the overload ends. \`emqttd ctl status\` shows the limits that are currently
+    reached.`,
+  fields: {
+    maxConnections: setting("max_connections", integer(0, 10_000_000), 0)`
+      Connections of all listeners together, {range}; 0 = only the listeners' own limits. A further client gets CONNACK
+      0x97 Quota exceeded (3.x: 3).`,
+    maxHandshakes: setting("max_handshakes", integer(1, 1_000_000), 20_000)`
+      Connections whose CONNECT has no response yet, {range}, including TLS handshakes. A further client gets CONNACK 0x97
+      Quota exceeded (3.x: 3), or is disconnected if its TLS handshake has not begun. Raise it if many distant clients
+      reconnect at once.`,
+    maxHandshakesPerAddress: setting("max_handshakes_per_address", integer(0, 1_000_000), 5_000)`
+      The same limit for one address (IPv6: for one /64 network), {range}; 0 = no limit. Keep it below max_handshakes,
+      so that one address cannot keep out all others. A load balancer without PROXY protocol counts as one address.`,
+    maxEventLoopLagMillis: setting("max_event_loop_lag", duration("10ms", "1m", "0s"), "1s")`
+      Delay of the event loop, averaged over about 400 ms: {range}; "0s" = off. Above it: CONNACK 0x89 Server busy (3.x:
+      3).`,
+    redirect: setting("redirect", choice(["use_another_server", "server_moved", "none"]), "use_another_server")`
+      The code that MQTT 5 clients get instead of 0x97 and 0x89 if connection.server_reference names another node:
+      "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the original code, with
+      the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not
+      redirected.`
+  }
+})
+
+export const bans = section({
+  isLive: true,
+  explanation: `
+    Banned clients: \`emqttd ctl bans add|remove|list\`. Bans are kept in the store.`,
+  fields: {
+    maxBans: setting("max_bans", integer(0, 10_000_000), 100_000)`
+      Limit of bans, {range}, about 500 bytes each. Above it a new ban is rejected.`,
+    dropConnected: setting("drop_connected", trueOrFalse, true)`
+      true: a new ban also disconnects connected clients (MQTT 5: DISCONNECT 0x98 Administrative action). false: it
+      applies from their next CONNECT, which gets 0x8A Banned (3.x: 5).`,
+    flappingDisconnects: setting("flapping_disconnects", integer(0, 100_000), 0)`
+      A client id is banned for flapping_ban after this number of disconnects within flapping_window, {range}; 0 = off.
+      15 is a good value unless many clients reconnect all the time. The ban applies to every client that uses the same
+      client id.`,
+    flappingWindowMillis: setting("flapping_window", duration("1s", "24h"), "1m")`
+      The time in which disconnects are counted, {range}.`,
+    flappingBanMillis: setting("flapping_ban", duration("1s", "3650d"), "5m")`
+      Length of the ban, {range}.`,
+    flappingTracked: setting("flapping_tracked", integer(16, 10_000_000), 65_536)`
+      Client ids whose disconnects are counted, {range}, about 200 bytes each. Above it the one with the oldest
+      disconnect is forgotten.`
+  }
+})
+
+export type BansSettings = typeof bans.defaults

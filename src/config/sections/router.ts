@@ -1,5 +1,5 @@
-// `[router]`: the table of subscriptions.
-import { integer } from "../settingCodecs.ts"
+// `[router]`: the table of subscriptions. `[shared]`: how a shared subscription chooses the subscriber for a message.
+import { choice, integer } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 export const router = section({
@@ -19,3 +19,18 @@ export const router = section({
       oldest message counts as new.`
   }
 })
+
+const strategies = choice(["random", "round_robin", "sticky", "hash_clientid", "hash_topic", "local"])
+
+export const shared = section({
+  isLive: true,
+  fields: {
+    strategy: setting("strategy", strategies, "round_robin", "uniform")`
+      How the broker chooses the member of a shared subscription for a message: "round_robin", "random", "sticky" (the
+      same member as long as it is connected), "hash_clientid" (by publisher), "hash_topic" (by topic, which keeps the
+      messages of a topic in order) or "local" (members on this node first).`
+  }
+})
+
+type SharedSettings = typeof shared.defaults
+export type SharedStrategy = SharedSettings["strategy"]

@@ -1,4 +1,4 @@
-// `[session]`: state that outlives a connection.
+// `[session]` and `[will]`: state that outlives a connection.
 import { duration, integer } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
@@ -38,5 +38,13 @@ export const session = section({
       Messages that were passed to a session and not yet handled, {range}. At this number the session runs before any
       further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive
       within one turn of the event loop. Raise the limit if the counter increases.`
+  }
+})
+
+export const will = section({
+  isLive: true,
+  fields: {
+    maxDelayMillis: setting("max_delay", duration("0s", "3650d", "never"), "never", "uniform")`
+      The longest Will Delay Interval, {range} or "never" (any). A longer one is reduced to it.`
   }
 })

@@ -1,14 +1,13 @@
 // Puts stored values beneath the file, the environment and the flags, and checks them together like a file.
 // Invariant: a key of the file, the environment or a flag always wins over a stored one.
 import { Result } from "effect"
-import { settingsWarnings } from "../settingsWarnings.ts"
-import { decodeSettings } from "../decodeSettings.ts"
+import { decodeSettings, namesListeners } from "../decodeSettings.ts"
 import { confineStored } from "../guard/confineStored.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
-import { namesListeners } from "../listenerDefaults.ts"
 import type { LoadedSettings } from "../loadSettings.ts"
 import { defaultWebSocketListener, type Settings } from "../Settings.ts"
 import { assignmentSource, fileSource, type SettingsSource } from "../SettingsSource.ts"
+import { settingsWarnings } from "../settingsWarnings.ts"
 import { workerSettings } from "../workerSettings.ts"
 import { isWithinTable } from "./keys.ts"
 import type { StoredValues } from "./Revision.ts"

@@ -3,7 +3,13 @@
 // Afterwards it decodes frames and puts each write into one frame.
 // Invariant: the inner handlers get only MQTT bytes, in the way that platform/Tcp.ts promises.
 import { endOfHead } from "../../platform/httpHead.ts"
-import { type PeerCertificate, type TcpHandlers, type TcpSocket, unknownAddress } from "../../platform/Tcp.ts"
+import {
+  type PeerCertificate,
+  type TcpHandlers,
+  type TcpSocket,
+  unknownAddress,
+  WrappedSocket
+} from "../../platform/Tcp.ts"
 import {
   closeFrame,
   longestFrameHeader,
@@ -12,7 +18,6 @@ import {
   putHeaderBefore
 } from "../../platform/websocket/encodeFrame.ts"
 import { CloseCode, FrameDecoder } from "../../platform/websocket/FrameDecoder.ts"
-import { WrappedSocket } from "../../platform/WrappedSocket.ts"
 import { GrowingBytes } from "../../std/GrowingBytes.ts"
 import { checkUpgrade, headTooLarge, notHttp, type Refused, unfinished, type UpgradeRules } from "./upgrade.ts"
 

@@ -2,12 +2,11 @@
 // request into the bytes of a response. A rejected client gets a text that explains the port, and the operator gets one
 // line in the log.
 // Invariant: a response contains nothing that the client sent, except the subprotocol, which must be a known one.
-import { isLoopback } from "../../platform/addresses.ts"
-import { unknownAddress } from "../../platform/Tcp.ts"
 import { comesFromElsewhere, forwardedFor } from "../../http/forwardedClient.ts"
 import { type HttpRequest, parseRequest } from "../../http/parseRequest.ts"
-import { listOf } from "../../platform/httpHead.ts"
-import { acceptanceOf } from "../../platform/websocket/acceptanceOf.ts"
+import { isLoopback } from "../../platform/addresses.ts"
+import { acceptanceOf, listOf } from "../../platform/httpHead.ts"
+import { unknownAddress } from "../../platform/Tcp.ts"
 
 export interface UpgradeRules {
   /** The paths of the listener, without a query, such as "/mqtt". */

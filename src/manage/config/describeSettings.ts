@@ -1,9 +1,8 @@
 // Turns the declarations of the settings into the response from which the page makes its forms. Pure.
 import { Record, Schema } from "effect"
-import { paragraphsOf } from "../../config/explanation.ts"
 import { sections } from "../../config/Settings.ts"
 import { settingsOf } from "../../config/stored/keys.ts"
-import { isFileOnly, isLive, type Section, type Setting } from "../../config/table.ts"
+import { isFileOnly, isLive, paragraphsOf, type Section, type Setting } from "../../config/table.ts"
 import type { SettingDeclaration, TableDeclaration } from "./api.ts"
 
 const isJson = Schema.is(Schema.Json)

@@ -2,7 +2,7 @@
 // Invariant: a response that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
 import { Console, Effect, Stream } from "effect"
 import { Command } from "effect/cli"
-import { readRoundedJson } from "../../platform/json/readRoundedJson.ts"
+import { readRoundedJson } from "../../platform/json/readJson.ts"
 import { lossText } from "../../stream/reading/LogSource.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
 import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } from "../../terminal/flags.ts"

@@ -1,5 +1,5 @@
 // Reads all JSON that comes from outside: payloads, bodies of requests, responses of services. Pure. Invariants: it
-// never throws, its cost is proportional to the length of the text, and no number is rounded.
+// never throws, its cost is proportional to the length of the text, and only `readRoundedJson` rounds numbers.
 import type { Json } from "./Json.ts"
 import { JsonCheck, JsonError } from "./JsonCheck.ts"
 import { JsonCursor } from "./JsonCursor.ts"
@@ -29,4 +29,13 @@ export const readLazily = (text: string, deepest = deepestJson): Json | JsonErro
   const start = startOf(text)
   const { ends, error, hasSpaces } = new JsonCheck(text, start, deepest, false)
   return error ?? lazyValue({ text, hasSpaces, ends }, start)
+}
+
+/** A double holds every number that has neither an exponent nor this many digits. */
+const longNumber = /\d[eE]|[\d.]{16}/
+
+/** Like `readJson`, but it rounds as JSON.parse does. Plugins and libraries know only the numbers of JavaScript. */
+export const readRoundedJson = (text: string, deepest = deepestJson): unknown => {
+  const value = readJson(text, deepest)
+  return value instanceof JsonError || !longNumber.test(text) ? value : JSON.parse(text.replace(/^\ufeff/, ""))
 }

@@ -3,7 +3,7 @@
 // In the store a line is a session without subscriptions. Its id is that of a message rule, so that no client can open
 // it, and an earlier release keeps its messages.
 // Invariant: a line has a row in the store from its first stored message to its end.
-import { ruleZone } from "../../config/ruleNames.ts"
+import { ruleZone } from "../../config/sessionIds.ts"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import type { Message } from "../../mqtt/Message.ts"

@@ -1,10 +1,9 @@
 // Collects the metrics of all nodes, for EMQX's parameter `mode`. Workers of other nodes keep their own names.
 import type { ProcessMetrics } from "../../manage/metrics/api.ts"
-import { askMembers } from "../../manage/server/OtherNodes.ts"
-import { combineFamilies } from "../../metrics/combineFamilies.ts"
-import type { Family } from "../../metrics/Family.ts"
-import { nodeNames } from "../emqx/nodeNames.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { askMembers } from "../../manage/server/OtherNodes.ts"
+import { combineFamilies, type Family } from "../../metrics/Family.ts"
+import { nodeNames } from "../emqx/nodeNames.ts"
 
 /** `own` are the metrics of this node. A node that does not respond is left out. */
 export const clusterMetrics = async (

@@ -1,12 +1,11 @@
 // Returns the metrics of this node. A node with workers shows the sum of all workers, because only the first one
 // responds over HTTP.
 import type { ProcessMetrics } from "../../manage/metrics/api.ts"
-import { askWorkers } from "../../manage/server/OtherNodes.ts"
-import { combineFamilies, type WorkerFamilies } from "../../metrics/combineFamilies.ts"
-import { type Family, gauge } from "../../metrics/Family.ts"
-import { WorkerTotals } from "../../metrics/WorkerTotals.ts"
-import { recordersOf } from "../../manage/server/recorders.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { askWorkers } from "../../manage/server/OtherNodes.ts"
+import { recordersOf } from "../../manage/server/recorders.ts"
+import { combineFamilies, type Family, gauge, type WorkerFamilies } from "../../metrics/Family.ts"
+import { WorkerTotals } from "../../metrics/WorkerTotals.ts"
 
 export const nodeMetrics = (node: ManagedNode): () => Promise<ReadonlyArray<Family>> => {
   const metrics = recordersOf(node).metrics.read

@@ -1,7 +1,6 @@
 // Says which data of this node other settings would delete, and how much. It reads only figures that are in memory.
 import { Equal } from "effect"
-import { bridgeZone } from "../../../config/bridgeNames.ts"
-import { ruleZone } from "../../../config/ruleNames.ts"
+import { bridgeZone, ruleZone } from "../../../config/sessionIds.ts"
 import type { Settings } from "../../../config/Settings.ts"
 import { zonedSettings } from "../../../config/zonedSettings.ts"
 import { queuedBytesOf } from "../../../consumer/WaitingMessages.ts"

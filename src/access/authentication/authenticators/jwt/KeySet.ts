@@ -4,7 +4,7 @@ import { Data, Deferred, Effect, Predicate } from "effect"
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWK, type JWSHeaderParameters } from "jose"
 import { createPublicKey } from "node:crypto"
 import { monotonicMillis } from "../../../../otp/monotonicMillis.ts"
-import { readRoundedJson } from "../../../../platform/json/readRoundedJson.ts"
+import { readRoundedJson } from "../../../../platform/json/readJson.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../../Authenticator.ts"
 
 /** The keys that jose accepts to verify with. */
