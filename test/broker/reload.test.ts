@@ -10,6 +10,7 @@ import { formatPasswordHash } from "../../src/access/authentication/passwords/Pa
 import { hashPassword } from "../../src/access/authentication/passwords/verifyPassword.ts"
 import { makeUser } from "../../src/access/users/makeUser.ts"
 import type { Settings } from "../../src/config/Settings.ts"
+import { InputError } from "../../src/std/InputError.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { heldAck } from "../support/heldAck.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
@@ -107,7 +108,7 @@ describe("a reload of the rules", () => {
       { effect: "deny", action: "subscribe", topics: ["secret/#"] },
       undefined
     )
-    assert.notStrictEqual(typeof added, "string")
+    assert.notInstanceOf(added, InputError)
     while (filters(broker, "c")?.length !== 1) await settle(client)
     assert.deepStrictEqual(filters(broker, "c"), ["open/a"])
   })

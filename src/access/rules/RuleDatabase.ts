@@ -4,6 +4,7 @@
 // added.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
+import { InputError } from "../../std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
@@ -93,19 +94,16 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     return this.rules.map((one) => counts.get(one.number) === 1 ? one : { ...one, number: aliasOf(one) })
   }
 
-  /**
-   * `before` is the number of the rule that the new one precedes. Undefined adds it at the end. Returns a text that
-   * says what is wrong, if the rule has an error.
-   */
-  add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | string {
-    if (this.isFull) return "there are authorization.max_built_in_rules rules already"
+  /** `before` is the number of the rule that the new one precedes. Undefined adds it at the end. */
+  add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | InputError {
+    if (this.isFull) return new InputError("there are authorization.max_built_in_rules rules already")
     // Each unknown key would get an error of its own, with a search for similar names.
-    if (Object.keys(table).length > mostKeys) return `a rule has at most ${mostKeys} keys`
+    if (Object.keys(table).length > mostKeys) return new InputError(`a rule has at most ${mostKeys} keys`)
     const number = this.lastNumber + 1
     const { errors, rule } = readRuleTable(table, number)
-    if (errors.length > 0) return errors.map(({ message }) => message).join("; ")
+    if (errors.length > 0) return new InputError(errors.map(({ message }) => message).join("; "))
     const at = before === undefined ? this.rules.length : this.rules.findLastIndex(hasNumber(before))
-    if (at < 0) return `there is no rule ${before}`
+    if (at < 0) return new InputError(`there is no rule ${before}`)
     const rank = this.rankAt(at)
     const ranked: Ranked = { number, table, rule, rank }
     this.rules.splice(at, 0, ranked)

@@ -10,6 +10,7 @@ import { type KeyError, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { errorCode } from "../../std/errors.ts"
+import { InputError } from "../../std/InputError.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type Upload, uploadOf, uploadRecord } from "./Upload.ts"
@@ -53,10 +54,10 @@ export class Uploads extends ReplicatedRecords<Upload> {
   }
 
   /** Returns the batch of the journal, or the reason for a refusal. */
-  put(upload: Upload): { readonly batch: number } | string {
+  put(upload: Upload): { readonly batch: number } | InputError {
     if (!this.hasRoomFor(upload.name)) {
       this.log.warning("upload refused: a limit was reached", { file: upload.name, limit: mostUploads })
-      return `there are ${mostUploads} uploads already. Delete those that no setting uses`
+      return new InputError(`there are ${mostUploads} uploads already. Delete those that no setting uses`)
     }
     return this.store(upload)
   }
@@ -101,7 +102,7 @@ export class Uploads extends ReplicatedRecords<Upload> {
 
   /** The other node has checked the limit. After a split both sides keep their uploads, as revisions may name them. */
   protected override accept(_name: string, upload: Upload): boolean {
-    return typeof this.store(upload) !== "string"
+    return !(this.store(upload) instanceof InputError)
   }
 
   protected override acceptRemoval(name: string): boolean {
@@ -109,9 +110,9 @@ export class Uploads extends ReplicatedRecords<Upload> {
     return true
   }
 
-  private store(upload: Upload): { readonly batch: number } | string {
+  private store(upload: Upload): { readonly batch: number } | InputError {
     const error = this.writeFile(upload)
-    if (error !== undefined) return error
+    if (error !== undefined) return new InputError(error)
     const batch = this.write(upload.name, upload)
     // The cluster does not copy the records that are written while it passes one on, so the followers come later.
     for (const follower of this.followers) queueMicrotask(follower)

@@ -6,6 +6,7 @@ import { brokersOwn } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
+import { InputError } from "../../std/InputError.ts"
 import { asRefused, Invalid, refuse } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
@@ -24,7 +25,7 @@ export const handlers: Handlers<typeof RulesApi> = (node) => ({
   add: Effect.fnUntraced(function* ({ payload: { before, rule } }) {
     yield* requireWritable(node)
     const added = node.builtIn.rules.add(rule, before)
-    if (typeof added === "string") return yield* refuse(added)
+    if (added instanceof InputError) return yield* refuse(added.reason)
     const asked = asksBuiltInRules(node)
     yield* logRule(node, "added", added.number)
     yield* awaitDisk(node, added.batch)
@@ -63,9 +64,9 @@ export const changeRules = Effect.fnUntraced(
     let last = 0
     for (const { before, rule } of added) {
       const one = rules.add(rule, before)
-      if (typeof one === "string") {
+      if (one instanceof InputError) {
         for (const number of numbers) rules.remove(number)
-        return yield* refuse(one)
+        return yield* refuse(one.reason)
       }
       numbers.push(one.number)
       last = one.batch

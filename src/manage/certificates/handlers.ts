@@ -2,6 +2,7 @@
 import { Clock, Effect } from "effect"
 import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
 import { findCa, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
+import { InputError } from "../../std/InputError.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { commitChange, type Handlers } from "../server/Handlers.ts"
 import { requireWritable } from "../server/requireWritable.ts"
@@ -22,9 +23,9 @@ export const handlers: Handlers<typeof CertificatesApi> = (node) => {
       const issued = issueCertificate(uploads.all(), hosts, now)
       for (const [index, upload] of issued.uploads.entries()) {
         const stored = uploads.put(upload)
-        if (typeof stored !== "string") continue
+        if (!(stored instanceof InputError)) continue
         for (const { name } of issued.uploads.slice(0, index)) uploads.remove(name)
-        return yield* refuse(stored)
+        return yield* refuse(stored.reason)
       }
       yield* commitChange(node, "certificate made", { file: issued.files.certificate, hosts: hosts.join(" ") })
       return { ...issued.files, hosts, expires_at: issued.expiresAt, authority: issued.ca }

@@ -7,6 +7,7 @@ import { settingAt } from "../../config/stored/keys.ts"
 import { describeCertificate } from "../../platform/outbound/dialTls.ts"
 import { hasPrivateKey } from "../../platform/pem.ts"
 import { ascending } from "../../std/collections.ts"
+import { InputError } from "../../std/InputError.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
@@ -34,7 +35,7 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
         (message) => new Invalid({ message: `content: ${message}` })
       )
       const stored = uploads.put(upload)
-      if (typeof stored === "string") return yield* refuse(stored)
+      if (stored instanceof InputError) return yield* refuse(stored.reason)
       yield* commitChange(node, "file uploaded", { file: upload.name }, stored.batch)
       return listedFile(upload, usersIn(node)(upload.name))
     }),

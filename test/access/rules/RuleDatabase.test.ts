@@ -8,6 +8,7 @@ import type { RuleSet } from "../../../src/access/rules/RuleSet.ts"
 import { RuleDatabase, ruleFileOf } from "../../../src/access/rules/RuleDatabase.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { Scheduler } from "../../../src/otp/Scheduler.ts"
+import { InputError } from "../../../src/std/InputError.ts"
 import type { Changes } from "../../../src/store/Engine.ts"
 import { Journal } from "../../../src/store/Journal.ts"
 import { randomOf } from "../../router/recorder.ts"
@@ -77,7 +78,7 @@ describe("built-in rules", () => {
     const { again, records, rules, settle } = setup()
     rules.add(rule("last"), undefined)
     rules.add(rule("first"), 1)
-    for (let count = 0; count < 60; count++) assert.isNotString(rules.add(rule(`t/${count}`), 1))
+    for (let count = 0; count < 60; count++) assert.notInstanceOf(rules.add(rule(`t/${count}`), 1), InputError)
     const expected = [2, ...Array.from({ length: 60 }, (_, index) => index + 3), 1]
     assert.deepStrictEqual(numbers(rules), expected)
     await settle()
@@ -87,12 +88,12 @@ describe("built-in rules", () => {
 
   it("an error is named and changes nothing", () => {
     const { maximum, rules, seen } = setup()
-    assert.match(String(rules.add({ effect: "maybe" }, undefined)), /^effect: expected "allow" or "deny"/)
-    assert.match(String(rules.add({ effect: "deny", usr: "x" }, undefined)), /usr: unknown key; did you mean user\?/)
-    assert.match(String(rules.add({ ...rule("a/#/b") }, undefined)), /topics: expected a topic filter/)
-    assert.strictEqual(rules.add(rule("a"), 7), "there is no rule 7")
+    assert.match(rules.add({ effect: "maybe" }, undefined).reason, /^effect: expected "allow" or "deny"/)
+    assert.match(rules.add({ effect: "deny", usr: "x" }, undefined).reason, /usr: unknown key; did you mean user\?/)
+    assert.match(rules.add({ ...rule("a/#/b") }, undefined).reason, /topics: expected a topic filter/)
+    assert.strictEqual(rules.add(rule("a"), 7).reason, "there is no rule 7")
     maximum.value = 0
-    assert.match(String(rules.add(rule("a"), undefined)), /max_built_in_rules/)
+    assert.match(rules.add(rule("a"), undefined).reason, /max_built_in_rules/)
     assert.isEmpty(rules.list)
     assert.isEmpty(seen)
   })
@@ -119,7 +120,7 @@ describe("built-in rules", () => {
         const who = [{}, { user: "bob" }, { client: ["c1", "c2"] }][random(3)]
         const effect = random(2) === 0 ? "allow" : "deny"
         const table = { ...who, effect, topics: [topics[random(7)] ?? "", topics[random(7)] ?? ""] }
-        assert.isNotString(rules.add(table, at))
+        assert.notInstanceOf(rules.add(table, at), InputError)
       }
       const decisionsOf = (source: RuleFile | RuleSet) => {
         const authorization = new Authorization([source], { noMatch: "deny", denyCovers: true })
