@@ -156,13 +156,13 @@ export class Authentication {
     const others = this.waitingFor.get(clientId) ?? 0
     if (others >= waitingPerClientId) {
       counters.authentications_busy_total++
-      return this.conclude(credentials, deny(ReasonCode.ServerBusy, "others with this client id wait already"))
+      return this.conclude(credentials, refuse(ReasonCode.ServerBusy, "others with this client id wait already"))
     }
     if (this.load.waiting >= maxWaiting) {
       counters.authentications_busy_total++
       return this.conclude(
         credentials,
-        deny(ReasonCode.ServerBusy, "authentication.max_waiting clients wait already")
+        refuse(ReasonCode.ServerBusy, "authentication.max_waiting clients wait already")
       )
     }
     this.waiting++
@@ -208,8 +208,8 @@ export class Authentication {
     const { unknownClientReason } = this.options
     // [MQTT5-3.1.4-2] [MQTT-3.1.4-2]
     return credentials.userName === undefined
-      ? deny(ReasonCode.NotAuthorized, unknownClientReason(credentials))
-      : deny(ReasonCode.BadUserNameOrPassword, unknownClientReason(credentials))
+      ? refuse(ReasonCode.NotAuthorized, unknownClientReason(credentials))
+      : refuse(ReasonCode.BadUserNameOrPassword, unknownClientReason(credentials))
   }
 
   private askRest(first: Asked, credentials: Credentials): Effect.Effect<Verdict> {
@@ -260,7 +260,7 @@ export class Authentication {
     counters.authentication_failures_total++
     log.warning("authenticator failed", { link: by, reason: message, on_failure: onFailure })
     if (onFailure === "ignore") return ignore
-    return deny(ReasonCode.ServerUnavailable, `${by} cannot respond (authentication.on_failure = "deny")`)
+    return refuse(ReasonCode.ServerUnavailable, `${by} cannot respond (authentication.on_failure = "deny")`)
   }
 
   /** Returns a refusal if the address or client id is paused because of wrong passwords, and counts it. */
@@ -270,7 +270,7 @@ export class Authentication {
     if (paused === undefined) return undefined
     counters.authentications_paused_total++
     counters.authentications_denied_total++
-    return deny(ReasonCode.ServerBusy, `too many wrong passwords: authentication.failures_per_${paused}`)
+    return refuse(ReasonCode.ServerBusy, `too many wrong passwords: authentication.failures_per_${paused}`)
   }
 
   /** Counts a failed attempt. `guess` is the same for equal attempts and reveals nothing about the password. */
@@ -329,12 +329,8 @@ const isGuess: ReadonlySet<number> = new Set([ReasonCode.BadUserNameOrPassword, 
 /** Returns the type in a name such as "password_file etc/passwd". */
 const typeOf = (name: string): string => name.split(" ")[0] ?? ""
 
-const deny = (reasonCode: number, reason: string): Deny & { readonly by: string } => ({
-  _tag: "Deny",
-  reasonCode,
-  reason,
-  by: ""
-})
+/** A refusal by the chain itself. */
+const refuse = (reasonCode: number, reason: string): Verdict & Deny => ({ _tag: "Deny", reasonCode, reason, by: "" })
 
 /** Holds the chains in force. A reload replaces them. */
 export interface AuthenticationInForce {
