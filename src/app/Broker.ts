@@ -46,10 +46,10 @@ import { ProgramParts } from "./ProgramParts.ts"
 import { CatchUp } from "./settings/CatchUp.ts"
 import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSettings.ts"
 import { Shutdown } from "./Shutdown.ts"
-import { type Core, startCore } from "./startCore.ts"
+import { type Core, type CoreParts, startCore } from "./startCore.ts"
 import { startDelayedPublisher } from "./startDelayedPublisher.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
-import { type DurableStore, openStore } from "./store/openStore.ts"
+import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
 import { startTelemetry } from "./telemetry/startTelemetry.ts"
 
@@ -62,16 +62,8 @@ export class BrokerStartFailed extends Data.TaggedError("BrokerStartFailed")<{
   readonly exitCode: number
 }> {}
 
-export interface BrokerAddress {
-  readonly name: string
-  readonly type: string
-  readonly address: string
-  readonly port: number
-}
-
 /** The parts that the phases of a start have made. */
-interface BrokerParts {
-  readonly access: AccessControl
+interface BrokerParts extends CoreParts {
   readonly extensions: Extensions
   readonly clusteredNode: ClusteredNode | undefined
   readonly catchUp: CatchUp
@@ -81,7 +73,6 @@ interface BrokerParts {
   readonly run: Effect.Effect<never, IntensityExceeded>
   readonly shutdown: Shutdown
   readonly state: NodeState
-  readonly store: DurableStore
   readonly stored: StoredAtStart
 }
 
@@ -297,7 +288,7 @@ export class Broker {
     return this.httpAddresses.flatMap(({ expiries, setting }) => expiries().map((one) => ({ ...one, table: setting })))
   }
 
-  get addresses(): ReadonlyArray<BrokerAddress> {
+  get addresses(): ReturnType<Listeners["list"]> {
     return this.listeners.list().filter(({ status }) => status === "running")
   }
 

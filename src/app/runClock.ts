@@ -20,10 +20,7 @@ const quietRounds = 5
 const mostRounds = 50
 
 export const runClock = (
-  { bans, counters, log, memory, scheduler, settings, wheel }: Pick<
-    ConnectionServices,
-    "bans" | "counters" | "log" | "memory" | "scheduler" | "settings" | "wheel"
-  >,
+  { bans, counters, log, memory, scheduler, settings, wheel }: ConnectionServices,
   overload: Overload,
   slowActors: SlowActors,
   clock: StoredClock

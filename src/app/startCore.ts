@@ -12,7 +12,7 @@ import { RuleSessions } from "../messageRules/RuleSession.ts"
 import { Output } from "../mqtt/Output.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
 import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
-import { BridgeMarks, type BridgeMarksParts } from "../publish/BridgeMarks.ts"
+import { BridgeMarks } from "../publish/BridgeMarks.ts"
 import { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import { makePublish } from "../publish/publish.ts"
 import { SparkplugBirths } from "../publish/SparkplugBirths.ts"
@@ -72,7 +72,7 @@ export const startCore = Effect.fn("startCore")(function* (
   parts: CoreParts
 ): Effect.fn.Return<Core, never, Scope.Scope> {
   const { clusteredNode, foundation, live, store } = parts
-  const { onCrash, overload, scheduler, slowActors } = foundation
+  const { counters, log, onCrash, overload, scheduler, slowActors } = foundation
   const root = yield* Supervisor.make({ name: "emqttd", intensity: critical, onCrash })
   const sessionSupervisor = yield* Supervisor.make({
     name: "sessions",
@@ -82,7 +82,13 @@ export const startCore = Effect.fn("startCore")(function* (
   })
   const wheel = new TimerWheel<Timed>(tickMillis, wheelSlots, scheduler.refresh())
   const retainer = makeRetainer(foundation, store, wheel)
-  const marks = makeMarks(foundation, store, () => ({ current: identity(), former: sessions.bridges.identities }))
+  const marks = new BridgeMarks({
+    names: () => ({ current: identity(), former: sessions.bridges.identities }),
+    journal: store.journal,
+    counters,
+    history: log.history,
+    capacity: foundation.settings.router.bridgedMessages
+  })
   const groups: GroupQueues = new GroupQueues(() => services)
   const router = makeRouter(foundation, clusteredNode, { marks, queues: groups }, () => sessions.subscriptions())
   clusteredNode?.routes.use(router)
@@ -108,7 +114,7 @@ export const startCore = Effect.fn("startCore")(function* (
     router.changeStrategy(settings.shared.strategy)
   })
 
-  for (const warning of spaceWarnings(foundation.settings)) foundation.log.warning(warning, {})
+  for (const warning of spaceWarnings(foundation.settings)) log.warning(warning, {})
   startStoreWorkers(root, foundation, store)
   const workers = {
     clock: runClock(services, overload, slowActors, store.clock),
@@ -144,19 +150,6 @@ const makeRetainer = (
         topic: message.topic,
         client_id: message.publisher
       })
-  })
-
-const makeMarks = (
-  { counters, log, settings }: Foundation,
-  { journal }: DurableStore,
-  names: BridgeMarksParts["names"]
-): BridgeMarks =>
-  new BridgeMarks({
-    names,
-    journal,
-    counters,
-    history: log.history,
-    capacity: settings.router.bridgedMessages
   })
 
 const makeRouter = (

@@ -7,6 +7,7 @@ import { isClustered } from "../config/sections/cluster.ts"
 import type { ClusterSettings } from "../config/Settings.ts"
 import { decodePem, decodeText } from "../platform/decodeText.ts"
 import type { ClientTls } from "../platform/outbound/connect.ts"
+import { errorCode, errorMessage } from "../std/errors.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
 import { mostSecrets } from "./links/handshake.ts"
 import { type LocalSecret, localSecretIn } from "./links/localSecret.ts"
@@ -22,11 +23,7 @@ const failed = (setting: string, detail: string): ClusterFailed =>
 
 const reasons: ReadonlyMap<string, string> = new Map([["ENOENT", "no such file"], ["EACCES", "permission denied"]])
 
-const reasonOf = (error: unknown): string => {
-  const message = error instanceof Error ? error.message : String(error)
-  const code = error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : ""
-  return reasons.get(code) ?? message
-}
+const reasonOf = (error: unknown): string => reasons.get(errorCode(error)) ?? errorMessage(error)
 
 const read = (setting: string, file: string): Effect.Effect<Buffer, ClusterFailed> =>
   Effect.try({
@@ -77,24 +74,11 @@ export const readTls = ({ ca, certificate, key }: ClusterSettings): Effect.Effec
 export const clusterFileErrors = (settings: ClusterSettings): Effect.Effect<ReadonlyArray<string>> => {
   if (!isClustered(settings)) return Effect.succeed([])
   const files = settings.tls ? (["certificate", "key", "ca"] as const).map((key) => readPem(key, settings[key])) : []
-  return Effect.forEach(
-    [
-      Effect.asVoid<unknown, ClusterFailed, never>(hasSecret(settings) ? readSecrets(settings) : readToken(settings)),
-      ...files.map(Effect.asVoid)
-    ],
-    (file) =>
-      Effect.match(file, {
-        onFailure: ({ message }) => [`emqttd: ${message}`],
-        onSuccess: (): ReadonlyArray<string> => []
-      })
-  ).pipe(Effect.map((errors) => errors.flat()))
+  const secret = hasSecret(settings) ? Effect.asVoid(readSecrets(settings)) : Effect.asVoid(readToken(settings))
+  const results = Effect.partition([secret, ...files.map(Effect.asVoid)], (file) => file)
+  return Effect.map(results, ([, errors]) => errors.map(({ message }) => `emqttd: ${message}`))
 }
 
-/** The files that a reload has read. Certificates are read only if TLS is on. */
-export interface ClusterFiles {
-  readonly secrets: ReadonlyArray<string>
-  readonly tls: ClientTls | undefined
-}
-
-export const readClusterFiles = (settings: ClusterSettings): Effect.Effect<ClusterFiles, ClusterFailed> =>
+/** For a reload. Certificates are read only if TLS is on. */
+export const readClusterFiles = (settings: ClusterSettings) =>
   Effect.all({ secrets: readSecrets(settings), tls: settings.tls ? readTls(settings) : Effect.undefined })

@@ -35,36 +35,16 @@ const statNames: ReadonlyArray<readonly [name: string, gauge: keyof Gauges]> = [
   ["retained", "retained"]
 ]
 
-const gaugeNames: ReadonlyArray<keyof Gauges> = [
-  "clients",
-  "sessions",
-  "subscriptions",
-  "sharedSubscriptions",
-  "routes",
-  "retained"
-]
-
 /** The highest values that were seen. */
 export class Peaks {
-  private highest: Readonly<Record<keyof Gauges, number>> = {
-    clients: 0,
-    sessions: 0,
-    subscriptions: 0,
-    sharedSubscriptions: 0,
-    routes: 0,
-    retained: 0
-  }
+  private readonly highest = new Map<keyof Gauges, number>()
 
   look(now: Gauges): void {
-    const { highest } = this
-    if (gaugeNames.every((name) => now[name] <= highest[name])) return
-    const higher = { ...highest }
-    for (const name of gaugeNames) higher[name] = Math.max(now[name], highest[name])
-    this.highest = higher
+    for (const [, gauge] of statNames) this.highest.set(gauge, Math.max(now[gauge], this.of(gauge)))
   }
 
   of(gauge: keyof Gauges): number {
-    return this.highest[gauge]
+    return this.highest.get(gauge) ?? 0
   }
 
   /** `…/count` and `…/max`, below `stats/`. */
@@ -72,7 +52,7 @@ export class Peaks {
     this.look(now)
     return statNames.flatMap(([name, gauge]) => [
       [`${name}/count`, now[gauge]] as const,
-      [`${name}/max`, this.highest[gauge]] as const
+      [`${name}/max`, this.of(gauge)] as const
     ])
   }
 }

@@ -15,6 +15,7 @@ import { PublishQueue } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
+import { getOrInsert } from "../std/collections.ts"
 import { connectionTopic, MosquittoTree } from "./mosquittoTree.ts"
 import { datetimeText, type Gauges, metricsOf, Peaks, uptimeText } from "./Report.ts"
 
@@ -240,9 +241,7 @@ export class Sys extends Actor implements Timed {
   }
 
   private nameOf(topic: string): TopicName {
-    let name = this.names.get(topic)
-    if (name === undefined) this.names.set(topic, name = new TopicName(topic, levelsOf(topic)))
-    return name
+    return getOrInsert(this.names, topic, () => new TopicName(topic, levelsOf(topic)))
   }
 
   private keep(message: Message): void {

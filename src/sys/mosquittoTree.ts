@@ -3,6 +3,7 @@
 // load is the same as in Mosquitto, an exponentially weighted average per minute.
 import type { Counters } from "../metrics/Counters.ts"
 import { validateTopicName } from "../mqtt/Topic.ts"
+import { getOrInsert } from "../std/collections.ts"
 import { withoutWildcards } from "./clientPresence.ts"
 import { droppedOf, type Gauges, receivedOf } from "./Report.ts"
 
@@ -78,17 +79,11 @@ export class MosquittoTree {
         ["subscriptions/count", subscriptions]
       ]),
       ...totals.flatMap(([name, total]) =>
-        this.load(name).take(total, seconds).map((average, index) =>
+        getOrInsert(this.loads, name, () => new Load()).take(total, seconds).map((average, index) =>
           [`load/${name}/${minutes[index]}min`, average.toFixed(2)] as const
         )
       )
     ]
-  }
-
-  private load(name: string): Load {
-    let load = this.loads.get(name)
-    if (load === undefined) this.loads.set(name, load = new Load())
-    return load
   }
 }
 

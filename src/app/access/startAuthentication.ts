@@ -50,6 +50,13 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   const guard = new FailureGuard(settings.authentication)
   const load = { waiting: 0 }
   const parts: AuthenticatorParts = { ...services, passwords, first: (yield* ProgramParts).authenticator }
+  const { counters, log, now } = services
+  const shared = { counters, log, now, guard, fork }
+  const optionsOf = (from: Settings, listener?: string) => ({
+    ...from.authentication,
+    ...shared,
+    unknownClientReason: unknownClientReason(from, listener)
+  })
   const make = Effect.fnUntraced(function* (from: Settings): Effect.fn.Return<Made, AuthenticationInvalid> {
     const scope = yield* Scope.make()
     const close = Scope.close(scope, Exit.void)
@@ -58,18 +65,8 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
       Effect.provide(NodeFileSystem.layer),
       Effect.onError(() => close)
     )
-    const { counters, log, now } = parts
     const makeChain = (authenticators: ReadonlyArray<Authenticator>, listener?: string) =>
-      new Authentication(authenticators, {
-        ...from.authentication,
-        unknownClientReason: unknownClientReason(from, listener),
-        counters,
-        log,
-        now,
-        guard,
-        load,
-        fork
-      })
+      new Authentication(authenticators, { ...optionsOf(from, listener), load })
     return {
       chain: makeChain(common),
       byListener: new Map([...byListener].map(([name, authenticators]) => [name, makeChain(authenticators, name)])),
@@ -90,16 +87,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
       (isOther || authentication.length > 0) && !made.listeners.has(name)
     )
     if (added.length === 0) return
-    const { counters, log, now } = parts
-    const options = {
-      ...next.authentication,
-      unknownClientReason: unknownClientReason(next),
-      counters,
-      log,
-      now,
-      guard,
-      fork
-    }
+    const options = optionsOf(next)
     const closed = added.map(({ name }) => [name, new Authentication([closedAuthenticator(name)], options)] as const)
     inForce.byListener = new Map([...made.byListener, ...closed])
   }

@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import { join } from "node:path"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
 import { readDataFile, replaceDataFile } from "../../platform/dataFiles.ts"
+import { errorMessage } from "../../std/errors.ts"
 
 /**
  * Returns a number for this start. It is based on the time, but always exceeds that of earlier starts with this data
@@ -17,6 +18,5 @@ export const nextEpoch = (dataDir: string, now: number): Effect.Effect<number, C
       replaceDataFile(file, `${epoch}\n`)
       return epoch
     },
-    catch: (error) =>
-      new ClusterFailed({ message: `cluster: ${error instanceof Error ? error.message : String(error)}`, exitCode: 74 })
+    catch: (error) => new ClusterFailed({ message: `cluster: ${errorMessage(error)}`, exitCode: 74 })
   })

@@ -19,11 +19,12 @@ import { timestampOf } from "../../cluster/replicas/Timestamps.ts"
 import { memberKind } from "../../cluster/routes/ClusterRoutes.ts"
 import { nodeDefaults } from "../../config/sections/node.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { type Revision, revisionKind, revisionOf, winnerFirst } from "../../config/stored/Revision.ts"
+import { revisionKind } from "../../config/stored/Revision.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { readRevisions } from "../../manage/config/stored/Revisions.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
-import { loader, recordState } from "../../store/StoredState.ts"
+import { recordState } from "../../store/StoredState.ts"
 import { provenanceKind, readStoredMember } from "../../store/workers/storedMember.ts"
 import type { DurableStore } from "../store/openStore.ts"
 import type { ReplicatedParts } from "./startReplication.ts"
@@ -103,9 +104,7 @@ const wasInCluster = Effect.fnUntraced(function* (reader: Reader, { node }: Sett
 
 /** The origin follows from the data. So it is the same after a crash, and in a backup from before the first link. */
 const originOf = Effect.fnUntraced(function* (reader: Reader) {
-  const revisions: Array<Revision> = []
-  yield* eachRecord(reader, revisionKind, loader(revisionOf, (revision) => revisions.push(revision)))
-  const oldest = revisions.sort(winnerFirst).at(-1)
+  const oldest = (yield* readRevisions(reader)).at(-1)
   if (oldest !== undefined) return oldest.id
   const parts: Array<Uint8Array | string> = []
   for (const kind of accessKinds) yield* eachRecord(reader, kind, ({ key, value }) => parts.push(key, value))

@@ -57,7 +57,7 @@ export class HttpListeners {
     }
   }
 
-  /** Opens the listeners of the settings, except for the `deferred` ones, which wait for `apply`. The end of the scope closes them. */
+  /** Opens the listeners until the scope ends, except for the `deferred` ones, which wait for `apply`. */
   static readonly open = Effect.fn("HttpListeners.open")(function* (
     foundation: Foundation,
     health: HealthChecks,
@@ -131,7 +131,7 @@ export class HttpListeners {
     { self: this },
     function* (this: HttpListeners, next: NamedHttpListener, settings: Settings) {
       const former = this.opened.get(next.name)
-      if (former === undefined) return yield* Effect.tap(this.begin(next, settings), () => this.tellOpened(next.name))
+      if (former === undefined) return yield* Effect.map(this.begin(next, settings), () => this.logOpened(next.name))
       if (tied(former.settings) === tied(next)) {
         this.opened.set(next.name, { ...former, settings: next })
         former.server.rules = rulesOf(next, settings)
@@ -143,7 +143,7 @@ export class HttpListeners {
         this.begin(next, settings),
         (failure) => Effect.andThen(Effect.ignore(this.begin(former.settings, settings)), Effect.fail(failure))
       )
-      yield* this.tellOpened(next.name)
+      this.logOpened(next.name)
     }
   )
 
@@ -168,13 +168,11 @@ export class HttpListeners {
     }
   )
 
-  private tellOpened(name: string): Effect.Effect<void> {
-    return Effect.sync(() => {
-      const opened = this.opened.get(name)
-      if (opened === undefined) return
-      const { bound: { address, port }, settings } = opened
-      this.foundation.log.always("info", "HTTP listener opened", { listener: httpTable(settings), address, port })
-    })
+  private logOpened(name: string): void {
+    const opened = this.opened.get(name)
+    if (opened === undefined) return
+    const { bound: { address, port }, settings } = opened
+    this.foundation.log.always("info", "HTTP listener opened", { listener: httpTable(settings), address, port })
   }
 
   private notStarted(reason: string): undefined {

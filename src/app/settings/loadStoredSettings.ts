@@ -5,10 +5,9 @@ import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { noRevision, type Revision, revisionKind, revisionOf } from "../../config/stored/Revision.ts"
 import { storedSettingsMode } from "../../config/stored/withStored.ts"
 import { hasHadStored, readApplied } from "../../manage/config/stored/appliedFile.ts"
-import type { OpenPorts } from "../../manage/config/stored/nodeErrors.ts"
 import { Revisions } from "../../manage/config/stored/Revisions.ts"
 import {
-  type Check,
+  checkOnNode,
   mergeValidator,
   type UsableSettings,
   usableSettings,
@@ -47,15 +46,10 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
     yield* recordState(store, loadersOf(new Uploads(settings.node, store.journal, log))).restore
   }
   const open = { mqtt: [], http: http?.addresses.map(({ port }) => port) ?? [] }
-  const check = (ports?: OpenPorts): Check => (next) =>
-    Effect.flatMap(
-      Effect.promise(() => import("../../manage/config/stored/nodeErrors.ts")),
-      ({ nodeErrors }) => nodeErrors(next, ports)
-    )
   // The node may have stopped between the arrival of a revision and its merge. NodeSettings.ts stores the merge.
-  const latest = (yield* revisions.merged(mergeValidator(base, check()))).at(-1) ?? revisions.latest
+  const latest = (yield* revisions.merged(mergeValidator(base, checkOnNode()))).at(-1) ?? revisions.latest
   const applied = revisions.get((yield* readApplied(settings.node.dataDir)) ?? "")
-  return { revisions, state, usable: yield* usableSettings(base, [latest, applied], check(open)) }
+  return { revisions, state, usable: yield* usableSettings(base, [latest, applied], checkOnNode(open)) }
 })
 
 /** The cluster brings a new worker the revisions too, but too late for settings that apply only at a start. */

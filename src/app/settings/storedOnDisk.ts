@@ -11,7 +11,7 @@ import { errorLine, storedOrigin, withStored } from "../../config/stored/withSto
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { readApplied, writeApplied } from "../../manage/config/stored/appliedFile.ts"
 import { readLatestRevision } from "../../manage/config/stored/Revisions.ts"
-import { type UsableSettings, usableSettings } from "../../manage/config/stored/usableSettings.ts"
+import { checkOnNode, type UsableSettings, usableSettings } from "../../manage/config/stored/usableSettings.ts"
 import { errorCode } from "../../std/errors.ts"
 import { type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
 import { memberStore } from "../../store/workers/WorkerStore.ts"
@@ -47,15 +47,7 @@ const invalid = (errors: ReadonlyArray<KeyError>) =>
 
 /** Returns the settings that the node would start with, if all its ports are free. */
 export const usableOnDisk = (base: LoadedSettings): Effect.Effect<UsableSettings, StoreFailure> =>
-  Effect.flatMap(
-    latestOnDisk(base),
-    (latest) =>
-      usableSettings(base, [latest], (next) =>
-        Effect.flatMap(
-          Effect.promise(() => import("../../manage/config/stored/nodeErrors.ts")),
-          ({ nodeErrors }) => nodeErrors(next)
-        ))
-  )
+  Effect.flatMap(latestOnDisk(base), (latest) => usableSettings(base, [latest], checkOnNode()))
 
 /**
  * Writes a revision into the store of a node that does not run, in one commit with `records`. Returns the settings that

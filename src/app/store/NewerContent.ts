@@ -7,6 +7,7 @@ import { deadLetterKind } from "../../messageRules/DeadLetters.ts"
 import { stateKind } from "../../plugin/PluginStates.ts"
 import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { groupOfRow } from "../../session/groups/Line.ts"
+import { increment } from "../../std/collections.ts"
 import { lossKind } from "../../store/Loss.ts"
 import { type Line, sessionOf } from "../../store/transfer/lines.ts"
 import { logKind } from "../../stream/log/records.ts"
@@ -33,7 +34,7 @@ export class NewerContent {
   count(lines: ReadonlyArray<Line>): void {
     for (const line of lines) {
       const warning = this.warningOf(line)
-      if (warning !== undefined) this.counts.set(warning, (this.counts.get(warning) ?? 0) + 1)
+      if (warning !== undefined) increment(this.counts, warning)
     }
   }
 

@@ -24,24 +24,30 @@ export interface DurableStore {
 
 /** Tests pass an engine of their own, which replaces that of `[store]`. */
 export const openStore = Effect.fn("openStore")(function* (
-  { clock, counters, log, scheduler, settings, sink }: Foundation,
+  foundation: Foundation,
   given: OpenEngine | undefined
 ): Effect.fn.Return<DurableStore, StoreFailure, Scope.Scope> {
-  const { durability, engine: kind, gatherMillis, maxBytes, maxPendingBytes, refuseAfterMillis } = settings.store
-  const reads = new StoreReads()
-  if (given === undefined && (durability === "memory" || kind === "memory")) {
-    const journal = new Journal({ scheduler, counters, enabled: false })
-    const budget = new SpaceBudget({ maxBytes, engine: undefined, journal, counters, log })
-    return {
-      engine: undefined,
-      journal,
-      budget,
-      reads,
-      clock: yield* restoreClock(clock, journal, undefined),
-      losses: yield* Losses.load(undefined, journal, log)
-    }
+  const { clock, counters, log, settings, sink } = foundation
+  const { durability, engine: kind, maxBytes } = settings.store
+  const isVolatile = given === undefined && (durability === "memory" || kind === "memory")
+  const engine = isVolatile ? undefined : yield* given ?? openNodeEngine(settings, sink)
+  const journal = makeJournal(foundation, engine)
+  const budget = new SpaceBudget({ maxBytes, engine, journal, counters, log })
+  if (engine !== undefined) budget.check(journal.committed)
+  const alive = engine === undefined ? 0 : yield* aliveAt(settings.node.dataDir)
+  return {
+    engine,
+    journal,
+    budget,
+    reads: new StoreReads(),
+    clock: yield* restoreClock(clock, journal, engine, alive),
+    losses: yield* Losses.load(engine, journal, log)
   }
-  const engine = yield* given ?? openNodeEngine(settings, sink)
+})
+
+const makeJournal = ({ counters, log, scheduler, settings }: Foundation, engine: Engine | undefined): Journal => {
+  if (engine === undefined) return new Journal({ scheduler, counters, enabled: false })
+  const { gatherMillis, maxPendingBytes, refuseAfterMillis } = settings.store
   const { message, session } = engine.highest
   const lease = leaseOf(engine)
   const onDelay = ({ kind, message }: StoreFailure) =>
@@ -62,7 +68,7 @@ export const openStore = Effect.fn("openStore")(function* (
     counters.store_changes_set_aside_total++
     log.error("store: a message cannot be encoded and is not stored", { topic, defect: String(defect) })
   }
-  const journal = new Journal({
+  return new Journal({
     scheduler,
     counters,
     enabled: true,
@@ -76,15 +82,4 @@ export const openStore = Effect.fn("openStore")(function* (
     onAlarm,
     onUnstorable
   })
-  const budget = new SpaceBudget({ maxBytes, engine, journal, counters, log })
-  budget.check(journal.committed)
-  const alive = yield* aliveAt(settings.node.dataDir)
-  return {
-    engine,
-    journal,
-    budget,
-    reads,
-    clock: yield* restoreClock(clock, journal, engine, alive),
-    losses: yield* Losses.load(engine, journal, log)
-  }
-})
+}

@@ -2,13 +2,14 @@
 // listens. Queued messages stay in the store until their clients connect. When this is done, every published message
 // reaches every durable subscription.
 import { Effect } from "effect"
+import { until } from "../../otp/until.ts"
 import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { groupOfRow } from "../../session/groups/Line.ts"
 import type { Session } from "../../session/Session.ts"
-import type { SessionServices } from "../../session/SessionServices.ts"
 import { storedSubscription } from "../../session/subscriptions/Subscriptions.ts"
 import { takenKind } from "../../session/move/TakenDeliveries.ts"
+import { getOrInsert, sumOf } from "../../std/collections.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Engine, type StoredSession, type StoreFailure, storeFailure } from "../../store/Engine.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
@@ -133,7 +134,7 @@ const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine:
       read.messages += stored.owed
       const group = groupOfRow(stored.row)
       if (group !== undefined) {
-        if (lines.get(group)?.push(stored) === undefined) lines.set(group, [stored])
+        getOrInsert(lines, group, () => []).push(stored)
         continue
       }
       read.sessions++
@@ -162,7 +163,7 @@ const restoreRetained = Effect.fnUntraced(function* ({ expired, progress, read, 
       `retained messages after ${JSON.stringify(after)}`,
       engine.readRetained(after, limit)
     )
-    const bytes = page.reduce((sum, { message }) => sum + message.packet.length, 1)
+    const bytes = 1 + sumOf(page, ({ message }) => message.packet.length)
     limit = Math.max(1, Math.min(retainedPerPage, limit * 2, Math.floor(limit * retainedPageBytes / bytes)))
     for (const { message: content, topic } of page) {
       after = topic
@@ -192,9 +193,4 @@ const readable = <A>(what: string, page: Effect.Effect<A, StoreFailure>): Effect
   )
 
 /** Waits until no actor has anything to do. */
-const idle = (services: Pick<SessionServices, "scheduler">): Effect.Effect<void> =>
-  Effect.whileLoop({
-    while: () => services.scheduler.busy,
-    body: () => Effect.sleep(0),
-    step: () => {}
-  })
+const idle = ({ scheduler }: Core["services"]): Effect.Effect<void> => until(() => !scheduler.busy, 0)

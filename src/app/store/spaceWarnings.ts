@@ -3,6 +3,7 @@ import { Result } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { Settings } from "../../config/Settings.ts"
+import { sumOf } from "../../std/collections.ts"
 import { bytesText } from "../../std/text.ts"
 import { freeBytesAt, highWatermarkOf, reservePartOf, reserveParts } from "../../store/Space.ts"
 import { possibleStores } from "../../store/workers/WorkerStore.ts"
@@ -16,7 +17,7 @@ export const spaceWarnings = (settings: Settings): ReadonlyArray<string> => {
   const share = reachableBytes(settings) / stores
   const diskBytes = Math.max(0, share - reserveParts * reservePartOf(share))
   const historyBytes = stores * highWatermarkOf(Math.min(maxBytes || Infinity, diskBytes))
-  const wanted = streams.reduce((sum, stream) => sum + stream.maxBytes, 0)
+  const wanted = sumOf(streams, (stream) => stream.maxBytes)
   const limit = maxBytes > 0 && maxBytes <= diskBytes ? "store.max_size" : "the disk"
   return [
     maxBytes > diskBytes &&
@@ -33,8 +34,6 @@ const reachableBytes = (settings: Settings): number => {
   let folder = path.resolve(settings.node.dataDir)
   while (!fs.existsSync(folder) && folder !== path.dirname(folder)) folder = path.dirname(folder)
   const files = possibleStores(settings).flatMap(({ file }) => [file, `${file}-wal`, `${file}.reserve`])
-  const taken = Result.try(() =>
-    files.reduce((sum, file) => sum + (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0), 0)
-  )
+  const taken = Result.try(() => sumOf(files, (file) => (fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0)))
   return freeBytesAt(folder) + Result.getOrElse(taken, () => Infinity)
 }

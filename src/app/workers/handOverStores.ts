@@ -10,6 +10,7 @@ import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { untilNone } from "../../otp/until.ts"
 import { createDataFolder } from "../../platform/dataFiles.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
+import { sumOf } from "../../std/collections.ts"
 import { errorMessage } from "../../std/errors.ts"
 import { invariant } from "../../std/invariant.ts"
 import { memberStoreKind } from "../../store/postgres/MemberStores.ts"
@@ -22,7 +23,7 @@ interface Member extends StoreOwner {
   readonly stop: Effect.Effect<void>
 }
 
-const lookMillis = 20
+const pollMillis = 20
 /** A wait ends when nothing has advanced for this time. */
 const patienceMillis = 15_000
 
@@ -46,7 +47,7 @@ const whenStoreFails = Effect.fnUntraced(function* (all: ReadonlyArray<Member>) 
       const message = `the stores of former workers cannot be taken over: ${failing.message}`
       return yield* new BrokerStartFailed({ message, exitCode: 74 })
     }
-    yield* Effect.sleep(lookMillis)
+    yield* Effect.sleep(pollMillis)
   }
 })
 
@@ -108,15 +109,12 @@ const settingsOf = (settings: Settings, { staying }: Regrouping, { name, worker 
   }
 }
 
-const sum = <A>(all: ReadonlyArray<A>, count: (one: A) => number): number =>
-  all.reduce((total, one) => total + count(one), 0)
-
 /** Counts the missing links between these members, and the messages that they still owe each other. */
 const unfinishedPairs = (all: ReadonlyArray<Member>): number =>
-  sum(
+  sumOf(
     all,
     (one) =>
-      sum(all, ({ name }) =>
+      sumOf(all, ({ name }) =>
         name === one.name
           ? 0
           : Number(!one.node.links.peers.has(name)) + one.node.routes.forwarder.owedTo(name).messages)
@@ -129,7 +127,10 @@ const forgetNames = Effect.fnUntraced(function* (
   left: ReadonlyArray<Member>
 ) {
   const countPairs = (holds: (node: ClusteredNode, name: string) => boolean) => () =>
-    sum(staying, (one) => sum([...left, ...renamed], ({ name }) => Number(name !== one.name && holds(one.node, name))))
+    sumOf(
+      staying,
+      (one) => sumOf([...left, ...renamed], ({ name }) => Number(name !== one.name && holds(one.node, name)))
+    )
   for (const { node } of staying) node.lifecycle.isStopping = true
   for (const { node } of renamed) node.cluster.post(() => node.membership.leave())
   yield* untilNone(countPairs(({ membership }, name) => membership.status(name) !== undefined), patienceMillis)

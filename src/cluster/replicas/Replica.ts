@@ -20,7 +20,7 @@ import {
   writeChange,
   writeDigest
 } from "./replicaFrames.ts"
-import { bucketCount, type Timestamp, timestampOf, Timestamps } from "./Timestamps.ts"
+import { bucketCount, type Timestamp, timestampOf, Timestamps, winsOver } from "./Timestamps.ts"
 
 export interface ReplicaOptions<A> {
   readonly bus: Bus
@@ -251,10 +251,8 @@ export class Replica<A> implements BusPart {
   private addNewer(name: string, bucket: number, theirs: ReadonlyMap<string, Timestamp>): void {
     const pending = this.pending.get(name)
     if (pending === undefined) return
-    for (const [key, { node, time }] of this.timestamps.bucket(bucket)) {
-      const there = theirs.get(key)
-      const later = there === undefined || time > there.time || (time === there.time && node > there.node)
-      if (later && pending.size < maxPending) pending.add(key)
+    for (const [key, own] of this.timestamps.bucket(bucket)) {
+      if (winsOver(own, theirs.get(key)) && pending.size < maxPending) pending.add(key)
     }
     this.sendPending(name)
   }
@@ -264,7 +262,7 @@ export class Replica<A> implements BusPart {
   private onChange({ content, key, node, time }: Change<A>): void {
     const { bus, clock, get, rememberMillis, take } = this.options
     const forgotten = content === null && time > 0 && millisOf(time) + rememberMillis < clock.millis
-    if (!clock.observe(time) || forgotten || !this.timestamps.isNews(key, { time, node })) return
+    if (!clock.observe(time) || forgotten || !winsOver({ time, node }, this.timestamps.get(key))) return
     // A crash has taken this change from the node's own store. So it is older than every change of this process.
     if (node === bus.self.name && this.backdatedKeys.has(key)) this.changed(key, get(key) ?? null, time + 1)
     else if (take(key, content)) this.set(key, { time, node }, content === null)

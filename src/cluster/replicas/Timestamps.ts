@@ -9,6 +9,10 @@ export interface Timestamp {
   readonly node: string
 }
 
+/** Last writer wins. If the times are equal, the greater node name wins. */
+export const winsOver = ({ node, time }: Timestamp, other: Timestamp | undefined): boolean =>
+  other === undefined || time > other.time || (time === other.time && node > other.node)
+
 export const bucketCount = 256
 
 interface Held extends Timestamp {
@@ -17,17 +21,12 @@ interface Held extends Timestamp {
 
 export class Timestamps {
   private readonly byKey: ReadonlyArray<Map<string, Held>> = Array.from({ length: bucketCount }, () => new Map())
-  private readonly sums = new Uint32Array(bucketCount * 2)
+  /** Two numbers for each bucket. */
+  readonly digest = new Uint32Array(bucketCount * 2)
   tombstones = 0
 
-  get(key: string): (Timestamp & { readonly deleted: boolean }) | undefined {
+  get(key: string): Held | undefined {
     return this.byKey[bucketOf(key)]?.get(key)
-  }
-
-  /** True if this change is newer than the known one. If the times are equal, the greater node name wins. */
-  isNews(key: string, { node, time }: Timestamp): boolean {
-    const held = this.get(key)
-    return held === undefined || time > held.time || (time === held.time && node > held.node)
   }
 
   set(key: string, timestamp: Timestamp, deleted: boolean): void {
@@ -53,16 +52,11 @@ export class Timestamps {
     return (this.byKey[bucket] ?? new Map<string, Held>()).entries()
   }
 
-  /** Two numbers for each bucket. */
-  get digest(): Uint32Array {
-    return this.sums
-  }
-
   private count(bucket: number, key: string, { node, time }: Timestamp): void {
     const text = `${key}\n${time}\n${node}`
     const at = bucket * 2
-    this.sums[at] = ((this.sums[at] ?? 0) ^ hash(text, fnvBasis)) >>> 0
-    this.sums[at + 1] = ((this.sums[at + 1] ?? 0) ^ hash(text, 0x9747b28c)) >>> 0
+    this.digest[at] = ((this.digest[at] ?? 0) ^ hash(text, fnvBasis)) >>> 0
+    this.digest[at + 1] = ((this.digest[at + 1] ?? 0) ^ hash(text, 0x9747b28c)) >>> 0
   }
 }
 

@@ -7,6 +7,7 @@ import { lacksTable } from "../../../config/uniformSettings.ts"
 import type { PreparedNode, RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { until, untilNone } from "../../../otp/until.ts"
 import type { Session } from "../../../session/Session.ts"
+import { sumOf } from "../../../std/collections.ts"
 import type { Journal } from "../../../store/Journal.ts"
 import type { HandOver, Receivers } from "../../../store/StoredState.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
@@ -19,7 +20,7 @@ const sinkMillis = 3_000
 /** If messages still flow, a round waits for the last ones. The limit is this number times `takeover_timeout`. */
 const mostDrainWaits = 6
 
-const owedBy = (sessions: ReadonlyArray<Session>): number => sessions.reduce((sum, { owed }) => sum + owed, 0)
+const owedBy = (sessions: ReadonlyArray<Session>): number => sumOf(sessions, ({ owed }) => owed)
 /** The name of the bridge or message rule. */
 const nameOf = ({ clientId }: Session): string => clientId.split(":")[1] ?? ""
 
@@ -60,8 +61,7 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
     const unread = stored(kind).find((session) => readersOf(session, receivers).length === 0)
     return unread && `no other member has "${nameOf(unread)}" in its settings`
   }
-  const owedTo = (members: ReadonlyArray<string>) =>
-    members.reduce((sum, name) => sum + forwarder.owedTo(name).messages, 0)
+  const owedTo = (members: ReadonlyArray<string>) => sumOf(members, (name) => forwarder.owedTo(name).messages)
 
   return {
     bridge_queues: {

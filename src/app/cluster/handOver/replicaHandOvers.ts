@@ -3,12 +3,13 @@
 import { Effect } from "effect"
 import type { Peer } from "../../../cluster/Bus.ts"
 import type { Replica } from "../../../cluster/replicas/Replica.ts"
-import { bucketCount, type Timestamp } from "../../../cluster/replicas/Timestamps.ts"
+import { bucketCount, type Timestamp, winsOver } from "../../../cluster/replicas/Timestamps.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
 import { revisionKind } from "../../../config/stored/Revision.ts"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { untilNone } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
+import { sumOf } from "../../../std/collections.ts"
 import type { HandOver } from "../../../store/StoredState.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import type { StartedBroker } from "./Leaving.ts"
@@ -22,8 +23,7 @@ const bucketsAtOnce = 64
 
 const isCovered = ([key, own]: Entry, timestamps: ReadonlyMap<string, Timestamp>): boolean => {
   const theirs = timestamps.get(key)
-  if (theirs === undefined) return own.deleted
-  return theirs.time > own.time || (theirs.time === own.time && theirs.node >= own.node)
+  return theirs === undefined ? own.deleted : !winsOver(own, theirs)
 }
 
 export const replicaHandOvers = (
@@ -51,7 +51,7 @@ export const replicaHandOvers = (
         for (const [at, { length }] of buckets.entries()) if (length > 0 && asked.size < bucketsAtOnce) asked.add(at)
         if (asked.size > 0) cluster.post(() => replica.requestTimestamps(peer, asked))
       }
-      return buckets.reduce((sum, { length }) => sum + length, 0)
+      return sumOf(buckets, ({ length }) => length)
     }
     replica.timestampListeners.add(listener)
     const hasAll = yield* untilNone(askAndCount, limitMillis)

@@ -11,6 +11,7 @@ import { nodeAddressOf } from "../../../config/sections/cluster.ts"
 import { nodeOfWorker, otherWorkers } from "../../../config/workerSettings.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { hostPort } from "../../../platform/Tcp.ts"
+import { ascending } from "../../../std/collections.ts"
 import { errorMessage } from "../../../std/errors.ts"
 import type { Broker } from "../../Broker.ts"
 
@@ -126,7 +127,7 @@ const withPeers = (
     !members.some(({ address, name }) => name === peer.name || address === peer.address)
   )
   const peers = [...members, ...absent].filter(stays).slice(0, mostPeers).sort((one, other) =>
-    one.name < other.name ? -1 : 1
+    ascending(one.name, other.name)
   )
   return { ...kept, state: "member", peers, ...inviter !== undefined && stays(inviter) && { inviter } }
 }

@@ -22,6 +22,7 @@ import type { SettingsHost } from "./SettingsHost.ts"
 import {
   type Check,
   checkedSettings,
+  checkOnNode,
   insteadOfLatest,
   mergeValidator,
   type SettingsInForce,
@@ -215,7 +216,7 @@ export class NodeSettings {
   private readonly merge = Effect.gen({ self: this }, function* () {
     const { host, revisions } = this
     // A port that is busy for a moment must not make a change lose.
-    const check: Check = (settings) => Effect.flatMap(checksCode, ({ nodeErrors }) => nodeErrors(settings))
+    const check = checkOnNode()
     while (this.mode !== "off" && !host.isClosing && revisions.unmerged.length > 0) {
       yield* Effect.sleep(gatherMillis)
       const former = revisions.latest

@@ -24,14 +24,15 @@ import { loader } from "../../../store/StoredState.ts"
 /** The length of the history. The store has one more revision, from which the oldest difference starts. */
 export const mostRevisions = 100
 
-/** For commands, which read the store without a broker. */
-export const readLatestRevision = Effect.fnUntraced(function* (
-  reader: Pick<Engine, "readRecords">
-): Effect.fn.Return<Revision, StoreFailure> {
+/** Reads the store without a broker. The winner comes first. */
+export const readRevisions = Effect.fnUntraced(function* (reader: Pick<Engine, "readRecords">) {
   const revisions: Array<Revision> = []
   yield* eachRecord(reader, revisionKind, loader(revisionOf, (revision) => revisions.push(revision)))
-  return revisions.sort(winnerFirst)[0] ?? noRevision
+  return revisions.sort(winnerFirst)
 })
+
+export const readLatestRevision = (reader: Pick<Engine, "readRecords">): Effect.Effect<Revision, StoreFailure> =>
+  Effect.map(readRevisions(reader), ([latest = noRevision]) => latest)
 
 export class Revisions extends ReplicatedRecords<Revision> {
   latest = noRevision

@@ -8,8 +8,10 @@ import { valueAt } from "../../../config/SettingsSource.ts"
 import { isLive, type Named, type Section } from "../../../config/table.ts"
 import { inSlices } from "../../../otp/inSlices.ts"
 import { hostPort } from "../../../platform/hostPort.ts"
+import { sumOf } from "../../../std/collections.ts"
+import { counted } from "../../../std/text.ts"
 import type { Foreseen } from "../../node/api.ts"
-import { counted, foreseeLosses } from "./foreseeLosses.ts"
+import { foreseeLosses } from "./foreseeLosses.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 
 const clients = (count: number): string => counted(count, "client")
@@ -34,13 +36,12 @@ export const foreseeEffects = Effect.fnUntraced(function* (host: SettingsHost, g
     ...(revoked === 0 ? [] : [`disconnects ${clients(revoked)} that may not connect any more`]),
     ...yield* inSlices(host.services.scheduler, () => foreseeLosses(host, next))
   ]
-  const foreseen: Foreseen = {
+  return {
     effects,
     closes: closing.map(({ name }) => name),
-    disconnects: closing.reduce((count, { connections }) => count + connections, revoked),
+    disconnects: revoked + sumOf(closing, ({ connections }) => connections),
     need_restart: changedForRestart(host.services.settings, next)
-  }
-  return foreseen
+  } satisfies Foreseen
 })
 
 type Listening = Pick<ListenerSettings, "address" | "enabled" | "name" | "port">

@@ -6,7 +6,8 @@ import { zonedSettings } from "../../../config/zonedSettings.ts"
 import { queuedBytesOf } from "../../../consumer/WaitingMessages.ts"
 import type { Work } from "../../../otp/inSlices.ts"
 import { queueMemory } from "../../../session/memoryGuard.ts"
-import { bytesText } from "../../../std/text.ts"
+import { getOrInsert, sumOf } from "../../../std/collections.ts"
+import { bytesText, counted } from "../../../std/text.ts"
 import { keptAt } from "../../../stream/log/StreamLog.ts"
 import type { SettingsHost } from "./SettingsHost.ts"
 
@@ -15,11 +16,9 @@ interface Amount {
   readonly bytes: number
 }
 
-export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`
-
 /** Returns no line if there is no message. */
 const lineOf = (amounts: ReadonlyArray<Amount>, line: (amount: string) => string): ReadonlyArray<string> => {
-  const sum = (field: keyof Amount) => amounts.reduce((total, one) => total + one[field], 0)
+  const sum = (field: keyof Amount) => sumOf(amounts, (one) => one[field])
   return sum("messages") === 0 ? [] : [line(`${counted(sum("messages"), "message")} (${bytesText(sum("bytes"))})`)]
 }
 
@@ -102,8 +101,7 @@ function* ofQueues(host: SettingsHost, next: Settings): Work<ReadonlyArray<strin
     yield 1
     const { owed: messages, services: { zone } } = session
     if (messages === 0) continue
-    const limit = byZone.get(zone) ?? lowerLimits(zone)
-    byZone.set(zone, limit)
+    const limit = getOrInsert(byZone, zone, lowerLimits)
     const bytes = queuedBytesOf(session)
     if (messages > limit.messages || bytes > limit.bytes) full.push({ messages, bytes })
   }

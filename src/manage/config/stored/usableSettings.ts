@@ -12,8 +12,13 @@ import { isTooLarge } from "../../../config/stored/changeValues.ts"
 import { tableOf } from "../../../config/stored/keys.ts"
 import { changedKeys, noRevision, type Revision, type StoredValues } from "../../../config/stored/Revision.ts"
 import { errorLine, valuesInEffect, withStored } from "../../../config/stored/withStored.ts"
+import type { OpenPorts } from "./nodeErrors.ts"
 
 export type Check = (settings: Settings) => Effect.Effect<ReadonlyArray<KeyError>>
+
+/** Reads the files of the settings. Without `open` it tries no port. Its code is loaded at the first check. */
+export const checkOnNode = (open?: OpenPorts): Check => (settings) =>
+  Effect.flatMap(Effect.promise(() => import("./nodeErrors.ts")), ({ nodeErrors }) => nodeErrors(settings, open))
 
 export interface SettingsInForce {
   /** The file, the environment and the flags. */
