@@ -1,11 +1,11 @@
-// The broker. `Broker.start` goes through the phases of a start in their order. Each phase is a function in a file of
-// its own. When the scope of the start ends, all parts end, the last one first. If one part crashes, the clients of the
-// other parts are not disturbed.
+// The broker. `Broker.start` goes through the phases of a start in their order. When the scope of the start ends, all
+// parts end, the last one first. If one part crashes, the clients of the other parts are not disturbed.
 import { Data, Deferred, Effect, type Scope } from "effect"
 import { LoginLinks } from "../access/keys/LoginLinks.ts"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
 import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
+import { openTelemetrySettings } from "../config/openTelemetry.ts"
 import { isClustered } from "../config/sections/cluster.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
@@ -23,11 +23,12 @@ import type { Reloaded } from "../manage/node/api.ts"
 import { type HostProgram, noProgram } from "../manage/server/HostProgram.ts"
 import { lazyApi } from "../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../manage/server/localUrl.ts"
-import type { BuiltInAccess } from "../manage/server/ManagedNode.ts"
+import type { BuiltInAccess, ManagedNode } from "../manage/server/ManagedNode.ts"
 import { recordersOf } from "../manage/server/recorders.ts"
 import { adminSocketPath, claimAdminSocket, startAdmin } from "../manage/server/socket.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { IntensityExceeded, Supervisor, TreeNode } from "../otp/Supervisor.ts"
+import { DelayedPublisher } from "../publish/delayed/DelayedPublisher.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { Engine, OpenEngine } from "../store/Engine.ts"
 import { lockReason, type Losses } from "../store/Losses.ts"
@@ -35,8 +36,7 @@ import { type NodeState, recordState } from "../store/StoredState.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
 import { type Extensions, listExtensions, startExtensions } from "./extensions.ts"
-import { HttpListeners } from "./http/HttpListeners.ts"
-import { lazySite } from "./http/lazySite.ts"
+import { HttpListeners, lazySite } from "./http/HttpListeners.ts"
 import { loadKeysFile } from "./http/loadKeysFile.ts"
 import { NodeHealth } from "./http/NodeHealth.ts"
 import { LiveSettings } from "./LiveSettings.ts"
@@ -47,11 +47,9 @@ import { CatchUp } from "./settings/CatchUp.ts"
 import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSettings.ts"
 import { Shutdown } from "./Shutdown.ts"
 import { type Core, type CoreParts, startCore } from "./startCore.ts"
-import { startDelayedPublisher } from "./startDelayedPublisher.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
 import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
-import { startTelemetry } from "./telemetry/startTelemetry.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,
@@ -366,3 +364,41 @@ const runTree = Effect.fnUntraced(function* (
   yield* Effect.forkScoped(Effect.catch(root.run, (failure) => Deferred.fail(failed, failure)))
   return Deferred.await(failed)
 })
+
+/** Starts to publish the delayed messages. Plugins, message rules and listeners have to run by now. */
+const startDelayedPublisher = (
+  { root, services }: Core,
+  clusteredNode: ClusteredNode | undefined,
+  shutdown: Shutdown
+): void => {
+  const start = new DelayedPublisher({
+    ...services,
+    publish: services.rewriter.direct,
+    isClosed: () => shutdown.hasBegun || clusteredNode?.state === "left"
+  })
+  root.startChild({ id: "delayed messages", kind: "worker", restart: "permanent", start })
+}
+
+/**
+ * Starts the export to a collector of OpenTelemetry if the environment names one. Otherwise it loads nothing. An error
+ * in the variables or in the exporter never keeps the broker from starting.
+ */
+const startTelemetry = (broker: ManagedNode): Effect.Effect<void, never, Scope.Scope> =>
+  Effect.suspend(() => {
+    const settings = openTelemetrySettings()
+    if (settings === undefined) return Effect.void
+    const { log } = broker.services
+    for (const error of settings.errors) log.warning("variable of OpenTelemetry ignored", { fault: error })
+    return Effect.promise(() => import("./telemetry/exportTelemetry.ts")).pipe(
+      Effect.flatMap(({ exportTelemetry }) => exportTelemetry(broker, settings)),
+      // The text of the defect may contain a value, such as a password in OTEL_EXPORTER_OTLP_HEADERS.
+      Effect.catchDefect((defect) =>
+        Effect.sync(() =>
+          log.error("OpenTelemetry export not started", {
+            reason: defect instanceof Error ? defect.name : "unknown",
+            remedy: "check the values of the variables OTEL_*"
+          })
+        )
+      )
+    )
+  })

@@ -5,7 +5,8 @@ import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Listeners } from "../listener/Listeners.ts"
 import type { ClusteredNode } from "../manage/cluster/ClusteredNode.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import { commitLastBatches } from "./store/commitLastBatches.ts"
+import { until } from "../otp/until.ts"
+import type { SessionServices } from "../session/SessionServices.ts"
 
 export class Shutdown {
   /** True as soon as the broker is told to stop. Clients may still connect until `hasBegun`. */
@@ -45,3 +46,19 @@ export class Shutdown {
     yield* clusteredNode?.goAway ?? Effect.void
   })
 }
+
+const lastCommitMillis = 5_000
+
+/**
+ * The last step of a shutdown: waits until the store has committed the last changes of the sessions, for five seconds
+ * at most.
+ */
+export const commitLastBatches = (
+  { journal, scheduler }: Pick<SessionServices, "journal" | "scheduler">
+): Effect.Effect<unknown> =>
+  until(() => !scheduler.busy, 0).pipe(
+    // The next start would take a step of the system clock since the last commit for downtime.
+    Effect.andThen(Effect.sync(() => scheduler.clock.behind > 0 && journal.beat())),
+    Effect.andThen(Effect.callback<void>((resume) => journal.whenIdle(() => resume(Effect.void)))),
+    Effect.timeoutOption(lastCommitMillis)
+  )

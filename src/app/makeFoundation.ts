@@ -2,17 +2,19 @@
 // topic names.
 import { Effect, type Scope } from "effect"
 import type { Settings } from "../config/Settings.ts"
+import { Connection } from "../connection/Connection.ts"
 import { Ledger } from "../ledger/Ledger.ts"
 import { Overload } from "../listener/Overload.ts"
 import { Counters } from "../metrics/Counters.ts"
-import { EventLog, type LogSink } from "../metrics/EventLog.ts"
+import { EventLog, type LogFields, type LogSink } from "../metrics/EventLog.ts"
 import { TopicTable } from "../mqtt/TopicTable.ts"
-import { Scheduler } from "../otp/Scheduler.ts"
+import { Actor } from "../otp/Actor.ts"
+import { Scheduler, type Task } from "../otp/Scheduler.ts"
 import { SteadyClock } from "../otp/SteadyClock.ts"
 import type { CrashReport } from "../otp/Supervisor.ts"
 import { collectGarbage } from "../platform/collectGarbage.ts"
 import { memoryGuard, ownMemory } from "../session/memoryGuard.ts"
-import { SlowActors, slowMillis } from "./SlowActors.ts"
+import { Session } from "../session/Session.ts"
 
 export interface Foundation {
   readonly settings: Settings
@@ -88,3 +90,50 @@ export const logSink: Effect.Effect<LogSink> = Effect.map(Effect.context<never>(
     fork(Effect.annotateLogs(writers[level](message), known))
   }
 })
+
+/**
+ * An actor's run is reported if it takes longer than this, in ms. A shorter delay may only mean that other programs had
+ * the processor.
+ */
+const slowMillis = 100
+const pauseMillis = 10_000
+
+/**
+ * Reports the actor that blocked all others for the longest time. The scheduler reports each long run, and the clock's
+ * tick writes one line for several seconds, so a slow machine does not fill the log.
+ */
+export class SlowActors {
+  private readonly counters: Counters
+  private readonly log: EventLog
+  private longest: { readonly fields: LogFields; readonly millis: number } | undefined
+  private runs = 0
+  private quietUntil = 0
+
+  constructor(counters: Counters, log: EventLog) {
+    this.counters = counters
+    this.log = log
+  }
+
+  report(task: Task, millis: number): void {
+    this.counters.actors_slow_total++
+    this.runs++
+    if (millis > (this.longest?.millis ?? 0)) this.longest = { fields: fieldsOf(task), millis }
+  }
+
+  tick(now: number): void {
+    const { longest, runs } = this
+    if (longest === undefined || now < this.quietUntil) return
+    const milliseconds = Math.round(longest.millis)
+    this.log.warning("one actor kept all others waiting", { ...longest.fields, milliseconds, slow_runs: runs })
+    this.quietUntil = now + pauseMillis
+    this.longest = undefined
+    this.runs = 0
+  }
+}
+
+/** Names a session or a connection by its client. */
+const fieldsOf = (task: Task): LogFields => {
+  if (task instanceof Connection) return { actor: task.name, client_id: task.clientId }
+  if (task instanceof Session) return { actor: "session", client_id: task.clientId }
+  return { actor: task instanceof Actor ? task.name : task.constructor.name }
+}

@@ -1,8 +1,8 @@
 // Makes the core of the broker, the parts that move messages: router, retained messages and sessions. Starts their
 // actors in the supervision tree. No client and no other node is connected yet.
-import { Effect, type Scope } from "effect"
+import { Cause, Effect, FiberSet, type Scope } from "effect"
 import { superuserCheck } from "../access/authentication/Authentication.ts"
-import { tickMillis } from "../config/crowding.ts"
+import { slowdownOf, tickMillis, tickMillisAt } from "../config/crowding.ts"
 import { type ConnectionServices, publishLimitsOf } from "../connection/ConnectionServices.ts"
 import { OwnerRates } from "../connection/publish/PublishRate.ts"
 import { ownerOf } from "../ledger/Owner.ts"
@@ -10,6 +10,8 @@ import type { Overload } from "../listener/Overload.ts"
 import type { PreparedNode } from "../manage/cluster/ClusteredNode.ts"
 import { RuleSessions } from "../messageRules/RuleSession.ts"
 import { Output } from "../mqtt/Output.ts"
+import { untilNextRound } from "../otp/beats.ts"
+import type { Scheduler } from "../otp/Scheduler.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
 import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
 import { BridgeMarks } from "../publish/BridgeMarks.ts"
@@ -28,17 +30,16 @@ import { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
 import { PendingEnds } from "../session/PendingEnds.ts"
 import { Sessions } from "../session/Sessions.ts"
 import { SessionTallies } from "../session/SessionTallies.ts"
+import { Streams } from "../stream/Streams.ts"
 import { ClientPresence } from "../sys/clientPresence.ts"
 import { nodePrefix } from "../sys/Sys.ts"
 import type { AccessControl } from "./access/startAccess.ts"
 import { bridgeIdentity } from "./bridgeIdentity.ts"
 import type { LiveSettings } from "./LiveSettings.ts"
-import type { Foundation } from "./makeFoundation.ts"
-import { runClock } from "./runClock.ts"
-import { maintainStreams, startStreams } from "./startStreams.ts"
-import type { DurableStore } from "./store/openStore.ts"
+import type { Foundation, SlowActors } from "./makeFoundation.ts"
+import { type DurableStore, startStoreWorkers } from "./store/openStore.ts"
 import { spaceWarnings } from "./store/spaceWarnings.ts"
-import { startStoreWorkers } from "./store/startStoreWorkers.ts"
+import type { StoredClock } from "./store/StoredClock.ts"
 
 export interface Core {
   /** The root of the supervision tree. */
@@ -237,3 +238,98 @@ const makeServices = (
       : null
   }
 }
+
+/**
+ * Makes the streams of the node. restoreFromStore.ts reads them back, and a reload gives them new settings. The work of
+ * readers ends with the scope.
+ */
+const startStreams = Effect.fnUntraced(function* (
+  { clock, ledger, log, settings }: Foundation,
+  { engine, journal }: DurableStore,
+  router: Router
+) {
+  const run = yield* FiberSet.makeRuntime()
+  const reportDefect = (cause: Cause.Cause<never>) =>
+    Effect.sync(() =>
+      Cause.hasDies(cause) && log.error("stream: a reader has crashed", { defect: Cause.pretty(cause) })
+    )
+  const fork = (work: Effect.Effect<void>) => {
+    const fiber = run(Effect.catchCause(work, reportDefect))
+    return () => fiber.interruptUnsafe()
+  }
+  // oxlint-disable-next-line no-restricted-properties -- The timestamps of streams are calendar time.
+  const clocks = { now: () => Date.now(), steadyNow: () => clock.now() }
+  const limits = { ledger, memoryLimit: queueMemory(settings) }
+  return new Streams({ ...clocks, ...limits, node: settings.node.name, router, journal, engine, log, fork })
+})
+
+/** Deletes old messages, and lets readers look for nodes that have come back. */
+const maintainStreams = (streams: Streams): Effect.Effect<never> =>
+  Effect.forever(Effect.andThen(Effect.sleep("1 second"), Effect.sync(() => streams.onSecond())))
+
+/** A tick that is late by more than this number of ticks means that the whole process was paused. */
+const pauseTicks = 5
+/** The time of one poll for new data. Deno reads its sockets in another thread, which needs some milliseconds. */
+const roundMillis = 20
+/** After this many rounds without data from a socket, all sockets have been read. */
+const quietRounds = 5
+/** Under steady load there is always new data. So deadlines wait for at most this many rounds. */
+const mostRounds = 50
+
+/**
+ * The clock of a node usually ticks ten times a second. Each tick wakes the parts whose deadlines have passed. After a
+ * pause of the whole process (a snapshot, a migration, a slow disk) the sockets are read first, so that clients do not
+ * seem to have been silent. One pause is not an overload.
+ */
+const runClock = (
+  { bans, counters, log, memory, scheduler, settings, wheel }: ConnectionServices,
+  overload: Overload,
+  slowActors: SlowActors,
+  clock: StoredClock
+): Effect.Effect<never> =>
+  Effect.suspend(() => {
+    const periodMillis = tickMillisAt(slowdownOf(settings))
+    const pauseMillis = pauseTicks * periodMillis
+    let pausedBefore = false
+    const delays = counters.times.eventLoopDelay
+    const tick = (late: number) => {
+      const now = scheduler.refresh()
+      delays.record(Math.max(0, late))
+      const paused = late > pauseMillis
+      overload.tick(now, paused && !pausedBefore ? 0 : late)
+      pausedBefore = paused
+      bans.tick(now)
+      memory.tick(now)
+      log.settle()
+      slowActors.tick(now)
+      clock.tick(log)
+      wheel.advance(now, (timed) => timed.onTimer())
+    }
+    const round = Effect.suspend(() => {
+      const before = scheduler.refresh()
+      const millis = untilNextRound(before, periodMillis)
+      return Effect.flatMap(Effect.sleep(millis), () => {
+        const late = scheduler.refresh() - before - millis
+        const ticked = Effect.sync(() => tick(late))
+        return late > pauseMillis ? Effect.andThen(socketsRead(scheduler), ticked) : ticked
+      })
+    })
+    return Effect.forever(round)
+  })
+
+/** Data from a socket wakes an actor, which takes a turn of the scheduler. */
+const socketsRead = (scheduler: Scheduler): Effect.Effect<void> =>
+  Effect.suspend(() => {
+    let { turns } = scheduler
+    let quiet = 0
+    let rounds = 0
+    return Effect.whileLoop({
+      while: () => quiet < quietRounds && rounds < mostRounds,
+      body: () => Effect.sleep(roundMillis),
+      step: () => {
+        rounds++
+        quiet = scheduler.turns === turns && !scheduler.busy ? quiet + 1 : 0
+        turns = scheduler.turns
+      }
+    })
+  })

@@ -136,7 +136,7 @@ const settingsOf = Effect.fnUntraced(function* (flags: Flags, atStart?: LoadedSe
   const options = { file: flags.config, flags: yield* assignmentsOf(flags), membership: atStart?.membership }
   return yield* Effect.catchTag(loadSettings(options), "SettingsInvalid", (invalid) =>
     Effect.gen(function* () {
-      const { loadOverStored } = yield* Effect.promise(() => import("../app/settings/loadOverStored.ts"))
+      const { loadOverStored } = yield* Effect.promise(() => import("../app/settings/storedOnDisk.ts"))
       return (yield* loadOverStored(options)) ?? (yield* invalid)
     }))
 })

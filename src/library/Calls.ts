@@ -5,7 +5,6 @@ import { clearTimeout, setTimeout } from "node:timers"
 import { EventLog } from "../metrics/EventLog.ts"
 import { isPromise } from "../plugin/readOutcome.ts"
 import { errorMessage } from "../std/errors.ts"
-import { brokerError } from "./brokerError.ts"
 import type { BrokerError, BrokerFunctions } from "./LibraryApi.ts"
 
 /** Clients can make a function fail again and again. So the process gets only a few warnings in this time. */
@@ -100,3 +99,20 @@ const guarded = <A>(listener: (value: A) => unknown, value: A, failed: (cause: u
     failed(cause)
   }
 }
+
+/**
+ * Makes the errors that the library gives to its host program. They are plain errors with a code, as those of Node.js
+ * are.
+ */
+export const brokerError = (
+  code: BrokerError["code"],
+  message: string,
+  { cause, reasonCode }: { readonly cause?: unknown; readonly reasonCode?: number } = {}
+): BrokerError =>
+  Object.assign(
+    new Error(message, cause === undefined ? {} : { cause }),
+    { name: "BrokerError", code },
+    reasonCode === undefined ? {} : { reasonCode }
+  )
+
+export const brokerClosed = (): BrokerError => brokerError("closed", "the broker is closed")

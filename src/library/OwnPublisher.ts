@@ -12,7 +12,7 @@ import { isFields, isQoS, payloadOf, propertyError, shown, topicError } from "..
 import { messageLimitsOf, sizeExcess, topicExcess } from "../publish/messageLimits.ts"
 import { publishAcknowledged, PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../publish/Source.ts"
-import { brokerClosed, brokerError } from "./brokerError.ts"
+import { brokerClosed, brokerError } from "./Calls.ts"
 import type { BrokerError, PublishOptions } from "./LibraryApi.ts"
 
 /** Cost for `Scheduler.spend`, 1 to 3 µs. */

@@ -2,32 +2,32 @@
 // what cli/start.ts is to the command.
 // Invariants: each broker has its own scope, log and functions. Whether the start fails, the broker crashes or the
 // host program closes it, the scope ends, and then nothing keeps the process alive. Nothing here ends the process.
-import { Cause, Effect, Exit, Layer, Scope } from "effect"
+import { Cause, Clock, Duration, Effect, Exit, Layer, Logger, LogLevel, References, Scheduler, Scope } from "effect"
 import { rm } from "node:fs/promises"
+import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers"
 import type { Broker as Node } from "../app/Broker.ts"
 import { ProgramParts } from "../app/ProgramParts.ts"
 import { startNode } from "../app/startNode.ts"
 import { checkDataDirectory } from "../cli/dataDirectory.ts"
+import { formatterOf, levels, recordOf } from "../cli/logRecords.ts"
 import { fitStores } from "../cli/workers/fitStoresToWorkers.ts"
 import { enabledHttpListeners } from "../config/httpListeners.ts"
 import { isJoining } from "../config/loadSettings.ts"
 import { isClustered } from "../config/sections/cluster.ts"
-import type { Settings } from "../config/Settings.ts"
+import type { ListenerType, LogLevel as LevelSetting, Settings } from "../config/Settings.ts"
+import { LogTail } from "../manage/support/LogTail.ts"
+import { fieldsText, type LogRecord } from "../metrics/logLines.ts"
+import { hostPort, unixPath } from "../platform/hostPort.ts"
 import { errorMessage } from "../std/errors.ts"
 import { ExitCode } from "../terminal/Exit.ts"
-import { brokerClosed, brokerError } from "./brokerError.ts"
-import { Calls } from "./Calls.ts"
+import { printNotice } from "../terminal/printNotice.ts"
+import { brokerClosed, brokerError, Calls } from "./Calls.ts"
 import { ClientListeners } from "./ClientListeners.ts"
-import { EmbeddedLog } from "./EmbeddedLog.ts"
-import { functionAuthenticator } from "./functionAuthenticator.ts"
-import { functionPlugin } from "./functionPlugin.ts"
-import { FunctionRules } from "./FunctionRules.ts"
 import { HandedStreams, handleListener } from "./HandedStreams.ts"
+import { functionAuthenticator, functionPlugin, FunctionRules } from "./hostFunctions.ts"
 import type { Broker, BrokerError, BrokerOptions } from "./LibraryApi.ts"
-import { listenerUrls } from "./listenerUrls.ts"
 import { OwnPublisher } from "./OwnPublisher.ts"
 import { type ReadOptions, readOptions } from "./readOptions.ts"
-import { realClock, realScheduler } from "./realTimers.ts"
 import { subscribeOwn } from "./subscribeOwn.ts"
 
 export const startEmbedded = async (given: BrokerOptions): Promise<Broker> => {
@@ -148,3 +148,100 @@ const startFailure = (cause: Cause.Cause<{ readonly message: string; readonly ex
   const { exitCode, message } = found.value
   return brokerError(exitCode === ExitCode.Configuration ? "settings_invalid" : "start_failed", message)
 }
+
+/**
+ * The log of one broker in the host program. Its lines go to `onLog`, or to stderr if the settings have the table
+ * `log`, or nowhere. Invariant: a line with the level "error" reaches the host program as an error too, because the
+ * broker then needs help.
+ */
+class EmbeddedLog {
+  /** The last lines, for the diagnostics of the management API. */
+  readonly tail = new LogTail()
+  /** The lowest level that is logged. A stored setting can change it. */
+  level: LevelSetting
+  private readonly calls: Calls
+  private readonly write: (record: LogRecord) => void
+
+  constructor(options: ReadOptions, calls: Calls) {
+    this.level = options.loaded.settings.log.level
+    this.calls = calls
+    this.write = writerOf(options, calls)
+  }
+
+  get layer(): Layer.Layer<never> {
+    const logger = Logger.make<unknown, void>((options) => this.take(options))
+    return Layer.mergeAll(Logger.layer([logger]), Layer.succeed(References.MinimumLogLevel, "All"))
+  }
+
+  private take(options: Logger.Options<unknown>): void {
+    if (!LogLevel.isGreaterThanOrEqualTo(options.logLevel, levels[this.level])) return
+    const record = recordOf(options)
+    this.tail.add(record)
+    this.write(record)
+    if (!LogLevel.isGreaterThanOrEqualTo(options.logLevel, "Error")) return
+    this.calls.report(brokerError("broker_error", record.message + fieldsText(record.fields)))
+  }
+}
+
+const writerOf = ({ functions: { onLog }, loaded, wantsLog }: ReadOptions, calls: Calls): EmbeddedLog["write"] => {
+  if (onLog !== undefined) {
+    return ({ fields, level, message }) =>
+      calls.tell("onLog", onLog, { level, message, fields: Object.fromEntries(fields) })
+  }
+  if (!wantsLog) return () => {}
+  const format = formatterOf(loaded.settings.log.format)
+  return (record) => printNotice(format(record))
+}
+
+const schemes: { readonly [Type in ListenerType]: string } = { tcp: "mqtt", tls: "mqtts", ws: "ws", wss: "wss" }
+
+/** A client cannot connect to "all addresses". */
+const reachable: ReadonlyMap<string, string> = new Map([["0.0.0.0", "127.0.0.1"], ["::", "::1"]])
+
+/** A Unix socket has the form that MQTT.js reads. */
+const urlOf = (scheme: string, { address, port }: { readonly address: string; readonly port: number }, path: string) =>
+  unixPath(address) === undefined
+    ? `${scheme}://${hostPort(reachable.get(address) ?? address, port)}${path}`
+    : `${scheme}+unix://${unixPath(address)}`
+
+/** Makes the URLs at which clients on this machine reach a broker. */
+const listenerUrls = (node: Node): Pick<Broker, "httpUrl" | "port" | "url" | "urls"> => {
+  const open = node.currentSettings.listeners.flatMap(({ name, path, type }) => {
+    const bound = node.addresses.find((one) => one.name === name)
+    if (bound === undefined || name === handleListener) return []
+    const [first = ""] = type === "ws" || type === "wss" ? [path].flat() : []
+    return [{ name, port: bound.port, url: urlOf(schemes[type], bound, first) }]
+  })
+  const [http] = node.httpAddresses
+  return {
+    url: open[0]?.url ?? "",
+    port: open[0]?.port ?? 0,
+    urls: Object.fromEntries(open.map(({ name, url }) => [name, url])),
+    httpUrl: http && urlOf(http.isEncrypted ? "https" : "http", http, http.path)
+  }
+}
+
+/** A timer fires at once if it is set for longer. */
+const longestTimerMillis = 2 ** 31 - 1
+
+const sleep = (millis: number): Effect.Effect<void> =>
+  millis <= 0 ? Effect.yieldNow : millis === Infinity ? Effect.never : Effect.callback((resume) => {
+    const rest = millis > longestTimerMillis ? sleep(millis - longestTimerMillis) : Effect.void
+    const timer = setTimeout(() => resume(rest), Math.min(millis, longestTimerMillis))
+    return Effect.sync(() => clearTimeout(timer))
+  })
+
+const clock: Clock.Clock = Object.assign(Object.create(Clock.Clock.defaultValue()), {
+  sleep: (duration: Duration.Duration) => sleep(Duration.toMillis(duration))
+})
+
+/**
+ * Lets the fibers of a broker use the timers of `node:timers`. Effect would use the global ones, which the host
+ * program's tests often replace with fake ones. Then `close` would wait for ever.
+ */
+const realScheduler = new Scheduler.MixedScheduler("async", (task) => {
+  const immediate = setImmediate(task)
+  return () => clearImmediate(immediate)
+})
+
+const realClock = Layer.succeed(Clock.Clock, clock)

@@ -12,9 +12,8 @@ import type { Message } from "../plugin/PluginApi.ts"
 import { shown } from "../plugin/readOutcome.ts"
 import type { Subscription } from "../router/Subscription.ts"
 import { isStreamFilter } from "../stream/streamFilter.ts"
-import { brokerError } from "./brokerError.ts"
-import type { Calls } from "./Calls.ts"
-import { hostMessage } from "./functionPlugin.ts"
+import { brokerError, type Calls } from "./Calls.ts"
+import { hostMessage } from "./hostFunctions.ts"
 
 /** The event loop gets a turn after this many retained messages. */
 const retainedAtOnce = 1_000

@@ -16,8 +16,7 @@ import { brokerSource } from "../publish/Source.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
 import { getOrInsert } from "../std/collections.ts"
-import { connectionTopic, MosquittoTree } from "./mosquittoTree.ts"
-import { datetimeText, type Gauges, metricsOf, Peaks, uptimeText } from "./Report.ts"
+import { connectionTopic, datetimeText, type Gauges, metricsOf, MosquittoTree, Peaks, uptimeText } from "./Report.ts"
 
 /** The version and the description that a node sends to the other nodes. */
 export interface NodeInfo {

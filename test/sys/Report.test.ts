@@ -2,8 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { connectedJson, disconnectedJson, presenceTopic } from "../../src/sys/clientPresence.ts"
-import { MosquittoTree } from "../../src/sys/mosquittoTree.ts"
-import { datetimeText, type Gauges, metricsOf, Peaks, uptimeText } from "../../src/sys/Report.ts"
+import { datetimeText, type Gauges, metricsOf, MosquittoTree, Peaks, uptimeText } from "../../src/sys/Report.ts"
 
 const second = 1_000
 const minute = 60 * second

@@ -1,21 +1,27 @@
 // Makes the parts of access control: access rules, the built-in users and rules, the authenticators of
 // `[authentication]`, and bans.
 import { Effect, type Scope } from "effect"
+import { randomBytes } from "node:crypto"
 import type { AuthenticationInvalid } from "../../access/authentication/makeAuthenticators.ts"
 import { Bans } from "../../access/bans/Bans.ts"
+import { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
 import { makeRulesReader, type ReadRules } from "../../access/rules/makeRulesReader.ts"
+import { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
+import { Scram } from "../../access/scram/Scram.ts"
+import { Uploads } from "../../access/uploads/Uploads.ts"
+import { UserDatabase } from "../../access/users/UserDatabase.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { lockReason } from "../../store/Losses.ts"
-import type { StoredState } from "../../store/StoredState.ts"
+import { loadersOf } from "../../store/ReplicatedRecords.ts"
+import { recordState, type StoredState } from "../../store/StoredState.ts"
 import type { LiveSettings } from "../LiveSettings.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { ProgramParts } from "../ProgramParts.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import { loadBuiltInAccess } from "./loadBuiltInAccess.ts"
 import { type ReloadableAuthentication, startAuthentication } from "./startAuthentication.ts"
 
 export interface AccessRules {
@@ -69,4 +75,42 @@ export const startAccess = Effect.fn("startAccess")(function* (
   }))
   live.onChange((_, { next }) => bans.change(next.bans))
   return { rules, builtIn, authentication, bans, replaceRules }
+})
+
+/**
+ * Reads the node's own users, access rules (the rule source "built_in"), API keys, uploads and bans from the store at
+ * the start.
+ */
+const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
+  { log, settings }: Foundation,
+  store: DurableStore,
+  inForce: InForce,
+  bans: Bans
+): Effect.fn.Return<BuiltInAccess, StoreFailure> {
+  const { journal } = store
+  let inUse = settings
+  const rules = new RuleDatabase(journal, () => inUse.authorization.maxBuiltInRules, (changed) => {
+    inForce.authorization = inForce.authorization.replacing(changed)
+    inForce.replaced?.()
+  })
+  const users = new UserDatabase(journal, () => inUse.auth_users.maxUsers)
+  const keys = new ApiKeys(journal)
+  const uploads = new Uploads(settings.node, journal, log)
+  const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
+  const state = recordState(store, loadersOf(rules, users, keys, scram, uploads, bans))
+  yield* state.restore
+  inForce.authorization = inForce.authorization.replacing(rules.set)
+  return {
+    rules,
+    users,
+    keys,
+    uploads,
+    scram,
+    state,
+    settings: () => inUse,
+    change: (next) => {
+      inUse = next
+      scram.change(next.auth_scram)
+    }
+  }
 })

@@ -3,20 +3,30 @@
 // Invariant: a failed change leaves a listener as it was.
 import { Effect, Exit, Scope, Semaphore } from "effect"
 import type { Bans } from "../../access/bans/Bans.ts"
-import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
+import { asMqttListener, enabledHttpListeners, httpConnections, httpTable } from "../../config/httpListeners.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { givesWay, httpDefaults } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
-import type { ListenerFailed } from "../../listener/transport.ts"
+import type { HttpError } from "../../http/HttpConnection.ts"
+import { type HttpHandler, HttpServer, type HttpServerOptions, type HttpServerRules } from "../../http/HttpServer.ts"
+import { bind } from "../../listener/bind.ts"
+import { encryptedTransport, type ListenerFailed, plainTransport, type Transport } from "../../listener/transport.ts"
+import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { admitsBy } from "../../platform/network.ts"
+import { openFileLimit } from "../../platform/openFileLimit.ts"
+import { markManagementPort } from "../../platform/outbound/addressGuard.ts"
+import type { TcpListener } from "../../platform/Tcp.ts"
 import { type HealthChecks, healthResponse } from "../../web/health.ts"
+import { KnownPrincipals } from "../../web/KnownPrincipals.ts"
+import { LoginTokens } from "../../web/LoginTokens.ts"
 import { errorResponse } from "../../web/responses.ts"
 import { statusResponse } from "../../web/status.ts"
 import type { AccessControl } from "../access/startAccess.ts"
 import type { LiveSettings } from "../LiveSettings.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { loadKeysFile } from "./loadKeysFile.ts"
-import { type HttpSite, type OpenHttpListener, openHttpListener, rulesOf } from "./openHttpListener.ts"
 
 /** The interval between two checks of the certificate files, in ms. */
 const watchMillis = 5_000
@@ -207,3 +217,103 @@ const closeNow = ({ boundScope, server }: OpenHttpListener): Effect.Effect<void>
 /** Requests in progress are completed, such as the one that asked for the reload. */
 const closeGently = ({ boundScope, server }: OpenHttpListener): Effect.Effect<void> =>
   Effect.andThen(Scope.close(boundScope, Exit.void), Effect.sync(() => server.retire()))
+
+export type HttpSite = Pick<HttpServerOptions, "handler" | "recognize">
+
+interface OpenHttpListener {
+  readonly settings: NamedHttpListener
+  readonly server: HttpServer
+  readonly transport: Transport
+  readonly bound: TcpListener
+  /** The end of this scope closes the listening socket. Connections stay open. */
+  readonly boundScope: Scope.Closeable
+}
+
+/** The time limit for a client to read its response or to close the connection, in ms. */
+const sendMillis = 60_000
+const closeMillis = 5_000
+
+const rulesOf = (listener: NamedHttpListener, settings: Settings): HttpServerRules => {
+  const { http } = settings
+  return {
+    limits: {
+      maxConnections: httpConnections(settings, openFileLimit()),
+      maxRequests: http.maxRequests,
+      maxHeaderBytes: http.maxHeader,
+      maxBodyBytes: http.maxBody,
+      maxBodyMemoryBytes: http.maxBodyMemory,
+      requestMillis: http.requestTimeoutMillis,
+      idleMillis: http.idleTimeoutMillis,
+      sendMillis,
+      closeMillis
+    },
+    prefix: listener.path,
+    trustForwardedFor: listener.trustForwardedFor,
+    admits: admitsBy(listener)
+  }
+}
+
+/** Opens one listener of the HTTP API, with the same transports as the MQTT listeners. */
+export const openHttpListener = Effect.fnUntraced(function* (
+  settings: NamedHttpListener,
+  all: Settings,
+  site: HttpSite,
+  { counters, log, overload, scheduler }: Pick<Foundation, "counters" | "log" | "overload" | "scheduler">,
+  bans: Pick<Bans, "keepsOut">
+): Effect.fn.Return<OpenHttpListener, ListenerFailed> {
+  const asMqtt = asMqttListener(settings)
+  const listener = asMqtt.name
+  const isEncrypted = settings.certificate !== ""
+  const transport = isEncrypted
+    ? yield* encryptedTransport(asMqtt, { bans, counters, log, scheduler }, overload, true)
+    : plainTransport
+  const server = new HttpServer({
+    isEncrypted,
+    ...site,
+    onRefused: ({ principal, limit, reason, status }: HttpError, peer) => {
+      counters.http_requests_refused_total++
+      const fields = { listener, peer, caller: principal, status, reason, limit }
+      if (limit === undefined) log.info("HTTP request refused", fields)
+      else log.warning("HTTP request refused: a limit was reached", fields)
+    },
+    onCrowded: (peer) => {
+      counters.http_connections_crowded_out_total++
+      log.warning("HTTP connection closed, because there are too many", {
+        listener,
+        peer,
+        limit: "http.max_connections"
+      })
+    },
+    onDefect: (defect, path) => log.error("HTTP request failed", { listener, path, defect: String(defect) })
+  }, rulesOf(settings, all))
+  const handlers = Object.assign(server, {
+    onPrefaceFailed: (reason: string, peer: string) => {
+      counters.proxy_headers_failed_total++
+      log.warning("connection closed: no valid PROXY header", { listener, peer, reason })
+    }
+  })
+  const { bound, boundScope } = yield* bind(transport, handlers, asMqtt, false, log)
+  yield* Scope.provide(markManagementPort(bound.port), boundScope)
+  return { settings, server, transport, bound, boundScope }
+})
+
+/**
+ * The site behind the HTTP listeners. Its code is loaded at the first request, so a broker without requests spends no
+ * memory on it.
+ */
+export const lazySite = (node: ManagedNode): HttpSite => {
+  const { builtIn: { keys }, loginLinks, services } = node
+  const parts = { node, keys, loginLinks, settings: () => node.currentSettings }
+  const tokens = new LoginTokens(keys)
+  const known = new KnownPrincipals({ ...parts, tokens })
+  const load = async () => {
+    await loadDefinition()
+    const { site } = await loadStage(() => import("../../web/site.ts"))
+    return site({ ...services, ...parts, known, tokens })
+  }
+  let loaded: Promise<HttpHandler> | undefined
+  return {
+    handler: async (request, remote) => (await (loaded ??= load()))(request, remote),
+    recognize: (head, address) => known.recognize(head, address)
+  }
+}

@@ -2,23 +2,27 @@
 // listens. Queued messages stay in the store until their clients connect. When this is done, every published message
 // reaches every durable subscription.
 import { Effect } from "effect"
+import { type SessionKind, shownId } from "../../config/sessionIds.ts"
+import { inSlices } from "../../otp/inSlices.ts"
+import type { Scheduler } from "../../otp/Scheduler.ts"
 import { until } from "../../otp/until.ts"
 import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { groupOfRow } from "../../session/groups/Line.ts"
-import type { Session } from "../../session/Session.ts"
-import { storedSubscription } from "../../session/subscriptions/Subscriptions.ts"
 import { takenKind } from "../../session/move/TakenDeliveries.ts"
+import type { Session } from "../../session/Session.ts"
+import type { Sessions } from "../../session/Sessions.ts"
+import { storedSubscription } from "../../session/subscriptions/Subscriptions.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Engine, type StoredSession, type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import type { Loss } from "../../store/Loss.ts"
 import { readableMessage } from "../../store/storedMessage.ts"
-import { damageIn, type NodeState, type StoredState } from "../../store/StoredState.ts"
+import { damageIn, type NodeState, type StoredQueue, type StoredState } from "../../store/StoredState.ts"
 import { blockKind, logKind, runKind, segmentKind } from "../../stream/log/records.ts"
 import type { Extensions } from "../extensions.ts"
 import type { Core } from "../startCore.ts"
 import type { DurableStore } from "./openStore.ts"
-import { queuesOfSessions, queueState } from "./queueState.ts"
 
 const sessionsPerPage = 1_000
 const retainedPerPage = 1_000
@@ -194,3 +198,46 @@ const readable = <A>(what: string, page: Effect.Effect<A, StoreFailure>): Effect
 
 /** Waits until no actor has anything to do. */
 const idle = ({ scheduler }: Core["services"]): Effect.Effect<void> => until(() => !scheduler.busy, 0)
+
+function* queuesOfSessions(sessions: Sessions, kind: SessionKind): Iterable<StoredQueue> {
+  for (const session of [...kind === "client" ? sessions.ofClients() : sessions.ofBridgesAndRules()]) {
+    if (session.kind !== kind) continue
+    const { clientId, details: { outgoing }, durable } = session
+    const bytes = outgoing === null
+      ? durable?.storedBytes ?? 0
+      : outgoing.inflight.bytes + outgoing.queue.bytes + outgoing.onDisk.bytes
+    yield { clientId, number: durable?.number, bytes }
+  }
+}
+
+/** The keys of these tables begin with the number of a session that still exists. */
+const ofOneQueue = ["subscription", "awaiting_pubrel", "delivery", "queue"]
+/** A lost row of these tables does not say whose it was. */
+const ofAnyQueue = ["log", "session", "message", "shared_message"]
+
+/** Size and damage of the kinds of state that are queues. The store keeps each queue as a session with a number. */
+const queueState = (
+  scheduler: Scheduler,
+  queues: () => Iterable<StoredQueue>
+): Omit<StoredState, "restore"> => ({
+  size: inSlices(scheduler, function* () {
+    let sum = 0
+    for (const { bytes, number } of queues()) {
+      if (number !== undefined) sum += bytes
+      yield 1
+    }
+    return sum
+  }),
+  expendable: null,
+  damage: (losses) =>
+    inSlices(scheduler, function* () {
+      const bySession = Map.groupBy(losses.filter(({ table }) => ofOneQueue.includes(table)), ({ key }) => key[0])
+      const unnamed = [...losses.filter(({ table }) => ofAnyQueue.includes(table)), ...bySession.get(undefined) ?? []]
+      const found = new Map<Loss, string | undefined>(unnamed.map((loss) => [loss, undefined]))
+      for (const { clientId, number = 0 } of bySession.size === 0 ? [] : queues()) {
+        for (const loss of bySession.get(number) ?? []) found.set(loss, shownId(clientId))
+        yield 1
+      }
+      return found
+    })
+})

@@ -1,8 +1,8 @@
 // Runs before a node starts, and decides which stores have to give their content away because the number of workers has
-// changed. app/workers/ moves the content. Used by start.ts and runWorkers.ts. No client can connect to this node
+// changed. app/regroupStores.ts moves the content. Used by start.ts and runWorkers.ts. No client can connect to this node
 // before that has ended. After a kill, the next start goes on with it.
 import { Effect } from "effect"
-import type { Regrouping, StoreOwner } from "../../app/workers/Regrouping.ts"
+import type { Regrouping, StoreOwner } from "../../app/regroupStores.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
@@ -46,7 +46,7 @@ export const fitStoresToWorkers = (loaded: LoadedSettings) =>
 
 /** The stores may have messages of stored bridges and message rules. */
 const regroup = Effect.fnUntraced(function* (base: LoadedSettings, groups: Regrouping) {
-  const { regroupStores } = yield* Effect.promise(() => import("../../app/workers/regroupStores.ts"))
+  const { regroupStores } = yield* Effect.promise(() => import("../../app/regroupStores.ts"))
   const { usableOnDisk } = yield* Effect.promise(() => import("../../app/settings/storedOnDisk.ts"))
   yield* regroupStores((yield* usableOnDisk(base)).loaded.settings, groups)
 })

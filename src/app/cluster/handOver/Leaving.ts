@@ -14,7 +14,7 @@ import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { until } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
-import { commitLastBatches } from "../../store/commitLastBatches.ts"
+import { commitLastBatches } from "../../Shutdown.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const mostRounds = 10

@@ -1,21 +1,109 @@
-// Runs a broker without listeners on each store of a regrouping, all in this process and under their former names. They
-// form a cluster, also if the node is in none, and exchange the messages that they have kept for each other. Then some
-// of them leave, which moves their state, and all of them stop.
-import { Effect } from "effect"
+// Moves the content of some stores of a node into its other stores, before the node starts. A hand-over moves all that
+// a cluster can move. Then each store that has left is settled.
+// Invariant: a store is emptied only if other stores have all that was in it. Otherwise the next start tries again.
+import { Clock, Effect } from "effect"
 import { join } from "node:path"
-import { clusterListensOn } from "../../config/nodeAddresses.ts"
-import type { Settings } from "../../config/Settings.ts"
-import { isOnNetwork, workerSettings } from "../../config/workerSettings.ts"
-import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
-import { untilNone } from "../../otp/until.ts"
-import { createDataFolder } from "../../platform/dataFiles.ts"
-import { hostPort, unixPath } from "../../platform/Tcp.ts"
-import { sumOf } from "../../std/collections.ts"
-import { errorMessage } from "../../std/errors.ts"
-import { invariant } from "../../std/invariant.ts"
-import { memberStoreKind } from "../../store/postgres/MemberStores.ts"
-import { Broker, BrokerStartFailed } from "../Broker.ts"
-import type { Regrouping, StoreOwner } from "./Regrouping.ts"
+import { clusterListensOn } from "../config/nodeAddresses.ts"
+import type { Settings } from "../config/Settings.ts"
+import { isOnNetwork, storeOfWorker, workerDirectory, workerSettings } from "../config/workerSettings.ts"
+import { type ClusteredNode, describeHeld, type HeldState } from "../manage/cluster/ClusteredNode.ts"
+import { deadLetterKind } from "../messageRules/DeadLetters.ts"
+import { untilNone } from "../otp/until.ts"
+import { createDataFolder } from "../platform/dataFiles.ts"
+import { hostPort, unixPath } from "../platform/Tcp.ts"
+import { stateKind } from "../plugin/PluginStates.ts"
+import { sumOf } from "../std/collections.ts"
+import { errorMessage } from "../std/errors.ts"
+import { invariant } from "../std/invariant.ts"
+import { eachRecord } from "../store/eachRecord.ts"
+import { type Engine, growingChanges, noChanges } from "../store/Engine.ts"
+import { lossKind } from "../store/Loss.ts"
+import { openEngine } from "../store/openEngine.ts"
+import { memberStoreKind } from "../store/postgres/MemberStores.ts"
+import { emptyStore } from "../store/transfer/emptyStore.ts"
+import { readStoredMember, storedMemberRecord } from "../store/workers/storedMember.ts"
+import { Broker, BrokerStartFailed } from "./Broker.ts"
+import { logSink } from "./makeFoundation.ts"
+
+export interface StoreOwner {
+  readonly worker: number
+  /** The name under which other stores keep messages for this one. */
+  readonly name: string
+  /** The name that the settings give to this worker now. */
+  readonly nextName: string
+}
+
+/**
+ * The stores of a node that take part when its number of workers has changed. cli/workers/fitStoresToWorkers.ts chooses
+ * them.
+ */
+export interface Regrouping {
+  /** These stores give their content away, in this order. */
+  readonly leaving: ReadonlyArray<StoreOwner>
+  /** These stores get it. There is at least one. */
+  readonly staying: ReadonlyArray<StoreOwner>
+}
+
+export const regroupStores = Effect.fnUntraced(function* (settings: Settings, regrouping: Regrouping) {
+  const { leaving, staying } = regrouping
+  const names = (owners: ReadonlyArray<StoreOwner>) => owners.map(({ name }) => name).join(", ")
+  yield* Effect.logInfo("workers: taking over the stores of former members", {
+    from: names(leaving),
+    to: names(staying)
+  })
+  const results = yield* handOverStores(settings, regrouping)
+  const log = yield* logSink
+  const open = (worker: number) =>
+    openEngine(storeOfWorker(settings, worker), workerDirectory(settings.node.dataDir, worker), log)
+  const successor = yield* open(staying[0]?.worker ?? 1)
+  for (const { leftovers, owner } of results) {
+    yield* Effect.scoped(Effect.flatMap(open(owner.worker), (engine) =>
+      // The node goes on using its first store.
+      owner.worker === 1 ? rename(engine, owner) : retire(engine, successor, leftovers)))
+  }
+}, Effect.scoped)
+
+const rename = Effect.fnUntraced(function* (engine: Engine, { nextName }: StoreOwner) {
+  const epoch = (yield* readStoredMember(engine))?.epoch ?? 0
+  const records = [storedMemberRecord({ name: nextName, epoch })]
+  yield* engine.commit({ ...noChanges, records }, engine.highest.committedAt)
+})
+
+const retire = Effect.fnUntraced(function* (engine: Engine, successor: Engine, leftovers: ReadonlyArray<HeldState>) {
+  const store = engine.description
+  if (leftovers.length > 0) {
+    return yield* Effect.logWarning(
+      "workers: the store of a former worker still has data, and the next start tries again",
+      { store, reason: describeHeld(leftovers) }
+    )
+  }
+  const dropped = yield* copyOwnRecords(engine, successor)
+  yield* emptyStore(engine, yield* Clock.currentTimeMillis)
+  yield* Effect.logInfo("workers: the store of a former worker is taken over", {
+    store,
+    ...(dropped > 0 && { plugin_values_dropped: dropped })
+  })
+})
+
+/**
+ * Copies the records that no cluster moves or replicates: refused results of former message rules, the state of plugins,
+ * and losses. The successor keeps its own value of a key. Returns how many other values are dropped for that.
+ */
+const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, successor: Engine) {
+  const changes = growingChanges()
+  let dropped = 0
+  for (const kind of [deadLetterKind, stateKind, lossKind]) {
+    const present = new Map<string, Uint8Array>()
+    yield* eachRecord(successor, kind, ({ key, value }) => present.set(key, value))
+    yield* eachRecord(engine, kind, (record) => {
+      const own = present.get(record.key)
+      if (own === undefined) changes.records.push(record)
+      else if (Buffer.compare(own, record.value) !== 0) dropped++
+    })
+  }
+  yield* successor.commit(changes, successor.highest.committedAt)
+  return dropped
+})
 
 interface Member extends StoreOwner {
   readonly broker: Broker
@@ -27,8 +115,13 @@ const pollMillis = 20
 /** A wait ends when nothing has advanced for this time. */
 const patienceMillis = 15_000
 
-/** Returns the leaving stores, each with the state that has not moved. */
-export const handOverStores = Effect.fnUntraced(function* (settings: Settings, regrouping: Regrouping) {
+/**
+ * Runs a broker without listeners on each store of a regrouping, all in this process and under their former names. They
+ * form a cluster, also if the node is in none, and exchange the messages that they have kept for each other. Then some
+ * of them leave, which moves their state, and all of them stop. Returns the leaving stores, each with the state that
+ * has not moved.
+ */
+const handOverStores = Effect.fnUntraced(function* (settings: Settings, regrouping: Regrouping) {
   const start = (owners: ReadonlyArray<StoreOwner>) =>
     Effect.forEach(owners, (owner) => startMember(settingsOf(settings, regrouping, owner), owner), {
       concurrency: "unbounded"

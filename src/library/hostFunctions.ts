@@ -1,0 +1,174 @@
+// Makes parts of the broker from the host program's functions `authenticate`, `authorize` and `onMessage`.
+import { Effect, Predicate } from "effect"
+import { Buffer } from "node:buffer"
+import {
+  allow,
+  type Authenticator,
+  type AuthResult,
+  type Credentials as Claims,
+  type Deny,
+  ignore
+} from "../access/authentication/Authenticator.ts"
+import { type AskedSource, awaited, type FetchedDecision, type RuleQuestion } from "../access/rules/AskedRules.ts"
+import type { Decision, Subject } from "../access/rules/Rule.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { withOwnBytes } from "../plugin/batch.ts"
+import { type MessageInput, type Outcome, pass } from "../plugin/calls.ts"
+import { HookMessage } from "../plugin/HookMessage.ts"
+import type { Message } from "../plugin/PluginApi.ts"
+import type { PluginHost } from "../plugin/HostedPlugin.ts"
+import { readOutcome, shown } from "../plugin/readOutcome.ts"
+import { brokerError, type Calls } from "./Calls.ts"
+import type { AccessRequest, Credentials } from "./LibraryApi.ts"
+
+/**
+ * Makes `authenticate` the first authenticator of each chain. Only true, or an object with a user name and no unknown
+ * key, lets a client in.
+ */
+export const functionAuthenticator = (
+  authenticate: (credentials: Credentials) => unknown,
+  calls: Calls
+): Authenticator => ({
+  name: "authenticate",
+  cacheable: false,
+  check: (claims) => {
+    const result = calls.ask({
+      name: "authenticate",
+      call: () => authenticate(credentialsOf(claims)),
+      read: (result) => resultOf(result, claims),
+      otherwise: deny(ReasonCode.ServerUnavailable, "authenticate has failed")
+    })
+    return result instanceof Promise ? Effect.promise(() => result) : result
+  }
+})
+
+const deny = (reasonCode: number, reason: string): Deny => ({ _tag: "Deny", reasonCode, reason })
+
+const credentialsOf = ({ address, certificateName, clientId, listener, password, userName }: Claims): Credentials => {
+  const passwordBytes = password === undefined ? undefined : Buffer.from(password)
+  return {
+    clientId,
+    userName,
+    // Without a text here, `password === passwords.get(userName)` would be true for an unknown user without one.
+    password: passwordBytes?.toString() ?? "",
+    passwordBytes,
+    address,
+    listener,
+    certificateName
+  }
+}
+
+const resultOf = (result: unknown, claims: Claims): AuthResult => {
+  if (result === undefined) return ignore
+  if (result === true) return { ...allow, userName: claims.userName }
+  if (result === false) {
+    const reasonCode = claims.userName === undefined ? ReasonCode.NotAuthorized : ReasonCode.BadUserNameOrPassword
+    return deny(reasonCode, "authenticate has returned false")
+  }
+  const { superuser = false, userName, ...others } = Predicate.isObject(result) ? result : {}
+  if (typeof userName === "string" && typeof superuser === "boolean" && Object.keys(others).length === 0) {
+    return { ...allow, userName, superuser }
+  }
+  throw new TypeError(`it has returned ${kindOf(result)} instead of true, false, undefined or { userName, superuser }`)
+}
+
+/** A value could be the password, as after `return isKnown && password`. */
+const kindOf = (result: unknown): string =>
+  Predicate.isObject(result)
+    ? `{ ${Object.entries(result).map(([key, value]) => `${key}: ${typeof value}`).join(", ")} }`
+    : result === null
+    ? "null"
+    : `a ${typeof result}`
+
+const denied: Decision = { allowed: false, file: undefined, line: 0, by: "authorize" }
+const sourceFailed: Decision = { ...denied, by: "authorize has failed", sourceFailed: true }
+
+const decisionOf = (result: unknown): Decision | undefined => {
+  if (typeof result === "boolean") return result ? undefined : denied
+  throw new TypeError(`it has returned ${shown(result)} instead of true or false`)
+}
+
+/**
+ * Makes the host program's function `authorize` the first source of access rules. True leaves the decision to the other
+ * sources, so the function can only take rights away. Invariant: no result is kept. A change in the host program holds
+ * from the next packet on.
+ */
+export class FunctionRules implements AskedSource {
+  readonly file = "authorize"
+  readonly cacheSize = 0
+  readonly cacheMillis = 0
+  readonly now = () => performance.now()
+  private readonly authorize: (request: AccessRequest) => unknown
+  private readonly calls: Calls
+  private readonly promised = new WeakMap<RuleQuestion, Promise<Decision | undefined>>()
+
+  constructor(authorize: (request: AccessRequest) => unknown, calls: Calls) {
+    this.authorize = authorize
+    this.calls = calls
+  }
+
+  decideNow(
+    { address = "", clientId, listener = "", userName }: Subject,
+    question: RuleQuestion
+  ): Decision | undefined {
+    const { authorize } = this
+    const { action, qos, retain, topic } = question
+    const call = () => authorize({ clientId, userName, address, listener, action, topic, qos, retain })
+    const result = this.calls.ask({ name: "authorize", call, read: decisionOf, otherwise: sourceFailed })
+    if (!(result instanceof Promise)) return result
+    this.promised.set(question, result)
+    return awaited
+  }
+
+  fetch(
+    _subject: Subject,
+    questions: ReadonlyArray<RuleQuestion>,
+    onResult: (question: RuleQuestion, result: FetchedDecision) => void,
+    done: () => void
+  ): () => void {
+    let isStopped = false
+    void Promise.all(questions.map(async (one) => await (this.promised.get(one) ?? sourceFailed))).then((decisions) => {
+      if (isStopped) return
+      questions.forEach((question, index) => onResult(question, { decision: decisions[index], keeps: false }))
+      done()
+    })
+    return () => void (isStopped = true)
+  }
+}
+
+const refused: Outcome = { _tag: "Refuse", reason: "onMessage has failed", reasonCode: undefined }
+
+/** The input must have bytes of its own, because the host program may keep or change them. */
+export const hostMessage = (input: MessageInput, calls: Calls): Message =>
+  new HookMessage(input, (text) => calls.report(brokerError("broker_error", text)))
+
+const outcomeOf = (result: unknown, input: MessageInput): Outcome => {
+  const outcome = readOutcome("onMessage", result, input)
+  if (outcome._tag === "Failed") throw new TypeError(outcome.reason)
+  return outcome
+}
+
+/**
+ * Makes the host program's function `onMessage` a plugin, which gets each message before the plugins of the directory
+ * do. Invariant: a failure refuses only its own message, whatever `[plugins]` says, and never switches the function
+ * off.
+ */
+export const functionPlugin = (onMessage: (message: Message) => unknown, calls: Calls): PluginHost => ({
+  info: { version: "", description: "", topics: [], hooks: ["onMessage"] },
+  takesBatches: false,
+  drained: Effect.void,
+  cancel: () => {},
+  ask: (question, done) => {
+    // The function may publish and wait for the result. So it must not be asked about the broker's own messages.
+    if (question.hook !== "onMessage" || question.input.clientId === "") return done(pass)
+    const { input } = withOwnBytes(question)
+    const outcome = calls.ask({
+      name: "onMessage",
+      call: () => onMessage(hostMessage(input, calls)),
+      read: (result) => outcomeOf(result, input),
+      otherwise: refused
+    })
+    if (outcome instanceof Promise) void outcome.then(done)
+    else done(outcome)
+  }
+})
