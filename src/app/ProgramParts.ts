@@ -1,5 +1,5 @@
 // The parts that a program adds to a broker which runs inside it (library/). The command `emqttd` adds none.
-// Invariant: no settings can remove these parts, so they stay in force over each change of the settings.
+// No settings can remove these parts, so they stay in force over each change of the settings.
 import { Context } from "effect"
 import type { Authenticator } from "../access/authentication/Authenticator.ts"
 import type { AskedSource } from "../access/rules/AskedRules.ts"

@@ -1,5 +1,5 @@
-// The orderly end of a broker. A signal can ask for it during the start too, as soon as other nodes or bridges can bring
-// messages. Invariant: the store has the last changes before the node says goodbye to its cluster.
+// The graceful shutdown of a broker. A signal can ask for it during the start too, as soon as other nodes or bridges
+// can bring messages. The store has the last changes before the node says goodbye to its cluster.
 import { Effect } from "effect"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Listeners } from "../listener/Listeners.ts"

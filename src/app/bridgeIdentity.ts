@@ -1,6 +1,6 @@
 // A short name that stays the same for this broker and its whole cluster, and that no other cluster has. Bridges use it
 // in their client ids, so two sites with the same settings do not disconnect each other at a common remote broker. If a
-// single node forms a cluster, the cluster keeps this name. Invariant: if the nodes have different names for the
+// single node forms a cluster, the cluster keeps this name. If the nodes have different names for the
 // cluster, the oldest name wins.
 import { randomBytes } from "node:crypto"
 import { join } from "node:path"

@@ -1,5 +1,5 @@
 // The list of the extensions, and how the broker gives them its settings at the start and at a reload.
-// Invariant: they take settings in the order of the list, before clients can connect. A bridge brings messages in at
+// Extensions take settings in the order of the list, before clients can connect. A bridge brings messages in at
 // once, and these must pass the plugins and the message rules.
 import { Effect } from "effect"
 import type { OnState } from "../bridge/BridgeConnection.ts"

@@ -1,6 +1,6 @@
 // Plugins, message rules and bridges are extensions: most brokers have none, so their code is loaded when the settings
 // first ask for it. app/extensions.ts lists them, and the broker treats them all alike.
-// Invariant: an extension is prepared once, and takes one set of settings after the other.
+// An extension is prepared once, and takes one set of settings after the other.
 import { Data, Effect, Scope, Semaphore } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"

@@ -1,5 +1,5 @@
 // Calls the functions of the program that has made the broker, and reports failures to it.
-// Invariants: nothing that such a function does reaches the broker as an exception, or the process as an unhandled
+// Nothing that such a function does reaches the broker as an exception, or the process as an unhandled
 // rejection. No failure is silent.
 import { clearTimeout, setTimeout } from "node:timers"
 import { EventLog } from "../metrics/EventLog.ts"

@@ -1,5 +1,5 @@
 // Tells the host program's listeners about the events of clients. Bridges and message rules are no clients.
-// Invariants: the listeners run after the turn of the broker, in the order of the events. A broker without listeners has
+// The listeners run after the turn of the broker, in the order of the events. A broker without listeners has
 // no follower, so its events cost nothing.
 import { isOfClient, shownId } from "../config/sessionIds.ts"
 import type { EventFollower, EventFollowers, FollowedClientInfo } from "../metrics/EventFollower.ts"

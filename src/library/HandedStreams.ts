@@ -1,6 +1,6 @@
 // The transport of the listener `handle`. It opens no port: the host program's own server hands its connections over.
 // So these clients have the limits, the mount point and the authentication of a listener, like all others.
-// Invariant: a client counts as local only if that is certain. An unknown address is not a local one.
+// A client counts as local only if that is certain. An unknown address is not a local one.
 import { Effect, Predicate } from "effect"
 import { isIP } from "node:net"
 import type { Duplex } from "node:stream"

@@ -1,6 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 // The types of the library. docs/library.md describes them.
-// Invariant: they name no type of Effect, of Node.js or of the broker's own parts.
+// They name no type of Effect, of Node.js or of the broker's own parts.
 import type { Client, Message, MessageResult, Properties, Result } from "../plugin/PluginApi.ts"
 import type { BrokerSettings } from "../../packaging/generated/BrokerSettings.ts"
 

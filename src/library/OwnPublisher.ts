@@ -1,5 +1,5 @@
 // Publishes the messages of the host program, as the broker itself. No access rule applies to them.
-// Invariants: messages are published in the order of the calls. Each promise settles, at the latest when the broker has
+// Messages are published in the order of the calls. Each promise settles, at the latest when the broker has
 // closed.
 import type { Broker } from "../app/Broker.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"

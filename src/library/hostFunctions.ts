@@ -90,7 +90,7 @@ const decisionOf = (result: unknown): Decision | undefined => {
 
 /**
  * Makes the host program's function `authorize` the first source of access rules. True leaves the decision to the other
- * sources, so the function can only take rights away. Invariant: no result is kept. A change in the host program holds
+ * sources, so the function can only take rights away. No result is kept. A change in the host program holds
  * from the next packet on.
  */
 export class FunctionRules implements AskedSource {
@@ -150,7 +150,7 @@ const outcomeOf = (result: unknown, input: MessageInput): Outcome => {
 
 /**
  * Makes the host program's function `onMessage` a plugin, which gets each message before the plugins of the directory
- * do. Invariant: a failure refuses only its own message, whatever `[plugins]` says, and never switches the function
+ * do. A failure refuses only its own message, whatever `[plugins]` says, and never switches the function
  * off.
  */
 export const functionPlugin = (onMessage: (message: Message) => unknown, calls: Calls): PluginHost => ({

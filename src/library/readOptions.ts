@@ -1,6 +1,6 @@
 // Reads the options of `createBroker`. The functions are checked here, and all other keys go through the decoder of the
 // settings file, on top of the defaults of the library.
-// Invariant: neither a settings file nor the environment has a say.
+// Neither a settings file nor the environment has a say.
 import { Result } from "effect"
 import { randomUUID } from "node:crypto"
 import { tmpdir } from "node:os"

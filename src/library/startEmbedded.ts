@@ -1,6 +1,6 @@
 // Starts a broker inside the host program, and gives it the object that stands for it. It is to the library
 // what cli/start.ts is to the command.
-// Invariants: each broker has its own scope, log and functions. Whether the start fails, the broker crashes or the
+// Each broker has its own scope, log and functions. Whether the start fails, the broker crashes or the
 // host program closes it, the scope ends, and then nothing keeps the process alive. Nothing here ends the process.
 import { Cause, Clock, Duration, Effect, Exit, Layer, Logger, LogLevel, References, Scheduler, Scope } from "effect"
 import { rm } from "node:fs/promises"
@@ -151,7 +151,7 @@ const startFailure = (cause: Cause.Cause<{ readonly message: string; readonly ex
 
 /**
  * The log of one broker in the host program. Its lines go to `onLog`, or to stderr if the settings have the table
- * `log`, or nowhere. Invariant: a line with the level "error" reaches the host program as an error too, because the
+ * `log`, or nowhere. A line with the level "error" reaches the host program as an error too, because the
  * broker then needs help.
  */
 class EmbeddedLog {

@@ -1,5 +1,5 @@
 // Subscribes the host program at the router, without a session. No access rule applies to it.
-// Invariants: the subscription holds for each message that is published after the call. The handler runs after the turn
+// The subscription holds for each message that is published after the call. The handler runs after the turn
 // of the broker and not within it. So a message waits only that long, and the queue needs no limit.
 import { Buffer } from "node:buffer"
 import { setImmediate } from "node:timers"

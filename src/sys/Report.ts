@@ -1,6 +1,5 @@
-// The report of a node about itself, with the topics and payloads of the original emqttd: statistics with their highest
-// values, and the totals since the start. Pure. Invariant: every name under `stats/` and `metrics/` is here once, with
-// the source of its figure (docs/sys.md lists them).
+// The report of a node about itself, with the topics and payloads of the original emqttd and of Mosquitto: statistics
+// with their highest values, and the totals since the start. Pure. docs/sys.md lists the topics.
 import type { Counters } from "../metrics/Counters.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import { validateTopicName } from "../mqtt/Topic.ts"
@@ -187,7 +186,7 @@ interface MosquittoFigures extends Gauges {
 
 /**
  * The most used topics of Mosquitto's tree, below `$SYS/broker/`, so that its tools and exporters find what they look
- * for. Pure. These topics have no node name, so each node publishes its own figures to its own clients. Invariant: a
+ * for. Pure. These topics have no node name, so each node publishes its own figures to its own clients. A
  * load is the same as in Mosquitto, an exponentially weighted average per minute.
  */
 export class MosquittoTree {

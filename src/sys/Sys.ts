@@ -1,5 +1,5 @@
 // The actor that publishes figures of this node under `$SYS`. It runs once a heartbeat and publishes only where
-// somebody may have subscribed. The retainer keeps these messages separately and only in memory. Invariants: each node
+// somebody may have subscribed. The retainer keeps these messages separately and only in memory. Each node
 // publishes its own topics. Topics without a node name go only to the node's own clients. The actor never waits.
 import { Buffer } from "node:buffer"
 import type { SysSettings } from "../config/Settings.ts"
@@ -38,7 +38,7 @@ export interface SysOptions extends NodeInfo {
   readonly heapBytes: () => number
   /** The names of all running nodes, including this one. */
   readonly running: () => ReadonlyArray<string>
-  /** Whether this node is in a cluster. */
+  /** True if this node is in a cluster. */
   readonly clustered: boolean
 }
 

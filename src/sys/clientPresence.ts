@@ -1,6 +1,6 @@
 // Publishes a message when a client connects or disconnects: `clients/<client id>/connected` and `…/disconnected` below
 // the node's prefix. The JSON has the fields of the original emqttd and those that EMQX 5 has added. The client's
-// connection only queues a task, so a defect here does not affect the connection. Invariant: without a subscription
+// connection only queues a task, so a defect here does not affect the connection. Without a subscription
 // or a plugin for `$SYS` this does nothing.
 import { Buffer } from "node:buffer"
 import type { Presence, PresentClient, PresentTerms } from "../connection/ConnectionServices.ts"

@@ -1,6 +1,6 @@
 // The live traces of a node. While there is one, the tracer sees all packets and the events of all clients, and makes
 // lines of those that a trace follows. A client that no trace follows is recognised by one comparison.
-// Invariants: a trace ends when its reader disconnects or its time is over. A trace takes a limited number of lines in
+// A trace ends when its reader disconnects or its time is over. A trace takes a limited number of lines in
 // each tenth of a second, however fast its clients are.
 import { Buffer } from "node:buffer"
 import { admitsPrincipal, type LimitedPrincipal } from "../http/principalLimits.ts"

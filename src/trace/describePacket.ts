@@ -1,5 +1,5 @@
 // Names the fields of one MQTT packet for a live trace. Plain functions.
-// Invariants: the result contains no password and no authentication data. It contains payloads and user properties only
+// The result contains no password and no authentication data. It contains payloads and user properties only
 // if the trace asks for payloads. Every text has a limit.
 import { Buffer } from "node:buffer"
 import type { Packet, PacketCmd } from "mqtt-packet"

@@ -1,6 +1,6 @@
 // Works out the commit after which a foreign node may join: it removes the records that a cluster shares, or lets them
 // lose against those of the cluster. Sessions and messages stay.
-// Invariant: no tombstone remains, so the node deletes nothing in the cluster.
+// No tombstone remains, so the node deletes nothing in the cluster.
 import { Effect } from "effect"
 import { rankedLast, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { noProvenance, provenanceRecord } from "../../cluster/membership/Provenance.ts"

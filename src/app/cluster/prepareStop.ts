@@ -1,5 +1,5 @@
-// Lets a member stop. It waits for a moment, so that sessions can follow clients that connect to other nodes. Then it
-// tells its peers which sessions stay.
+// Drains a member that stops. It waits for a moment, so that sessions can follow clients that connect to other nodes.
+// Then it tells its peers which sessions stay.
 import { Effect } from "effect"
 import type { RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { untilNone } from "../../otp/until.ts"

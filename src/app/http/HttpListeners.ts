@@ -1,6 +1,6 @@
 // The listeners of the HTTP API, `[http]` and `[http_listeners]`. They open before the store is read, so that health
 // checks are served during a long recovery. Other requests get status 503 until `serve` is called.
-// Invariant: a failed change leaves a listener as it was.
+// A failed change leaves a listener as it was.
 import { Effect, Exit, Scope, Semaphore } from "effect"
 import type { Bans } from "../../access/bans/Bans.ts"
 import { asMqttListener, enabledHttpListeners, httpConnections, httpTable } from "../../config/httpListeners.ts"

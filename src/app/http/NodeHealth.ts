@@ -1,5 +1,5 @@
-// Responds to the health checks of this node. Broker.start reports here when a phase of the start is over.
-// Invariant: no check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
+// Responds to the startup and readiness probes of this node. Broker.start reports here when a phase is over.
+// No check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
 // nodes out of service.
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"

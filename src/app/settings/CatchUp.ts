@@ -1,6 +1,6 @@
 // With database ownership, a node that starts lets nobody in until it has the replicated records: stored settings, users,
 // access rules, keys and bans. It needs those of one member that has caught up, or else those of all members.
-// Invariant: a node whose store has never caught up waits without a time-out. Any other waits only for its linked peers.
+// A node whose store has never caught up waits without a time-out. Any other waits only for its linked peers.
 import { Effect } from "effect"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"

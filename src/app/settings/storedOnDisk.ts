@@ -94,7 +94,7 @@ const decodeWholeTables = (sources: ReadonlyArray<SettingsSource>) => {
 
 /**
  * Loads a file, an environment or flags that set only some keys of a stored table, as `--set listeners.tls.port=8884`
- * does. Invariant: without the stored settings, such a listener stays closed, and any other such table does not exist.
+ * does. Without the stored settings, such a listener stays closed, and any other such table does not exist.
  * Returns undefined unless the stored settings remove each error. Their own errors do not count here.
  */
 export const loadOverStored = Effect.fnUntraced(

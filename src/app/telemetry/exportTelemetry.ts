@@ -125,7 +125,7 @@ interface CollectorParts {
 
 /**
  * Sends the requests of the OTLP exporters. Effect's exporters wait for a response without a limit, and tell nobody of
- * a refusal, so this file does both. Invariant: no log line has a header, the address or the response, because each of
+ * a refusal, so this file does both. No log line has a header, the address or the response, because each of
  * them may contain a secret.
  */
 const collectorFetch = (

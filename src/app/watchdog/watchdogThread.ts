@@ -1,5 +1,5 @@
 // The thread of the watchdog. If the event loop stops beating, it writes one log line and kills the process.
-// Invariant: it counts its own checks and reads no clock. So a pause of the whole process, such as a snapshot of its
+// It counts its own checks and reads no clock. So a pause of the whole process, such as a snapshot of its
 // machine, is not a hang.
 import { write } from "node:fs"
 import { workerData } from "node:worker_threads"

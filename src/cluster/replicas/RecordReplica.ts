@@ -1,6 +1,6 @@
 // Keeps records equal on all nodes: users, access rules and bans. It is a Replica with the kind and key of a record as
 // its key. The values stay in memory, because the parts that own the records do not keep the bytes.
-// Invariant: a change from another node does not count as a change of this one.
+// A change from another node does not count as a change of this one.
 import type { RecordRow } from "../../store/Engine.ts"
 import type { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { FrameKind } from "../Bus.ts"

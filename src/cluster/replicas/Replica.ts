@@ -1,6 +1,6 @@
-// Keeps keys and their contents equal on all nodes. The node that makes a change gives it a timestamp and sends it to
-// all peers, and the later timestamp wins everywhere. Missed changes are found by comparing digests, when a link comes
-// up and at intervals. It is used twice: for retained messages and for records.
+// Keeps keys and their contents equal on all nodes, by last-writer-wins. The node that makes a change gives it a
+// timestamp and sends it to all peers. A deleted key leaves a tombstone. Anti-entropy finds missed changes: the nodes
+// compare digests when a link comes up, and at intervals. Retained messages and records use this.
 // Invariants: a timestamp is stored in the same batch as its change. A node that returns with old data overwrites
 // nothing newer.
 import { nextBeat } from "../../otp/beats.ts"

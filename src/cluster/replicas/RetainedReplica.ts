@@ -1,6 +1,6 @@
 // Keeps retained messages equal on all nodes. It is a Replica with topics as its keys, and implements RetainedReplicas
 // for the retainer.
-// Invariant: a change from another node does not count as a change of this one.
+// A change from another node does not count as a change of this one.
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import type { RetainedReplicas } from "../../retain/Retainer.ts"

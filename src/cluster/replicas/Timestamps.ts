@@ -1,5 +1,5 @@
-// Knows the last change of each replicated key on all nodes: a time and a node name, also for tombstones. Each
-// bucket of keys has a checksum, so two nodes can compare all their data with 2 KB. Plain class.
+// The last-writer-wins timestamp of each replicated key, and the tombstones. Each bucket of keys has a checksum, so
+// anti-entropy can compare all data of two nodes with 2 KB. Plain class.
 // Invariant: the digest of a bucket covers exactly its keys.
 import { fnv1a, fnvBasis, mixed } from "../../std/hash.ts"
 

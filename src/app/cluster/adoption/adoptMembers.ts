@@ -14,7 +14,7 @@ export interface DeadStores {
     readonly name: string
     readonly open: Effect.Effect<AdoptedStore | undefined, StoreFailure, Scope.Scope>
   }>
-  /** The pause after an attempt has failed. Another member can try meanwhile. */
+  /** The back-off after an attempt has failed. Another member can try meanwhile. */
   readonly retryMillis: number
 }
 

@@ -43,7 +43,7 @@ export interface AdoptedStore {
 }
 
 export const checkMillis = 100
-/** The pause after a leave has failed. */
+/** The back-off after a leave has failed. */
 const retryMillis = 5_000
 /** After this time without a link to a member, the log says so. */
 const patienceMillis = 20_000

@@ -132,7 +132,7 @@ const deadLetter = requestKind<{ readonly key: string; readonly value: Uint8Arra
 })
 
 /**
- * Moves the results that a sink has refused to another member. They keep their keys, so a repetition changes nothing.
+ * Moves the dead letters of message rules to another member. They keep their keys, so a repetition changes nothing.
  */
 const deadLetterHandOver = (node: PreparedNode, journal: Journal, started: StartedBroker): HandOver => {
   const letters = () => started()?.messageRules.current?.deadLetters

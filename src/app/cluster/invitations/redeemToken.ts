@@ -1,5 +1,5 @@
 // Trades the token of a new node for the secret of the cluster, before its broker starts.
-// Invariant: after any failure or kill, the same command line works again until the token expires.
+// After any failure or kill, the same command line works again until the token expires.
 import { Effect, Result, Schema } from "effect"
 import { randomUUID } from "node:crypto"
 import { existsSync } from "node:fs"

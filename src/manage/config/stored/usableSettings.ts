@@ -1,6 +1,6 @@
 // Decides which stored settings a node starts with: the latest revision, or else the one that it had applied before, or
 // else those tables of the latest revision that work.
-// Invariants: stored settings never keep a node from starting. If a table that limits access is left out, the listeners
+// Stored settings never keep a node from starting. If a table that limits access is left out, the listeners
 // that it guards stay closed.
 import { Effect, Result } from "effect"
 import { changeErrors } from "../../../config/guard/changeErrors.ts"
