@@ -21,7 +21,6 @@ import { SparkplugBirths } from "../publish/SparkplugBirths.ts"
 import { TopicRewriter } from "../publish/TopicRewriter.ts"
 import { Retainer } from "../retain/Retainer.ts"
 import { Router, type RouterOptions } from "../router/Router.ts"
-import { makeBridgeSession } from "../session/bridges/BridgeSession.ts"
 import { GroupQueues } from "../session/groups/GroupQueues.ts"
 import { messageCollector, nodeLimitsOf, queueMemory, retainWithin } from "../session/memoryGuard.ts"
 import { Arena } from "../session/outgoing/Outlet.ts"
@@ -94,11 +93,10 @@ export const startCore = Effect.fn("startCore")(function* (
   const router = makeRouter(foundation, clusteredNode, { marks, queues: groups }, () => sessions.subscriptions())
   clusteredNode?.routes.use(router)
   const streams = yield* startStreams(foundation, store, router)
-  const services = makeServices(parts, { wheel, retainer, router, groups, streams })
+  const services = makeServices(parts, { wheel, retainer, router, groups, streams }, () => sessions.all())
   const sparkplug = () => parts.access.builtIn.settings().sparkplug
   services.publish.hooks.births = new SparkplugBirths({ ...services, settings: sparkplug })
   const sessions: Sessions = new Sessions(services, sessionSupervisor)
-  sessions.makers.set("bridge", makeBridgeSession(sessions.bridges))
   const ruleSessions = new RuleSessions(sessions)
   const identity = bridgeIdentity(foundation.settings, sessions.bridges)
   sessions.bridges.follow(() => marks.renamed())
@@ -179,7 +177,8 @@ const makeRouter = (
 
 const makeServices = (
   { access: { authentication, bans, builtIn, rules }, foundation, store }: CoreParts,
-  made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "groups" | "streams">
+  made: Pick<ConnectionServices, "wheel" | "retainer" | "router" | "groups" | "streams">,
+  allSessions: Sessions["all"]
 ): ConnectionServices => {
   const { counters, ledger, log, scheduler, settings, topics } = foundation
   const { node, sys } = settings
@@ -217,7 +216,7 @@ const makeServices = (
     counters,
     ledger,
     nodeLimits,
-    tallies: new SessionTallies(ledger, nodeLimits),
+    tallies: new SessionTallies(ledger, nodeLimits, allSessions),
     ownerRates: new OwnerRates(foundation),
     memory: new QueuedMemory(queueMemory(settings), messageCollector(settings)),
     log,

@@ -115,8 +115,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     super("connection", scheduler)
     this.services = services
     this.socket = socket
-    this.outlet = outletFor(socket, services)
-    this.outlet.client = this
+    this.outlet = outletFor(socket, services, this)
     this.refusal = refusal
     this.listener = listener
     this.reader = new FrameReader(Math.min(connection.maxConnectSize, connection.maxPacketSize))

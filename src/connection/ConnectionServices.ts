@@ -11,7 +11,7 @@ import type { PublishLimits } from "../mqtt/PublishDecoder.ts"
 import type { Refusal } from "../mqtt/ReasonCode.ts"
 import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import type { TopicRewriter } from "../publish/TopicRewriter.ts"
-import { type Arena, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
+import { type Arena, type FollowedClient, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { SessionServices, SubscribingHook } from "../session/SessionServices.ts"
 import type { SpaceBudget } from "../store/SpaceBudget.ts"
@@ -59,8 +59,9 @@ export const zonedConnectionServices = (
 
 export const outletFor = (
   socket: OutletSocket,
-  { arena, counters, memory, scheduler, settings }: ConnectionServices
-): Outlet => new Outlet(socket, scheduler, arena, counters, settings.connection.writeHighWatermarkBytes, memory)
+  { arena, counters, memory, scheduler, settings }: ConnectionServices,
+  client?: FollowedClient
+): Outlet => new Outlet(socket, scheduler, arena, counters, settings.connection.writeHighWatermarkBytes, memory, client)
 
 /**
  * A connection calls these hooks before it accepts a client or grants subscriptions. The plugins of this node implement

@@ -26,12 +26,11 @@ interface Count {
 }
 
 export class SessionTallies {
-  /** The registry sets this. */
-  sessions: () => Iterable<{ readonly usage: SessionUsage }> = () => []
   /** Gets each owner whose connections or sessions change, while they are counted for each owner. */
   onChange: ((owner: Owner) => void) | null = null
   private readonly ledger: Ledger
   private readonly limits: NodeLimits
+  private readonly sessions: () => Iterable<{ readonly usage: SessionUsage }>
   private readonly counts: Record<SessionResource, Count> = {
     connections: { total: 0, tally: null },
     sessions: { total: 0, tally: null },
@@ -39,9 +38,10 @@ export class SessionTallies {
   }
   private readonly reserved = new Set<SessionUsage>()
 
-  constructor(ledger: Ledger, limits: NodeLimits) {
+  constructor(ledger: Ledger, limits: NodeLimits, sessions: SessionTallies["sessions"]) {
     this.ledger = ledger
     this.limits = limits
+    this.sessions = sessions
   }
 
   /** -1 releases. */

@@ -16,6 +16,7 @@ import { invariant } from "../std/invariant.ts"
 import type { StoredSession } from "../store/Engine.ts"
 import { Admission, type AdmittingRegistry, type OpenRequest } from "./Admission.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
+import { BridgeSession } from "./bridges/BridgeSession.ts"
 import type { ClientConnection, SessionCommand } from "./ClientConnection.ts"
 import type { RemoteSessions } from "./move/RemoteSessions.ts"
 import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
@@ -46,8 +47,10 @@ export class Sessions extends MailboxActor<SessionsMessage>
   private readonly byClientId = new Map<string, Session>()
   /** The ids in `byClientId` that belong to bridges and message rules. */
   private readonly ownIds = new Set<string>()
-  /** The sessions of bridges and message rules take only some of the messages. Set before sessions are restored. */
-  readonly makers = new Map<SessionKind, MakeSession>()
+  /** The sessions of bridges and message rules take only some of the messages. `RuleSessions` adds its maker. */
+  readonly makers: Map<SessionKind, MakeSession> = new Map([
+    ["bridge", (clientId, services, registry) => new BridgeSession(clientId, services, registry, this.bridges)]
+  ])
   /** The sessions of one zone share their services. */
   private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
@@ -63,7 +66,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
     this.supervisor = supervisor
     this.bridges = new BridgeRegister(services.journal)
     this.bridges.follow(() => this.changeSettings(services.settings))
-    services.tallies.sessions = () => this.all()
   }
 
   /** The number of sessions of all kinds. */

@@ -119,9 +119,3 @@ export class BridgeSession extends Session {
     }
   }
 }
-
-/** For `Sessions.makers`. */
-export const makeBridgeSession =
-  (register: BridgeRegister) =>
-  (clientId: string, services: SessionServices, registry: SessionRegistry): BridgeSession =>
-    new BridgeSession(clientId, services, registry, register)

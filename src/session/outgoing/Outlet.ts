@@ -51,7 +51,7 @@ export class Outlet implements Task {
   /** True while the socket holds more than the high watermark. Then QoS 0 is dropped, and QoS 1 and 2 wait. */
   congested = false
   /** The client that gets these bytes, for a live trace. */
-  client: FollowedClient | null = null
+  private readonly client: FollowedClient | null
   private readonly socket: OutletSocket
   private readonly scheduler: Scheduler
   readonly arena: Arena
@@ -75,8 +75,10 @@ export class Outlet implements Task {
     arena: Arena,
     counters: Counters,
     highWatermark: number,
-    memory = new QueuedMemory(Infinity)
+    memory = new QueuedMemory(Infinity),
+    client: FollowedClient | null = null
   ) {
+    this.client = client
     this.memory = memory
     this.socket = socket
     this.scheduler = scheduler
