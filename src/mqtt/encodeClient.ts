@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer"
+import { sumOf } from "../std/collections.ts"
 import type { ProtocolVersion, QoS } from "./Packet.ts"
 import { encodePropertyList, lengthPrefixed, type PropertyList } from "./propertyList.ts"
 import { variableByteInteger } from "./variableByteInteger.ts"
@@ -31,7 +32,7 @@ export interface ClientConnect {
 }
 
 const packet = (firstByte: number, parts: ReadonlyArray<Uint8Array>): Buffer => {
-  const length = parts.reduce((sum, part) => sum + part.length, 0)
+  const length = sumOf(parts, (part) => part.length)
   return Buffer.concat([Buffer.of(firstByte), variableByteInteger(length), ...parts])
 }
 

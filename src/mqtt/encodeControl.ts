@@ -1,6 +1,7 @@
 import { Buffer } from "node:buffer"
 import { generate, writeToStream } from "mqtt-packet"
 import type { IConnackPacket, Packet } from "mqtt-packet"
+import { sumOf } from "../std/collections.ts"
 import { headerLength } from "./FrameReader.ts"
 import type { ProtocolVersion, QoS, UserProperties } from "./Packet.ts"
 import { Property } from "./Properties.ts"
@@ -191,7 +192,7 @@ const withUserProperties = (bytes: Buffer, propertiesAt: number, userProperties:
     added,
     bytes.subarray(at + length)
   ]
-  const remaining = parts.reduce((sum, part) => sum + part.length, 0)
+  const remaining = sumOf(parts, (part) => part.length)
   return Buffer.concat([bytes.subarray(0, 1), variableByteInteger(remaining), ...parts])
 }
 

@@ -6,6 +6,7 @@
 // by the time the crashed fiber has ended.
 // Invariant: a child has at most one life at a time, and no life outlasts the supervisor, except abandoned children.
 import { Cause, Clock, Context, Data, Effect, Exit, Fiber, type Scope } from "effect"
+import { backoffMillis, withJitter } from "../std/backoff.ts"
 import { Actor, type Fork } from "./Actor.ts"
 import { Roster, type RosterMember } from "./Roster.ts"
 
@@ -499,8 +500,5 @@ export class RestartLimit {
 }
 
 /** `failures` is the number of earlier lives in a row that ended too soon. `random` is in [0, 1). */
-export const backoffDelay = (backoff: Backoff, failures: number, random: number): number => {
-  if (failures === 0) return 0
-  const delay = Math.min(backoff.firstMillis * 2 ** (failures - 1), backoff.maxMillis)
-  return Math.round(delay * (1 + backoff.jitter * (2 * random - 1)))
-}
+export const backoffDelay = ({ firstMillis, jitter, maxMillis }: Backoff, failures: number, random: number): number =>
+  failures === 0 ? 0 : withJitter(backoffMillis(firstMillis, maxMillis, failures - 1), jitter, random)

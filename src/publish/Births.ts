@@ -6,6 +6,8 @@ import type { Tally } from "../ledger/Tally.ts"
 import { MetricNames, noNames } from "../mqtt/sparkplug/MetricNames.ts"
 import { ProtobufError } from "../mqtt/sparkplug/readProtobuf.ts"
 import { unpackSparkplug } from "../platform/unpackSparkplug.ts"
+import { BinaryHeap } from "../std/BinaryHeap.ts"
+import { getOrInsert } from "../std/collections.ts"
 
 export interface Birth {
   /** The time that `remember` has got. */
@@ -85,7 +87,7 @@ export class Births {
     const usage = this.owners.child(owner).child(publisher)
     const kept = { topic, at, content, bytes, payer, usage }
     this.kept.set(topic, kept)
-    this.byPublisher.set(usage, (this.byPublisher.get(usage) ?? new Set<Kept>()).add(kept))
+    getOrInsert(this.byPublisher, usage, () => new Set()).add(kept)
     usage.add(bytes)
     tally?.add(owner, bytes)
     while (this.owners.bytes > maxBytes()) {
@@ -116,67 +118,38 @@ export class UsageTree {
   private readonly name: string
   private readonly parent: UsageTree | undefined
   private readonly serial = made++
-  /** The position in the heap of the parent. */
-  private position = 0
   private byName: Map<string, UsageTree> | undefined
   /** A binary heap, because a fleet has too many publishers for a search at each birth. */
-  private readonly heap: Array<UsageTree> = []
+  private bySize: BinaryHeap<UsageTree> | undefined
 
   constructor(name = "", parent?: UsageTree) {
     this.name = name
     this.parent = parent
   }
 
-  /** Follows the largest holder of each level to the lowest level. Of equal ones it takes the oldest. */
+  /** Follows the largest child of each level to the lowest level. Of equal ones it takes the oldest. */
   get largest(): UsageTree {
-    return this.heap[0]?.largest ?? this
+    return this.bySize?.first?.largest ?? this
   }
 
-  /** The caller must add bytes to a new holder, or to one below it. */
+  /** The caller must add bytes to a new child, or to one below it. */
   child(name: string): UsageTree {
-    const byName = this.byName ??= new Map<string, UsageTree>()
-    let child = byName.get(name)
-    if (child === undefined) {
-      byName.set(name, child = new UsageTree(name, this))
-      child.position = this.heap.push(child) - 1
-    }
-    return child
+    this.bySize ??= new BinaryHeap(UsageTree.precedes)
+    return getOrInsert(this.byName ??= new Map<string, UsageTree>(), name, () => new UsageTree(name, this))
   }
 
   /** A negative amount releases. */
   add(bytes: number): void {
+    const { parent } = this
     this.bytes += bytes
-    if (this.bytes === 0) this.parent?.remove(this)
-    else this.parent?.reorder(this)
-    this.parent?.add(bytes)
+    if (this.bytes === 0) {
+      parent?.bySize?.delete(this)
+      parent?.byName?.delete(this.name)
+    } else parent?.bySize?.update(this)
+    parent?.add(bytes)
   }
 
-  private remove(child: UsageTree): void {
-    const last = this.heap.at(-1) ?? child
-    this.swap(child, last)
-    this.heap.pop()
-    this.byName?.delete(child.name)
-    if (last !== child) this.reorder(last)
-  }
-
-  private reorder(child: UsageTree): void {
-    const { heap } = this
-    const above = heap[(child.position - 1) >> 1]
-    const [left, right] = [heap[2 * child.position + 1], heap[2 * child.position + 2]]
-    const below = left !== undefined && right?.precedes(left) === true ? right : left
-    if (above !== undefined && child.precedes(above)) this.swap(child, above)
-    else if (below?.precedes(child) === true) this.swap(child, below)
-    else return
-    this.reorder(child)
-  }
-
-  private precedes(other: UsageTree): boolean {
-    return (this.bytes - other.bytes || other.serial - this.serial) > 0
-  }
-
-  private swap(one: UsageTree, other: UsageTree): void {
-    const { position } = one
-    this.heap[one.position = other.position] = one
-    this.heap[other.position = position] = other
+  private static precedes(one: UsageTree, other: UsageTree): boolean {
+    return (one.bytes - other.bytes || other.serial - one.serial) > 0
   }
 }

@@ -10,6 +10,8 @@ import type { Message } from "../mqtt/Message.ts"
 import { isSystemTopic } from "../mqtt/Topic.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
+import { evictOldest } from "../std/BoundedMap.ts"
+import { getOrInsert } from "../std/collections.ts"
 import type { Journal } from "../store/Journal.ts"
 import { retainedMemory, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
 import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree } from "./RetainedTree.ts"
@@ -228,7 +230,7 @@ export class Retainer extends MailboxActor<Message> {
     this.changing = true
     tree.set(message, this.expiryOf(message))
     this.changing = false
-    if (message.topicName.hasControl) this.noteControl(message.topic)
+    if (message.topicName.hasControl) evictOldest(this.topicsWithControl.add(message.topic), mostWithControl)
     if (tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
 
@@ -290,13 +292,8 @@ export class Retainer extends MailboxActor<Message> {
   /** Loads a stored message before the broker listens. */
   restore(message: Message): void {
     this.tree.set(message, this.expiryOf(message))
-    if (message.topicName.hasControl) this.noteControl(message.topic)
+    if (message.topicName.hasControl) evictOldest(this.topicsWithControl.add(message.topic), mostWithControl)
     if (this.tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
-  }
-
-  private noteControl(topic: string): void {
-    const [oldest = ""] = this.topicsWithControl.add(topic)
-    if (this.topicsWithControl.size > mostWithControl) this.topicsWithControl.delete(oldest)
   }
 
   private reject(limit: string, message: Message): false {
@@ -307,8 +304,7 @@ export class Retainer extends MailboxActor<Message> {
   private warn(limit: string, message: Message): void {
     const { onLimit, warnMillis = 10_000 } = this.options
     if (onLimit === undefined) return
-    let warning = this.warnings.get(limit)
-    if (warning === undefined) this.warnings.set(limit, warning = { notBefore: 0, rejected: 0 })
+    const warning = getOrInsert(this.warnings, limit, () => ({ notBefore: 0, rejected: 0 }))
     warning.rejected++
     const now = this.scheduler.now
     if (now < warning.notBefore) return

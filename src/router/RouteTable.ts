@@ -9,6 +9,7 @@ import type { SharedStrategy } from "../config/Settings.ts"
 import { Tally } from "../ledger/Tally.ts"
 import { isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
+import { sumOf } from "../std/collections.ts"
 import { FilterSubscribers } from "./FilterSubscribers.ts"
 import { Matches, noGroups, noRoutes } from "./Matches.ts"
 import { noQueues, type Queues } from "./Queues.ts"
@@ -128,7 +129,7 @@ export class RouteTable {
     if (leaf === undefined) return undefined
     if (leaf instanceof Route) return { subscribers: 1, sharedSubscribers: 0, first: leaf }
     const { groups, routes } = leaf
-    const sharedSubscribers = groups.reduce((sum, { size }) => sum + size, 0)
+    const sharedSubscribers = sumOf(groups, ({ size }) => size)
     return { subscribers: routes.length, sharedSubscribers, first: routes[0] ?? groups[0]?.routes[0] }
   }
 

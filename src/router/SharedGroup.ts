@@ -4,6 +4,7 @@
 import type { SharedStrategy } from "../config/Settings.ts"
 import { Tally } from "../ledger/Tally.ts"
 import type { Message } from "../mqtt/Message.ts"
+import { sumOf } from "../std/collections.ts"
 import { fnv1a } from "../std/hash.ts"
 import { invariant } from "../std/invariant.ts"
 import { type Accepts, type GroupElsewhere, groupKey, noQueues, type Queue, type Queues } from "./Queues.ts"
@@ -79,7 +80,7 @@ export class SharedGroup implements Share {
 
   /** On other nodes, a member brings an equal part of its limits to each of its groups. This is the average part. */
   get capacityShare(): number {
-    return this.members.reduce((sum, { subscriber }) => sum + 1 / this.memberships.of(subscriber), 0) / this.size
+    return sumOf(this.members, ({ subscriber }) => 1 / this.memberships.of(subscriber)) / this.size
   }
 
   has(subscriber: Subscriber): boolean {

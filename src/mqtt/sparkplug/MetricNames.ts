@@ -1,5 +1,6 @@
 // The names and types that a birth of Sparkplug B gives its metrics. Later messages may have only an alias, and no type.
 // Invariant: the memory is near the size of the birth. So there is one text and one table, and no object for a metric.
+import { ascending } from "../../std/collections.ts"
 import { orError, ProtobufError, ValueCount } from "./readProtobuf.ts"
 import { readWireNames, type WireMetric } from "./wirePayload.ts"
 
@@ -47,8 +48,6 @@ const columns = 7
 const sortedColumn = { name: Column.byName, alias: Column.byAlias }
 type Key = keyof typeof sortedColumn
 
-const compare = (one: string, other: string): number => one === other ? 0 : one < other ? -1 : 1
-
 const rowsOf = (metrics: ReadonlyArray<WireMetric>): ReadonlyArray<Row> => {
   const rows: Array<Row> = []
   let characters = 0
@@ -78,7 +77,7 @@ export class MetricNames {
     }
     for (const key of ["name", "alias"] as const) {
       const sorted = rows.map((one, row) => ({ text: one[key], parent: one.parent, row }))
-        .sort((one, other) => compare(one.text, other.text) || one.parent - other.parent)
+        .sort((one, other) => ascending(one.text, other.text) || one.parent - other.parent)
       for (const [rank, { row }] of sorted.entries()) this.table[rank * columns + sortedColumn[key]] = row
     }
   }
@@ -173,7 +172,7 @@ export class MetricNames {
     for (let high = this.count; low < high;) {
       const middle = (low + high) >> 1
       const row = this.cell(middle, sortedColumn[key])
-      if ((compare(this.keyOf(key, row), text) || this.cell(row, Column.parent) - parent) > 0) high = middle
+      if ((ascending(this.keyOf(key, row), text) || this.cell(row, Column.parent) - parent) > 0) high = middle
       else low = middle + 1
     }
     return low

@@ -1,5 +1,6 @@
 // Reads a message of Protocol Buffers by a table of its fields, as far as Sparkplug needs it. It runs in browsers too.
 // Invariant: no integer is rounded, and any bytes give either a result or a ProtobufError.
+import { getOrInsert } from "../../std/collections.ts"
 import { isValidUtf8 } from "../scanUtf8.ts"
 
 /** An integer is a `number` up to 2^53 and a `bigint` above. */
@@ -74,13 +75,8 @@ const wireOf = (kind: Kind): number => {
 
 const repeatedByFields = new Map<Fields, ReadonlyArray<string>>()
 
-const repeatedNames = (fields: Fields): ReadonlyArray<string> => {
-  const known = repeatedByFields.get(fields)
-  if (known !== undefined) return known
-  const names = Object.values(fields).flatMap((field) => field[2] === "repeated" ? [field[0]] : [])
-  repeatedByFields.set(fields, names)
-  return names
-}
+const repeatedNames = (fields: Fields): ReadonlyArray<string> =>
+  Object.values(fields).flatMap((field) => field[2] === "repeated" ? [field[0]] : [])
 
 const deepest = 64
 
@@ -110,7 +106,7 @@ class Reader {
       if (field === undefined) this.skip(tag & 7)
       else this.field(message, field, tag & 7)
     }
-    for (const name of repeatedNames(fields)) message[name] ??= []
+    for (const name of getOrInsert(repeatedByFields, fields, repeatedNames)) message[name] ??= []
     return message
   }
 

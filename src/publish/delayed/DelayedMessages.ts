@@ -19,6 +19,7 @@ import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { overheadOf } from "../../retain/RetainedTallies.ts"
 import type { Retainer } from "../../retain/Retainer.ts"
 import { BinaryHeap, type HeapIndexes } from "../../std/BinaryHeap.ts"
+import { sumOf } from "../../std/collections.ts"
 import { errorMessage } from "../../std/errors.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
@@ -114,9 +115,7 @@ export class DelayedMessages {
   }
 
   countDue(now: number): number {
-    let count = 0
-    for (const { dueAt } of this.byId.values()) if (dueAt <= now) count++
-    return count
+    return sumOf(this.byId.values(), ({ dueAt }) => dueAt <= now ? 1 : 0)
   }
 
   get(id: string): DelayedMessage | undefined {

@@ -17,6 +17,7 @@ import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
 import { hasDurableSubscriber } from "../../router/Matches.ts"
 import type { Forward } from "../../router/RemoteRoutes.ts"
 import type { Router } from "../../router/Router.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { later, type Publish, whenDecided } from "../publish.ts"
@@ -116,8 +117,7 @@ export class DelayedPublisher extends Actor implements Timed {
       if (this.allowance-- <= 0) return
       delayed.take(next)
       const { publisher } = next
-      const line = this.lines.get(publisher) ?? { due: new Set(), attempt: undefined, notBefore: 0 }
-      this.lines.set(publisher, line)
+      const line = getOrInsert(this.lines, publisher, () => ({ due: new Set(), attempt: undefined, notBefore: 0 }))
       line.due.add(next)
       this.goOn(publisher, line)
     }

@@ -17,6 +17,7 @@ import {
 } from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
+import { backoffMillis } from "../../std/backoff.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
@@ -462,9 +463,9 @@ const takeFirst = (line: Line, { message }: Delivery): Message => {
 
 // Access rules change, and the counts of other nodes do not show each new member. So parked messages are offered
 // again, with a back-off. Each time they are stored anew.
-const firstPauseMillis = 2_000
-const longestPauseMillis = 60_000
-const pauseMillisPerMessage = 10
+const firstBackoffMillis = 2_000
+const longestBackoffMillis = 60_000
+const backoffMillisPerMessage = 10
 
 /**
  * Handles the messages of a shared group that no connected member on this node accepts. Such a message visits each
@@ -479,7 +480,7 @@ class Refusals implements Keeper {
   areRecent = false
   private readonly queue: GroupQueue
   private parkedAt = Infinity
-  private pauseMillis = firstPauseMillis
+  private retries = 0
 
   constructor(queue: GroupQueue) {
     this.queue = queue
@@ -521,8 +522,9 @@ class Refusals implements Keeper {
   tick(): void {
     const { lines, services: { scheduler } } = this.queue
     this.areRecent = false
-    if (scheduler.now < this.parkedAt + Math.max(this.pauseMillis, lines.size * pauseMillisPerMessage)) return
-    this.pauseMillis = Math.min(longestPauseMillis, this.pauseMillis * 2)
+    const backoff = backoffMillis(firstBackoffMillis, longestBackoffMillis, this.retries)
+    if (scheduler.now < this.parkedAt + Math.max(backoff, lines.size * backoffMillisPerMessage)) return
+    this.retries++
     this.giveBack()
   }
 }

@@ -5,6 +5,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import { groupKeyOf, isLocalGroup, type Queues } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
+import { getOrInsert, sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { DropLog } from "../outgoing/DropLog.ts"
@@ -34,9 +35,7 @@ export class GroupQueues implements Groups, QueueList, Queues {
   }
 
   get waiting(): number {
-    let messages = 0
-    for (const { lines } of this.byKey.values()) messages += lines.size
-    return messages
+    return sumOf(this.byKey.values(), ({ lines }) => lines.size)
   }
 
   get(key: string): GroupQueue | undefined {
@@ -139,7 +138,7 @@ export class GroupQueues implements Groups, QueueList, Queues {
   }
 
   private list(member: Subscriber, queue: GroupQueue): void {
-    this.ofMember.set(member, (this.ofMember.get(member) ?? new Set<GroupQueue>()).add(queue))
+    getOrInsert(this.ofMember, member, () => new Set()).add(queue)
   }
 
   private unlist(member: Subscriber, queue: GroupQueue): void {

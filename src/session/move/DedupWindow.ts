@@ -4,6 +4,7 @@
 // with its session.
 // Invariant: a bit is stored in the same batch as its delivery. So the session has the message, or has had it.
 import type { MessageId } from "../../router/RemoteRoutes.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
@@ -128,8 +129,7 @@ export class StoredWindows {
   /** Returns false if the row is damaged. */
   restore(key: string, value: Uint8Array): boolean {
     const [session, name] = key.split("\n")
-    const state = this.states.get(Number(session)) ?? { before: [], blocks: [] }
-    this.states.set(Number(session), state)
+    const state = getOrInsert(this.states, Number(session), () => ({ before: [], blocks: [] }))
     try {
       if (name === undefined) state.before = readIds(new RecordReader(value))
       else state.blocks.push([name, value])

@@ -9,6 +9,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
 import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../store/messageId.ts"
 import { messageOf } from "../../store/storedMessage.ts"
@@ -469,10 +470,7 @@ export class SameMessages {
   private readonly times = new Map<string, Array<number>>()
 
   add(message: Message): void {
-    const key = bytesOf(message)
-    const times = this.times.get(key)
-    if (times === undefined) this.times.set(key, [message.receivedAt])
-    else times.push(message.receivedAt)
+    getOrInsert(this.times, bytesOf(message), () => []).push(message.receivedAt)
   }
 
   /** Returns true if the message was found, and removes one entry for it. */

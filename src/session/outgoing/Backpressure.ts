@@ -2,8 +2,9 @@
 // socket until the client reads it, and in flight until the client acknowledges it. Plain state of the QueuedMemory.
 // Invariants: a client that has taken everything gets a small message at once. No session waits for ever for others.
 import type { Owner } from "../../ledger/Owner.ts"
+import { sumOf } from "../../std/collections.ts"
 import type { Waiter } from "../../store/Journal.ts"
-import { FairShares, sumOf } from "./FairShares.ts"
+import { FairShares } from "./FairShares.ts"
 import { largePacket, littleBytes } from "./MemoryHolder.ts"
 
 /** A session whose client is connected. */

@@ -1,6 +1,7 @@
 // Divides memory that is short: first among the owners, then among the holders of each owner. Plain code.
 // Invariant: a share is cut only when all larger ones have been cut to its size.
 import type { Owner } from "../../ledger/Owner.ts"
+import { sumOf } from "../../std/collections.ts"
 
 export interface Claim {
   readonly owner: Owner
@@ -9,9 +10,6 @@ export interface Claim {
   /** Compares the holders of one owner, and is the unit of their shares. By default `bytes`. */
   readonly size?: number
 }
-
-export const sumOf = <One>(all: ReadonlyArray<One>, amount: (one: One) => number): number =>
-  all.reduce((sum, one) => sum + amount(one), 0)
 
 /** Returns the level to which the largest amounts have to be cut, so that all fit. Infinity: they fit as they are. */
 const levelOf = (amounts: Float64Array, budget: number): number => {

@@ -6,8 +6,9 @@
 // delivery.
 import type { Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { sumOf } from "../../std/collections.ts"
 import { Backpressure, type Sender } from "./Backpressure.ts"
-import { FairShares, sumOf } from "./FairShares.ts"
+import { FairShares } from "./FairShares.ts"
 import {
   deliveryOverhead,
   largePacket,

@@ -1,6 +1,7 @@
 // Counts the messages that the sessions of each bridge drop, by reason, for the status of the bridge. Restored sessions
 // exist before their bridge does. So the sessions and the bridge look the counts up by the bridge's zone. Clients have
 // no such counts.
+import { getOrInsert } from "../../std/collections.ts"
 
 export type SessionDrop =
   | "queue_full"
@@ -19,10 +20,7 @@ export class ZoneDrops {
 
   /** Returns undefined for a zone of clients. */
   of(zone: string): DropCounts | undefined {
-    if (!zone.includes(":")) return undefined
-    let counts = this.byZone.get(zone)
-    if (counts === undefined) this.byZone.set(zone, counts = {})
-    return counts
+    return zone.includes(":") ? getOrInsert(this.byZone, zone, () => ({})) : undefined
   }
 }
 
