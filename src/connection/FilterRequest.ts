@@ -4,9 +4,9 @@
 // packet meanwhile. Invariants: the session gets nothing before the whole packet was read; the client gets one ack,
 // after the last portion.
 import { LongCheck } from "../access/rules/LongCheck.ts"
-import type { Subject } from "../access/rules/Rule.ts"
 import { type TopicError, TopicTemplate } from "../config/TopicTemplate.ts"
-import type { ProtocolVersion, Subscribe, SubscriptionRequest, Unsubscribe } from "../mqtt/Packet.ts"
+import { encodeSuback, encodeUnsuback } from "../mqtt/encodeControl.ts"
+import type { Subscribe, SubscriptionRequest, Unsubscribe } from "../mqtt/Packet.ts"
 import type { RequestDecoder } from "../mqtt/RequestDecoder.ts"
 import { parseSharedFilter, validateTopicFilter } from "../mqtt/Topic.ts"
 import { isForBridge } from "../router/Subscription.ts"
@@ -18,7 +18,6 @@ import { invariant } from "../std/invariant.ts"
 import { isStreamFilter, parseStreamFilter } from "../stream/streamFilter.ts"
 import type { ConnectionServices } from "./ConnectionServices.ts"
 import type { Incoming } from "./publish/Incoming.ts"
-import { requestAck } from "./responses.ts"
 import { permitted, type RuleAsking } from "./RuleAsking.ts"
 
 /** How many filters are read at a time, and how many the session gets at a time. */
@@ -26,14 +25,13 @@ const filtersRead = 1_024
 const filtersAsked = 512
 
 interface Requester extends ClientConnection {
-  readonly version: ProtocolVersion
   readonly asking: RuleAsking
   readonly services: ConnectionServices
-  wake(): void
   /** The client is a bridge of another broker. */
   recogniseBridge(): void
 }
 
+type Request = Subscribe | Unsubscribe
 type Decoder = Pick<RequestDecoder, "packet" | "read">
 
 const noBytes = new Uint8Array(0)
@@ -53,9 +51,9 @@ export class FilterRequest {
    * The next portion for the session. The access rules may need several turns for it, and they recognise it by object
    * identity.
    */
-  private portion: Subscribe | Unsubscribe | undefined = undefined
+  private portion: Request | undefined = undefined
   /** The same portion as the client wrote it. */
-  private written: Subscribe | Unsubscribe | undefined = undefined
+  private written: Request | undefined = undefined
   /** The number of filters that the session has acknowledged. */
   private done = 0
   private readonly reasonCodes: Array<number> = []
@@ -90,8 +88,9 @@ export class FilterRequest {
   take(ack: Ack): Uint8Array | undefined {
     if (!this.asksMore) {
       if (ack.packetIdentifier === withoutAck) return noBytes
-      const whole = this.done === 0 ? ack : { ...ack, reasonCodes: [...this.reasonCodes, ...ack.reasonCodes] }
-      return requestAck(whole, this.connection.version)
+      const reasonCodes = this.done === 0 ? ack.reasonCodes : [...this.reasonCodes, ...ack.reasonCodes]
+      const encode = ack._tag === "Subscribed" ? encodeSuback : encodeUnsuback
+      return encode(ack.packetIdentifier, reasonCodes, this.connection.version)
     }
     this.reasonCodes.push(...ack.reasonCodes)
     this.done += filtersAsked
@@ -140,7 +139,7 @@ export class FilterRequest {
   }
 
   /** Returns undefined if the rewrite rules need another turn. */
-  private nextPortion(): Subscribe | Unsubscribe | undefined {
+  private nextPortion(): Request | undefined {
     const { connection, connection: { services } } = this
     this.written ??= portionOf(this.decoder.packet, this.done)
     const portion = rewritten(this.written, connection, this.session)
@@ -161,11 +160,11 @@ const without = (packet: Subscribe, refused: ReadonlySet<number> = new Set()): S
     subscriptions: packet.subscriptions.map((one, index) => refused.has(index) ? { ...one, denied: true } : one)
   }
 
-const countOf = (packet: Subscribe | Unsubscribe): number =>
+const countOf = (packet: Request): number =>
   packet._tag === "Subscribe" ? packet.subscriptions.length : packet.topicFilters.length
 
 /** Most packets are a single portion, which is the packet itself. */
-const portionOf = (packet: Subscribe | Unsubscribe, from: number): Subscribe | Unsubscribe => {
+const portionOf = (packet: Request, from: number): Request => {
   if (countOf(packet) <= filtersAsked) return packet
   const to = from + filtersAsked
   return packet._tag === "Subscribe"
@@ -177,23 +176,14 @@ const portionOf = (packet: Subscribe | Unsubscribe, from: number): Subscribe | U
 // Applies `[rewrite]` to the filters of a SUBSCRIBE or UNSUBSCRIBE, before anything else checks them.
 // Invariant: the prefixes of shared and local subscriptions and of streams stay in front. The rules do not see them.
 
-type Request = Subscribe | Unsubscribe
-
-interface Client {
-  readonly services: ConnectionServices
-  readonly subject: Subject
-  readonly sessionId: string
-  readonly mountpoint: string
-}
-
 const subscribes = new LongCheck<Subscribe, SubscriptionRequest, SubscriptionRequest>()
 const unsubscribes = new LongCheck<Unsubscribe, string, string>()
 
 /** Returns undefined if there is more to do. Then call it again with the same packet, in a later turn. */
-export const rewritten = (packet: Request, client: Client, session: SessionHandle): Request | undefined =>
+export const rewritten = (packet: Request, client: Requester, session: SessionHandle): Request | undefined =>
   client.services.rewriter.ofFilters.isEmpty ? packet : rewriting(packet, client, session)
 
-const rewriting = (packet: Request, client: Client, session: SessionHandle): Request | undefined => {
+const rewriting = (packet: Request, client: Requester, session: SessionHandle): Request | undefined => {
   const { authorization } = client.services.rules
   if (packet._tag === "Subscribe") {
     const rewrite = (one: SubscriptionRequest) => toSubscribe(one, client)
@@ -205,7 +195,7 @@ const rewriting = (packet: Request, client: Client, session: SessionHandle): Req
   return topicFilters && { ...packet, topicFilters }
 }
 
-const toSubscribe = (request: SubscriptionRequest, client: Client): SubscriptionRequest => {
+const toSubscribe = (request: SubscriptionRequest, client: Requester): SubscriptionRequest => {
   const written = request.topicFilter
   const topicFilter = newFilter(written, client)
   if (typeof topicFilter !== "string") {
@@ -218,7 +208,7 @@ const toSubscribe = (request: SubscriptionRequest, client: Client): Subscription
 }
 
 /** A subscription that is older than its rewrite rule has the filter that the client wrote. */
-const toUnsubscribe = (written: string, client: Client, { subscriptions }: SessionHandle): string => {
+const toUnsubscribe = (written: string, client: Requester, { subscriptions }: SessionHandle): string => {
   const topicFilter = newFilter(written, client)
   if (typeof topicFilter !== "string") return written
   const mounted = mountedFilter(client.services.settings, client.mountpoint, topicFilter)
@@ -226,13 +216,13 @@ const toUnsubscribe = (written: string, client: Client, { subscriptions }: Sessi
 }
 
 /** Returns "" if there is none. */
-const innerFilter = (topicFilter: string, { services: { streams } }: Client): string => {
+const innerFilter = (topicFilter: string, { services: { streams } }: Requester): string => {
   const isOfStream = streams.declared.length > 0 && isStreamFilter(topicFilter)
   return (isOfStream ? parseStreamFilter(topicFilter) : parseSharedFilter(topicFilter))?.filter ?? ""
 }
 
 /** Invalid filters, and those that are refused by name, stay as they are and are refused later. */
-const newFilter = (topicFilter: string, client: Client): string | TopicError => {
+const newFilter = (topicFilter: string, client: Requester): string | TopicError => {
   const { services: { rewriter, settings }, subject } = client
   const inner = innerFilter(topicFilter, client)
   if (!validateTopicFilter(inner) || settings.access.refusedSubscriptions.includes(topicFilter)) return topicFilter
@@ -242,7 +232,7 @@ const newFilter = (topicFilter: string, client: Client): string | TopicError => 
 
 /** Reports that a template of the settings gives this client no filter. */
 const logUnfit = (
-  { services: { log }, sessionId, subject }: Client,
+  { services: { log }, sessionId, subject }: Requester,
   topicFilter: string,
   reason: string
 ): void => {
@@ -270,7 +260,7 @@ const isAmong = (names: ReadonlyArray<string>, name: string | undefined): boolea
   names.length === 0 || (name !== undefined && names.includes(name))
 
 /** Returns undefined if there is nothing to subscribe to. */
-export const autoSubscribe = (client: Parameters<typeof logUnfit>[0]): Subscribe | undefined => {
+export const autoSubscribe = (client: Requester): Subscribe | undefined => {
   const { counters, settings: { auto_subscribe: { topics } }, zone } = client.services
   if (topics.length === 0) return undefined
   const subscriptions = topics.flatMap((topic) => {

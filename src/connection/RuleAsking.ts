@@ -5,16 +5,12 @@
 import { awaited } from "../access/rules/AskedRules.ts"
 import { LongCheck } from "../access/rules/LongCheck.ts"
 import { Permissions } from "../access/rules/Permissions.ts"
-import { afterRewrite, type Decision, type Subject } from "../access/rules/Rule.ts"
+import { afterRewrite, type Decision } from "../access/rules/Rule.ts"
 import type { Subscribe, SubscriptionRequest } from "../mqtt/Packet.ts"
+import type { ClientConnection } from "../session/ClientConnection.ts"
 import { mountSubscribe } from "../session/mountpoint.ts"
-import type { SessionServices } from "../session/SessionServices.ts"
 
-interface Asker {
-  readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
-  readonly subject: Subject
-  wake(): void
-}
+type Asker = Pick<ClientConnection, "asking" | "mountpoint" | "services" | "sessionId" | "subject" | "wake">
 
 /**
  * Waits for a result that does not come from the access rules, and calls `done` later. Returns a function that cancels
@@ -75,18 +71,8 @@ export class RuleAsking {
 // the client writes them, without the mount point, as in the original.
 // Invariant: a denied filter is marked and gets 0x87 (3.1.1: 0x80). The other filters are not changed.
 
-interface Asking {
-  readonly subject: Subject
-  readonly services: Pick<SessionServices, "counters" | "log" | "rules" | "settings">
-  readonly sessionId: string
-  readonly mountpoint: string
-  /** The connection owns this object and uses it to wait for results of the rules. */
-  readonly asking: { readonly permissions: Permissions }
-}
-
-const permissionsOf = (
-  { services: { rules, settings }, subject }: Pick<Asking, "services" | "subject">
-): Permissions => new Permissions(rules, subject, settings.authorization.cacheSize)
+const permissionsOf = ({ services: { rules, settings }, subject }: Asker): Permissions =>
+  new Permissions(rules, subject, settings.authorization.cacheSize)
 
 /** A SUBSCRIBE may have a hundred thousand filters. */
 const checks = new LongCheck<Subscribe, SubscriptionRequest, Decision>()
@@ -97,11 +83,11 @@ const checks = new LongCheck<Subscribe, SubscriptionRequest, Decision>()
  */
 export const permitted = (
   packet: Subscribe,
-  asking: Asking,
+  asker: Asker,
   known: { readonly permissions: Permissions } | null
 ): Subscribe | undefined => {
-  const { mountpoint, services: { rules: { authorization }, settings }, subject } = asking
-  const permissions = authorization.awaits ? asking.asking.permissions : known?.permissions ?? permissionsOf(asking)
+  const { mountpoint, services: { rules: { authorization }, settings }, subject } = asker
+  const permissions = authorization.awaits ? asker.asking.permissions : known?.permissions ?? permissionsOf(asker)
   const decisions = checks.goOn(
     packet,
     authorization,
@@ -112,14 +98,14 @@ export const permitted = (
   if (decisions === undefined || decisions.includes(awaited)) return undefined
   const asked = subject.isBridge === true ? { ...packet, subscriptions: packet.subscriptions.map(ofBridge) } : packet
   const isPlain = decisions.every(isPlainlyAllowed)
-  return mountSubscribe(settings, mountpoint, isPlain ? asked : marked(asked, decisions, asking))
+  return mountSubscribe(settings, mountpoint, isPlain ? asked : marked(asked, decisions, asker))
 }
 
 const isPlainlyAllowed = ({ allowed, filtered }: Decision): boolean => allowed && filtered !== true
 
 /** Marks the filters that are denied, and the packet if the messages of a filter have to be checked. */
-const marked = (packet: Subscribe, decisions: ReadonlyArray<Decision>, asking: Asking): Subscribe => {
-  const { services: { counters, log }, subject } = asking
+const marked = (packet: Subscribe, decisions: ReadonlyArray<Decision>, asker: Asker): Subscribe => {
+  const { services: { counters, log }, subject } = asker
   const subscriptions = packet.subscriptions.map((request, index) => {
     const decision = decisions[index]
     if (decision?.allowed === true) return request
@@ -130,7 +116,7 @@ const marked = (packet: Subscribe, decisions: ReadonlyArray<Decision>, asking: A
       topic_filter: request.replaced ?? request.topicFilter,
       by: decision?.by
     })
-    log.history.record(asking.sessionId, {
+    log.history.record(asker.sessionId, {
       event: "subscription_denied",
       topic: request.replaced ?? request.topicFilter,
       by: decision?.by

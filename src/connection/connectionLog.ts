@@ -19,9 +19,6 @@ interface Logged {
   readonly subject: Subject
   /** The client has got its CONNACK. */
   readonly accepting: boolean
-}
-
-interface Followed extends Logged {
   readonly listenerAddress: string
   readonly mountpoint: string
   /** A time of the broker's clock. 0: the connection has not written its CONNACK yet. */
@@ -82,7 +79,7 @@ const warnIfUnverified = ({ clientId, services: { log }, subject }: Logged, clai
 }
 
 const connected = (
-  connection: Followed,
+  connection: Logged,
   sessionPresent: boolean,
   { connect, expiryMillis, keepAliveSeconds }: Pick<ConnectAttempt, "connect" | "expiryMillis" | "keepAliveSeconds">
 ): void => {
@@ -105,7 +102,7 @@ const connected = (
   presence.connected(presentClient(connection), terms)
 }
 
-const followedClient = (connection: Followed): FollowedClientInfo => {
+const followedClient = (connection: Logged): FollowedClientInfo => {
   const { connectedAt, listenerAddress, services: { scheduler: { clock, now } } } = connection
   const systemTime = (at: number) => Math.round(clock.toSystemTime(at))
   return {
@@ -130,8 +127,10 @@ const presentClient = ({ clientId, remoteAddress, subject, version }: Logged): P
 const protocolError = (connection: Logged, { clause, message, reasonCode }: ProtocolError): string => {
   const { counters, log } = connection.services
   counters.protocol_errors_total++
-  const setting = limitOf(reasonCode, clause, connection.accepting)
-  const reason = setting === undefined || message.includes(setting) ? message : `${message}: ${setting}`
+  // The codec cannot name the setting, because it does not know where its limit comes from.
+  const isTooLarge = reasonCode === ReasonCode.PacketTooLarge && clause === "MQTT5-3.2.2.3.6"
+  const setting = connection.accepting ? "connection.max_packet_size" : "connection.max_connect_size"
+  const reason = isTooLarge && !message.includes(setting) ? `${message}: ${setting}` : message
   if (!connection.accepting) {
     log.warning("protocol error", () => {
       const { clientId, remoteAddress: peer } = connection
@@ -139,14 +138,6 @@ const protocolError = (connection: Logged, { clause, message, reasonCode }: Prot
     })
   }
   return reason
-}
-
-/** The codec cannot name the setting, because it does not know where its limit comes from. */
-const limitOf = (reasonCode: number, clause: string, accepting: boolean): string | undefined => {
-  if (reasonCode === ReasonCode.PacketTooLarge && clause === "MQTT5-3.2.2.3.6") {
-    return accepting ? "connection.max_packet_size" : "connection.max_connect_size"
-  }
-  return undefined
 }
 
 /** Returns the reason. After CONNACK `disconnected` writes it into its line. */
@@ -189,7 +180,7 @@ const notAccepted = (
 const goneEarly = "the client or the network closed the connection before the broker accepted the client"
 
 /** Tells all followers at one moment, so that they all see the same order of connections. */
-const disconnected = (connection: Followed, { because, reason, reasonCode }: Ending): void => {
+const disconnected = (connection: Logged, { because, reason, reasonCode }: Ending): void => {
   const { clientId, remoteAddress: peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
   counters.clients_disconnected_total++
   log.history.record(sessionId, { event: "disconnected", peer, reason, reasonCode })

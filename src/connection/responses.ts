@@ -2,12 +2,11 @@
 // would exceed the client's Maximum Packet Size. Plain functions.
 import type { Settings } from "../config/Settings.ts"
 import { connectVersion } from "../mqtt/decodeControl.ts"
-import { type Connack, encodeConnack, encodeDisconnect, encodeSuback, encodeUnsuback } from "../mqtt/encodeControl.ts"
+import { type Connack, encodeConnack, encodeDisconnect } from "../mqtt/encodeControl.ts"
 import type { FrameReader } from "../mqtt/FrameReader.ts"
 import { type Connect, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
-import type { ConnectionEvent } from "../session/ClientConnection.ts"
 import type { EnhancedAuth } from "./connect/EnhancedAuth.ts"
 
 /** The results of the checks of CONNECT (connect/checks.ts). */
@@ -63,15 +62,6 @@ export const refusalConnack = (
   reasonString: reasonForClient ?? reason,
   serverReference: settings === undefined ? undefined : serverReferenceOf(settings, reasonCode)
 })
-
-/** SUBACK or UNSUBACK. */
-export const requestAck = (
-  { _tag, packetIdentifier, reasonCodes }: Extract<ConnectionEvent, { _tag: "Subscribed" | "Unsubscribed" }>,
-  version: ProtocolVersion
-): Uint8Array =>
-  _tag === "Subscribed"
-    ? encodeSuback(packetIdentifier, reasonCodes, version)
-    : encodeUnsuback(packetIdentifier, reasonCodes, version)
 
 /**
  * Leaves the reason text out if it makes the packet too large [MQTT5-3.2.2-19] [MQTT5-3.2.2-20]. Returns undefined if

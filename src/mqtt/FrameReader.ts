@@ -12,30 +12,20 @@ import { ReasonCode } from "./ReasonCode.ts"
 export class FrameReader {
   /** In bytes, for the whole packet with its fixed header. */
   maximumPacketSize: number
-  header: number
-  buffer: Buffer
-  start: number
-  bodyStart: number
-  end: number
-  private chunk: Buffer
-  private position: number
+  header = 0
+  buffer: Buffer = nothing
+  start = 0
+  bodyStart = 0
+  end = 0
+  private chunk: Buffer = nothing
+  private position = 0
   // The start of an incomplete packet: `joined` has `held` bytes of it. `expected` is its whole size, 0 while unknown.
-  private joined: Buffer
-  private held: number
-  private expected: number
+  private joined: Buffer = nothing
+  private held = 0
+  private expected = 0
 
   constructor(maximumPacketSize: number) {
     this.maximumPacketSize = maximumPacketSize
-    this.header = 0
-    this.buffer = nothing
-    this.start = 0
-    this.bodyStart = 0
-    this.end = 0
-    this.chunk = nothing
-    this.position = 0
-    this.joined = nothing
-    this.held = 0
-    this.expected = 0
   }
 
   /** Bytes stored of an incomplete packet. */

@@ -29,33 +29,24 @@ export interface PublishLimits {
  */
 export class PublishDecoder {
   /** Belongs to the last decoded packet; 0 for QoS 0. */
-  packetIdentifier: number
-  dup: boolean
+  packetIdentifier = 0
+  dup = false
   private readonly topics: TopicTable
   private readonly limits: PublishLimits
   private lastName: TopicName | undefined = undefined
-  private aliases: Array<TopicName | undefined> | undefined
+  private aliases: Array<TopicName | undefined> | undefined = undefined
   // Found in the properties of the current packet; -1 = absent.
-  private topicAlias: number
-  private expiryInterval: number
-  private propertiesAt: number
+  private topicAlias = -1
+  private expiryInterval = -1
+  private propertiesAt = 0
   /** The mark of bridges, and the offset of its property. */
-  private mark: Mark | undefined
-  private markFrom: number
-  private markTo: number
+  private mark: Mark | undefined = undefined
+  private markFrom = 0
+  private markTo = 0
 
   constructor(topics: TopicTable, limits: PublishLimits) {
-    this.packetIdentifier = 0
-    this.dup = false
     this.topics = topics
     this.limits = limits
-    this.aliases = undefined
-    this.topicAlias = -1
-    this.expiryInterval = -1
-    this.propertiesAt = 0
-    this.mark = undefined
-    this.markFrom = 0
-    this.markTo = 0
   }
 
   /** Returns the topic of an alias that the client has set. */

@@ -29,24 +29,24 @@ export const decodeControl = (reader: FrameReader, version: ProtocolVersion): Co
   const flags = reader.header & 0x0f
   switch (type) {
     case PacketType.Connect:
-      expectFlags(flags, 0, "MQTT-2.2.2-2")
+      expectNoFlags(flags, "MQTT-2.2.2-2")
       return decodeConnect(reader)
     case PacketType.Subscribe:
       return decodeRequest(reader, version, "Subscribe")
     case PacketType.Unsubscribe:
       return decodeRequest(reader, version, "Unsubscribe")
     case PacketType.Pingreq:
-      expectFlags(flags, 0, "MQTT-2.2.2-2")
+      expectNoFlags(flags, "MQTT-2.2.2-2")
       if (reader.end !== reader.bodyStart) throw malformed("MQTT5-3.12.1", "a PINGREQ with a body")
       return pingreq
     case PacketType.Disconnect:
       // [MQTT-3.14.1-1]
-      expectFlags(flags, 0, "MQTT-3.14.1-1")
+      expectNoFlags(flags, "MQTT-3.14.1-1")
       return decodeDisconnect(reader, version)
     case PacketType.Auth:
       if (version !== 5) throw malformed("MQTT-4.8.0-1", "packet type 15 before MQTT 5")
       // [MQTT-3.15.1-1]
-      expectFlags(flags, 0, "MQTT-3.15.1-1")
+      expectNoFlags(flags, "MQTT-3.15.1-1")
       return decodeAuth(reader)
     default:
       throw type === 0
@@ -124,9 +124,9 @@ const decodeAuth = (reader: FrameReader): Auth => {
   }
 }
 
-const expectFlags = (flags: number, expected: number, clause: string): void => {
+const expectNoFlags = (flags: number, clause: string): void => {
   // [MQTT-2.2.2-1] [MQTT-2.2.2-2] [MQTT-2.1.3-1]
-  if (flags !== expected) throw malformed(clause, `fixed header flags ${flags} where they must be ${expected}`)
+  if (flags !== 0) throw malformed(clause, `fixed header flags ${flags} where they must be 0`)
 }
 
 // --- CONNECT ---------------------------------------------------------------------------------------------------------
@@ -155,7 +155,7 @@ export const decodeConnect = (reader: FrameReader): Connect => {
   const level = bytes.byte()
   const version = versionOf(protocolName, level & 0x7f)
   const flags = bytes.byte()
-  checkFlags(flags, version)
+  checkConnectFlags(flags, version)
   const keepAliveSeconds = bytes.uint16()
   const properties = version === 5 ? readProperties(bytes, PacketKind.Connect) : nothingFound
   // [MQTT-3.1.3-3] [MQTT-3.1.3-4]
@@ -219,7 +219,7 @@ const versionOf = (protocolName: string, level: number): ProtocolVersion => {
   )
 }
 
-const checkFlags = (flags: number, version: ProtocolVersion): void => {
+const checkConnectFlags = (flags: number, version: ProtocolVersion): void => {
   const v5 = version === 5
   // [MQTT-3.1.2-3]
   if ((flags & Flag.Reserved) !== 0) throw malformed("MQTT-3.1.2-3", "a CONNECT with the reserved flag")

@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer"
 import { sumOf } from "../std/collections.ts"
-import type { ProtocolVersion, QoS } from "./Packet.ts"
+import type { ProtocolVersion, QoS, Will } from "./Packet.ts"
 import { encodePropertyList, lengthPrefixed, type PropertyList } from "./propertyList.ts"
 import { variableByteInteger } from "./variableByteInteger.ts"
 
@@ -9,11 +9,7 @@ import { variableByteInteger } from "./variableByteInteger.ts"
  * 5 get the packets without their properties.
  */
 
-export interface ClientWill {
-  readonly topic: string
-  readonly payload: Uint8Array
-  readonly qos: QoS
-  readonly retain: boolean
+export interface ClientWill extends Pick<Will, "payload" | "qos" | "retain" | "topic"> {
   readonly properties: PropertyList
 }
 

@@ -2,7 +2,6 @@
 // published at once. If a step needs time for its result, this message and the next ones wait here in their order.
 // Other publishers do not wait. Invariant: the queue is bounded; when it is full, the newest message is refused and
 // counted.
-import type { Decision } from "../access/rules/Rule.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -102,16 +101,7 @@ export class PublishQueue implements Task {
 // Invariant: a message with QoS 1 or 2 is acknowledged after the store has committed it and the other nodes have it. If
 // the store fails first, the message is withdrawn and refused.
 
-export interface Acknowledgement {
-  /** The reason code that PUBACK would have. */
-  readonly reasonCode: number
-  /** How many sessions of this node and how many other nodes got the message. */
-  readonly receivers: number
-  /** The access rule that refused the message. */
-  readonly denied: Decision | undefined
-  /** The quota or limit that refused the owner of the message. */
-  readonly quota?: string
-}
+export type Acknowledgement = Pick<PublishResult, "denied" | "quota" | "reasonCode" | "receivers">
 
 export interface AcknowledgedParts {
   readonly journal: Pick<Journal, "committed" | "failing" | "isFull" | "wait" | "withdraw">

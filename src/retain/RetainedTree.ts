@@ -242,8 +242,7 @@ export class RetainedNode {
   }
 
   get isEmpty(): boolean {
-    return this.message === undefined && this.only === undefined &&
-      (this.children === undefined || this.children.size === 0)
+    return this.message === undefined && this.childCount === 0
   }
 }
 
@@ -398,15 +397,11 @@ class RetainedWalk {
   }
 
   private pushChildren(node: RetainedNode, position: number): void {
-    if (node.children !== undefined) {
-      this.rest.push(node.children.values())
-      this.positions.push(position)
-    } else if (node.only !== undefined) {
-      this.push(node.only, position)
-    }
+    const children = node.children?.values() ?? node.only
+    if (children !== undefined) this.push(children, position)
   }
 
-  private push(entry: RetainedNode, position: number): void {
+  private push(entry: RetainedNode | MapIterator<RetainedNode>, position: number): void {
     this.rest.push(entry)
     this.positions.push(position)
   }

@@ -297,21 +297,17 @@ export class Retainer extends MailboxActor<Message> {
   }
 
   private reject(limit: string, message: Message): false {
-    this.warn(limit, message)
-    return false
-  }
-
-  private warn(limit: string, message: Message): void {
     const { onLimit, warnMillis = 10_000 } = this.options
-    if (onLimit === undefined) return
+    if (onLimit === undefined) return false
     const warning = getOrInsert(this.warnings, limit, () => ({ notBefore: 0, rejected: 0 }))
     warning.rejected++
     const now = this.scheduler.now
-    if (now < warning.notBefore) return
+    if (now < warning.notBefore) return false
     warning.notBefore = now + warnMillis
     const rejected = warning.rejected
     warning.rejected = 0
     onLimit(limit, rejected, message)
+    return false
   }
 
   private sweep(): void {

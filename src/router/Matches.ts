@@ -4,8 +4,8 @@
 import type { Route } from "./Route.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 
-const noRoutes: ReadonlyArray<Route> = []
-const noGroups: ReadonlyArray<SharedGroup> = []
+export const noRoutes: ReadonlyArray<Route> = []
+export const noGroups: ReadonlyArray<SharedGroup> = []
 
 export class Matches {
   /** One for each session with a normal subscription. The array never changes: read the field once, then iterate. */
@@ -30,8 +30,6 @@ export class Matches {
     this.groups = noGroups
   }
 }
-
-export { noGroups, noRoutes }
 
 const isDurable = ({ qos, subscriber }: Route): boolean => qos > 0 && (subscriber.durable ?? null) !== null
 

@@ -3,6 +3,7 @@
 // filters and shared groups by `changed`, `groupChanged` or `replaced`.
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
+import type { Waiter } from "../store/Journal.ts"
 import { noOtherMembers, type OtherMembers } from "./Queues.ts"
 import type { SharedGroup } from "./SharedGroup.ts"
 
@@ -100,10 +101,6 @@ export const noRemoteRoutes: RemoteRoutes = {
   replaced: () => {}
 }
 
-interface ForwardWaiter {
-  wake(): void
-}
-
 /**
  * A Forward stands for the other nodes that a message with QoS 1 or 2 went to. The acknowledgement of the message waits
  * for the Forward, which the cluster makes.
@@ -115,14 +112,14 @@ export class Forward {
   open = 0
   /** The batch of the journal that stores the message for a node that did not respond. 0: there is none. */
   batch = 0
-  private waiter: ForwardWaiter | undefined = undefined
+  private waiter: Waiter | undefined = undefined
 
   get settled(): boolean {
     return this.open === 0
   }
 
   /** Wakes `waiter` once, when all nodes have responded. */
-  wait(waiter: ForwardWaiter): void {
+  wait(waiter: Waiter): void {
     this.waiter = waiter
   }
 

@@ -7,7 +7,7 @@
 import { isOfClient } from "../config/sessionIds.ts"
 import type { SharedStrategy } from "../config/Settings.ts"
 import { Tally } from "../ledger/Tally.ts"
-import { isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
+import { hasWildcard, isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import { sumOf } from "../std/collections.ts"
 import { FilterSubscribers } from "./FilterSubscribers.ts"
@@ -17,7 +17,7 @@ import { noRemoteRoutes, type RemoteRoutes, RouteLevel } from "./RemoteRoutes.ts
 import { Route, type Subscriber } from "./Route.ts"
 import { type Random, SharedGroup } from "./SharedGroup.ts"
 import type { Subscription } from "./Subscription.ts"
-import { isWildcard, TopicTrie } from "./TopicTrie.ts"
+import { TopicTrie } from "./TopicTrie.ts"
 
 export interface RouteTableOptions {
   readonly strategy?: SharedStrategy
@@ -196,35 +196,22 @@ export class RouteTable {
     const leaf = trie.get(filter)
     if (group !== undefined) return this.join(trie, leaf, group, subscriber, subscription)
     const route = Route.of(subscriber, subscription, undefined)
-    if (leaf === undefined) {
-      trie.set(filter, route)
-    } else if (leaf instanceof Route) {
-      if (leaf.subscriber === subscriber) {
-        if (leaf.equals(route)) return true
-        trie.set(filter, route)
-        this.changed(filter)
-        if (!local) this.remote.changed(filter)
-        return true
-      }
-      const several = new FilterSubscribers()
-      several.add(leaf)
-      several.add(route)
-      trie.set(filter, several)
-    } else {
+    let existed = false
+    if (leaf instanceof FilterSubscribers) {
       const position = leaf.positionOf(subscriber)
-      if (position >= 0) {
-        if (leaf.routeAt(position)?.equals(route)) return true
-        leaf.replace(position, route)
-        this.changed(filter)
-        if (!local) this.remote.changed(filter)
-        return true
-      }
-      leaf.add(route)
-    }
-    this.count(subscriber, filter, 1)
+      existed = position >= 0
+      if (!existed) leaf.add(route)
+      else if (leaf.routeAt(position)?.equals(route)) return true
+      else leaf.replace(position, route)
+    } else if (leaf === undefined || leaf.subscriber === subscriber) {
+      if (leaf?.equals(route)) return true
+      existed = leaf !== undefined
+      trie.set(filter, route)
+    } else widen(trie, filter, leaf).add(route)
+    if (!existed) this.count(subscriber, filter, 1)
     this.changed(filter)
     if (!local) this.remote.changed(filter)
-    return false
+    return existed
   }
 
   private join(
@@ -235,14 +222,7 @@ export class RouteTable {
     subscription: Subscription
   ): boolean {
     const { filter, local } = subscription
-    let several: FilterSubscribers
-    if (leaf instanceof FilterSubscribers) {
-      several = leaf
-    } else {
-      several = new FilterSubscribers()
-      if (leaf !== undefined) several.add(leaf)
-      trie.set(filter, several)
-    }
+    const several = leaf instanceof FilterSubscribers ? leaf : widen(trie, filter, leaf)
     let group = several.group(name)
     if (group === undefined) {
       const { memberships, queues, random, strategy } = this
@@ -299,7 +279,7 @@ export class RouteTable {
 
   private changed(filter: string): void {
     if (this.cache.size === 0) return
-    if (isWildcard(filter)) {
+    if (hasWildcard(filter)) {
       this.forgetAll()
       return
     }
@@ -344,6 +324,14 @@ export class RouteTable {
     found.length = 0
     return matches
   }
+}
+
+/** Gives the filter room for several subscribers and groups. It keeps its only route, if it has one. */
+const widen = (trie: TopicTrie<Leaf>, filter: string, only: Route | undefined): FilterSubscribers => {
+  const several = new FilterSubscribers()
+  if (only !== undefined) several.add(only)
+  trie.set(filter, several)
+  return several
 }
 
 /** Returns what one subscription needs from other nodes. */

@@ -13,7 +13,7 @@ import { noQueues, type Queues } from "./Queues.ts"
 import { noRemoteRoutes, type RemoteRoutes, type RouteLevel } from "./RemoteRoutes.ts"
 import type { Route, Subscriber } from "./Route.ts"
 import { type FilterUse, RouteTable, type RouteTableOptions } from "./RouteTable.ts"
-import type { Random, SharedGroup } from "./SharedGroup.ts"
+import type { SharedGroup } from "./SharedGroup.ts"
 import type { Subscription } from "./Subscription.ts"
 
 /**
@@ -78,18 +78,12 @@ export const noMarks: Marks = {
   batch: 0
 }
 
-export interface RouterOptions {
+export interface RouterOptions extends Omit<RouteTableOptions, "spend"> {
   readonly scheduler: Scheduler
   /** The subscriptions that the sessions have recorded. The router makes a new table of them after a crash. */
   readonly subscriptionsOfSessions: () => Iterable<readonly [Subscriber, Iterable<Subscription>]>
-  readonly strategy?: SharedStrategy
-  /** `router.topic_cache` */
-  readonly topicCache?: number
   /** `router.mailbox_capacity` */
   readonly mailboxCapacity?: number
-  readonly remote?: RemoteRoutes
-  readonly queues?: Queues
-  readonly random?: Random
   readonly marks?: Marks
   /**
    * The router has made a new table, without the `failed` subscriptions that threw. `defect` is the error that caused
@@ -316,7 +310,10 @@ export class Router extends MailboxActor<Request> {
    * accepts this request, and returns true.
    */
   unsubscribe(subscriber: Subscriber, topicFilters: ReadonlyArray<string>, reply: RouterReply): boolean {
-    return this.take({ _tag: "Unsubscribe", subscriber, topicFilters, reply })
+    const request: Unsubscribe = { _tag: "Unsubscribe", subscriber, topicFilters, reply }
+    // Requests in the overflow are older than this one.
+    if (this.overflow.length > 0 || !this.cast(request)) this.overflow.push(request)
+    return true
   }
 
   /**
@@ -356,12 +353,6 @@ export class Router extends MailboxActor<Request> {
     const request = this.handling
     this.handling = undefined
     if (request !== undefined) this.retry(request)
-  }
-
-  private take(request: Unsubscribe): true {
-    // Requests in the overflow are older than this one.
-    if (this.overflow.length > 0 || !this.cast(request)) this.overflow.push(request)
-    return true
   }
 
   private apply(request: Request): ReadonlyArray<boolean> {
@@ -432,15 +423,7 @@ export class Router extends MailboxActor<Request> {
   }
 
   private makeTable(remote: RemoteRoutes): RouteTable {
-    const { makeTable, random, strategy, topicCache } = this.options
-    const options: RouteTableOptions = {
-      remote,
-      queues: this.queues,
-      spend: (visits) => this.scheduler.spend(visits * stepsPerVisit),
-      ...(strategy === undefined ? {} : { strategy }),
-      ...(topicCache === undefined ? {} : { topicCache }),
-      ...(random === undefined ? {} : { random })
-    }
-    return makeTable === undefined ? new RouteTable(options) : makeTable(options)
+    const options = { ...this.options, remote, spend: (visits: number) => this.scheduler.spend(visits * stepsPerVisit) }
+    return this.options.makeTable?.(options) ?? new RouteTable(options)
   }
 }

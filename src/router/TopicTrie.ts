@@ -2,11 +2,10 @@
 // stores its routes here. Filters without wildcards are in a Map. Filters with wildcards are in a trie of their levels.
 // Invariant: each node below the root has a value or at least two children. So there are at most twice as many nodes as
 // filters, even if filters have many levels.
+import { hasWildcard } from "../mqtt/Topic.ts"
 import { invariant } from "../std/invariant.ts"
 
 const dollar = 36
-
-export const isWildcard = (filter: string): boolean => filter.includes("+") || filter.includes("#")
 
 /** Filters and topics have to be valid: the decoder has checked them. */
 export class TopicTrie<V extends object> {
@@ -26,14 +25,14 @@ export class TopicTrie<V extends object> {
   }
 
   get(filter: string): V | undefined {
-    if (!isWildcard(filter)) return this.exact.get(filter)
+    if (!hasWildcard(filter)) return this.exact.get(filter)
     const node = this.find(filter)
     return endsInHash(filter) ? node?.rest : node?.value
   }
 
   /** Replaces the present value, if there is one. */
   set(filter: string, value: V): void {
-    if (!isWildcard(filter)) {
+    if (!hasWildcard(filter)) {
       this.exact.set(filter, value)
       return
     }
@@ -49,7 +48,7 @@ export class TopicTrie<V extends object> {
 
   /** Returns false if the filter had no value. Also removes nodes that no other filter needs. */
   delete(filter: string): boolean {
-    if (!isWildcard(filter)) return this.exact.delete(filter)
+    if (!hasWildcard(filter)) return this.exact.delete(filter)
     const path: Array<TrieNode<V>> = []
     const node = this.find(filter, path)
     if (node === undefined) return false

@@ -82,9 +82,10 @@ export class Admission {
   refusesSession(request: OpenRequest): boolean {
     const { clientId, connection, expiryMillis } = request
     if (this.registry.services.journal.failing !== null && expiryMillis > 0) return refuse(request, storeIsClosed)
-    if (!isByUser(connection) || mayTakeOver(connection, this.registry.transfers.current(clientId)?.userName)) {
-      return false
-    }
+    if (!isByUser(connection)) return false
+    const userName = this.registry.transfers.current(clientId)?.userName
+    // An earlier version has stored sessions without their user.
+    if (userName === undefined || userName === userOf(connection)) return false
     refuseOtherUser(connection)
     return true
   }
@@ -153,10 +154,6 @@ export const isByUser = (connection: ClientConnection): boolean =>
   connection.services.settings.authentication.takeover === "same_user"
 
 export const userOf = (connection: ClientConnection): string | null => connection.subject.userName ?? null
-
-/** `userName` is that of the session. Undefined: an earlier version has stored the session without it. */
-const mayTakeOver = (connection: ClientConnection, userName: string | null | undefined): boolean =>
-  !isByUser(connection) || userName === undefined || userName === userOf(connection)
 
 export const refuseOtherUser = (connection: ClientConnection): void => {
   const { counters } = connection.services

@@ -10,13 +10,13 @@ import type { SessionRow } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 import { subscriptionRow } from "./subscriptions/Subscriptions.ts"
 
+export type SessionUser = { readonly owner: Owner; readonly userName: string | null | undefined }
+
 /**
  * The user name and the owner in a session's row. A row from an earlier version does not record the name. That differs
  * from a client without a user name.
  */
-export const userColumns = (
-  { owner, userName }: { readonly owner: Owner; readonly userName: string | null | undefined }
-): Pick<SessionRow, "owner" | "userName"> =>
+export const userColumns = ({ owner, userName }: SessionUser): Pick<SessionRow, "owner" | "userName"> =>
   userName === undefined ? {} : owner === noOwner ? { userName } : { userName, owner }
 
 export class DurableState {

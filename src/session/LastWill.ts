@@ -4,7 +4,6 @@
 import { Permissions } from "../access/rules/Permissions.ts"
 import { type Decision, nobodyKnown, type Subject, unmountedTopic } from "../access/rules/Rule.ts"
 import { shownId } from "../config/sessionIds.ts"
-import type { Owner } from "../ledger/Owner.ts"
 import { Message } from "../mqtt/Message.ts"
 import type { Will } from "../mqtt/Packet.ts"
 import { Shape } from "../mqtt/publishLayout.ts"
@@ -15,7 +14,7 @@ import { storedNode, storedSubject, subjectText, withNode } from "../publish/sto
 import type { SessionRow } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 import { contentOf, readableMessage } from "../store/storedMessage.ts"
-import { userColumns } from "./DurableState.ts"
+import { type SessionUser, userColumns } from "./DurableState.ts"
 import type { WillOrigin } from "./move/RemoteSessions.ts"
 import type { SessionServices } from "./SessionServices.ts"
 
@@ -213,11 +212,7 @@ export class KeptWill {
   /** Returns null if there is no will or no store. */
   static of(
     { journal, zone }: Pick<SessionServices, "journal" | "zone">,
-    { clientId, owner, userName }: {
-      readonly clientId: string
-      readonly owner: Owner
-      readonly userName: string | null | undefined
-    },
+    { clientId, owner, userName }: SessionUser & { readonly clientId: string },
     lastWill: LastWill | null
   ): KeptWill | null {
     const will = journal.enabled ? lastWill?.row(clientId) ?? null : null

@@ -49,7 +49,7 @@ export interface SessionRegistry {
   reopen(attach: Attach, clientId: string): void
 }
 
-type Attach = Extract<SessionCommand, { readonly _tag: "Attach" }>
+export type Attach = Extract<SessionCommand, { readonly _tag: "Attach" }>
 
 /** Only sessions in the registry are charged. A connection counts as soon as the registry has accepted its CONNECT. */
 type Charged = "nothing" | "session" | "connection"

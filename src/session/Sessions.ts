@@ -17,11 +17,11 @@ import type { StoredSession } from "../store/Engine.ts"
 import { Admission, type AdmittingRegistry, type OpenRequest } from "./Admission.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import { BridgeSession } from "./bridges/BridgeSession.ts"
-import type { ClientConnection, SessionCommand } from "./ClientConnection.ts"
+import type { ClientConnection } from "./ClientConnection.ts"
 import type { RemoteSessions } from "./move/RemoteSessions.ts"
 import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
 import { type ConnectingRegistry, WaitingConnects } from "./move/WaitingConnects.ts"
-import { sameClientId, Session, type SessionRegistry } from "./Session.ts"
+import { type Attach, sameClientId, Session, type SessionRegistry } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
 
 export type SessionsMessage =
@@ -143,15 +143,8 @@ export class Sessions extends MailboxActor<SessionsMessage>
     this.cast({ _tag: "Ended", session })
   }
 
-  reopen(attach: Extract<SessionCommand, { readonly _tag: "Attach" }>, clientId: string): void {
-    this.cast({
-      _tag: "Open",
-      clientId,
-      connection: attach.connection,
-      connect: attach.connect,
-      expiryMillis: attach.expiryMillis,
-      isAdmitted: true
-    })
+  reopen({ connect, connection, expiryMillis }: Attach, clientId: string): void {
+    this.cast({ _tag: "Open", clientId, connection, connect, expiryMillis, isAdmitted: true })
   }
 
   protected handle(message: SessionsMessage): void {

@@ -4,10 +4,10 @@
 // known. In any doubt the messages are kept.
 import { Buffer } from "node:buffer"
 import { isOfClient } from "../../config/sessionIds.ts"
+import { hasWildcard } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { Route } from "../../router/Route.ts"
-import { isWildcard } from "../../router/TopicTrie.ts"
 import { getOrInsert } from "../../std/collections.ts"
 import type { Journal } from "../../store/Journal.ts"
 import {
@@ -69,7 +69,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
     // The first level and the subscriptions of other nodes still tell most streams of messages apart.
     const others = [...rows.map(({ filter }) => filter), ...this.filtersHere(topicName)]
     const [level] = topicName.text.split("/", 1)
-    return `(unknown) ${nameOf([`${level}/#`, ...others.filter((one) => one !== everything && isWildcard(one))])}`
+    return `(unknown) ${nameOf([`${level}/#`, ...others.filter((one) => one !== everything && hasWildcard(one))])}`
   }
 
   /**
@@ -227,7 +227,7 @@ export class HolderLists implements BusPart, MembersListener {
   changed(filters: Iterable<string>): void {
     const { own } = this
     for (const filter of filters) {
-      const hasRoom = own.size < mostListed && (own.size * 2 < mostListed || isWildcard(filter))
+      const hasRoom = own.size < mostListed && (own.size * 2 < mostListed || hasWildcard(filter))
       if (own.has(filter) || hasRoom) this.update(filter)
     }
     this.sendAll()

@@ -1,11 +1,11 @@
 // The routes of all peers. It finds the peers that need a message on a topic. Plain code, owned by RouteExchange and read on
 // the packet path. Filters without wildcards are in a hash table, filters with wildcards and shared groups are in
 // tries. Invariant: a cached result is what `match` would compute now.
-import { isSystemTopic } from "../../mqtt/Topic.ts"
+import { hasWildcard, isSystemTopic } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
-import { isWildcard, TopicTrie } from "../../router/TopicTrie.ts"
+import { TopicTrie } from "../../router/TopicTrie.ts"
 import { connectedOf, groupOf, isGroupKey, membersOf } from "./routeRows.ts"
 import { FilterHash, TopicHashTable } from "./TopicHashTable.ts"
 
@@ -185,7 +185,7 @@ export class RemoteTable {
    */
   set(node: number, key: string, state: number, marked = false): number {
     if (isGroupKey(key)) return this.setGroup(node, key, state, marked)
-    const before = isWildcard(key)
+    const before = hasWildcard(key)
       ? this.setWildcard(node, key, state, marked)
       : this.setExact(node, key, state, marked)
     if (before !== state) {
@@ -284,7 +284,7 @@ export class RemoteTable {
   /** Returns the level of a node's filter, or 0 if the node does not have it. */
   levelOf(node: number, filter: string): number {
     let found = 0
-    if (isWildcard(filter)) {
+    if (hasWildcard(filter)) {
       for (let route = this.wildcards.get(filter); route !== undefined; route = route.next) {
         if (route.node === node) found = route.level
       }
@@ -382,7 +382,7 @@ export class RemoteTable {
   }
 
   private changed(filter: string): void {
-    if (isWildcard(filter)) return this.forgetAll()
+    if (hasWildcard(filter)) return this.forgetAll()
     this.forget(filter)
   }
 

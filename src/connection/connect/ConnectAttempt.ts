@@ -18,19 +18,7 @@ import { EnhancedAuth, type EnhancedStep } from "./EnhancedAuth.ts"
 
 /** The connection that has sent the CONNECT. */
 export interface Connecting {
-  readonly services: Pick<
-    ConnectionServices,
-    | "authentication"
-    | "bans"
-    | "clientHooks"
-    | "counters"
-    | "rewriter"
-    | "log"
-    | "router"
-    | "scheduler"
-    | "scram"
-    | "settings"
-  >
+  readonly services: ConnectionServices
   readonly socket: Pick<TcpSocket, "remoteAddress" | "peerCertificate">
   /** Set if the listener refuses this client. */
   readonly refusal: Refusal | undefined

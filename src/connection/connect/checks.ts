@@ -294,6 +294,7 @@ function checkOwnBridge({ connect, connection }: ConnectAttempt): CheckResult {
 export interface ConnectingClient extends ClientConnection {
   readonly services: ConnectionServices
   readonly clientId: string
+  readonly listenerAddress: string
   phase: Phase
   subject: Subject
   mountpoint: string
@@ -305,11 +306,7 @@ export interface ConnectingClient extends ClientConnection {
 }
 
 /** Runs the checks until one refuses the client, one has to wait, or all have passed. */
-export const goOnConnecting = (
-  connection: ConnectingClient,
-  attempt: ConnectAttempt,
-  sessions: Pick<Sessions, "request">
-): void => {
+export const goOnConnecting = (connection: ConnectingClient, attempt: ConnectAttempt, sessions: Sessions): void => {
   const result = checkConnect(attempt)
   if (result === undefined) return requestSession(connection, attempt, sessions)
   if ("reasonCode" in result) return connection.refuse(result)
@@ -322,11 +319,7 @@ export const goOnConnecting = (
   connection.sendAuth(result.bytes)
 }
 
-const requestSession = (
-  connection: ConnectingClient,
-  attempt: ConnectAttempt,
-  sessions: Pick<Sessions, "request">
-): void => {
+const requestSession = (connection: ConnectingClient, attempt: ConnectAttempt, sessions: Sessions): void => {
   const { connect, expiryMillis, mountpoint, names, subject } = attempt
   const { services } = connection
   connection.phase = Phase.Opening

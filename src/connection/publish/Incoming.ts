@@ -3,7 +3,7 @@
 // Connection or by the RemoteConnection of a bridge, and called inside its turn.
 // Invariant: acknowledgements leave in the order of the packets that they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 import type { Permissions } from "../../access/rules/Permissions.ts"
-import { type Decision, type Subject, unmountedTopic } from "../../access/rules/Rule.ts"
+import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import type { LimitsSettings } from "../../config/Settings.ts"
 import type { PublishTimes } from "../../metrics/PublishTimes.ts"
 import { writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
@@ -16,10 +16,9 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { HookResult, Hooks } from "../../publish/MessageHooks.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
 import { AckMode, originOf } from "../../publish/Source.ts"
-import type { SessionHandle } from "../../session/ClientConnection.ts"
+import type { ClientConnection, SessionHandle } from "../../session/ClientConnection.ts"
 import type { Outlet } from "../../session/outgoing/Outlet.ts"
-import type { Translation } from "../../session/Translation.ts"
-import type { Journal, Waiter } from "../../store/Journal.ts"
+import type { Journal } from "../../store/Journal.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import type { FrameSource } from "../takeFrames.ts"
 import { AckGate, type AckType, type WaitingAck } from "./AckGate.ts"
@@ -27,14 +26,7 @@ import { PublishRate, type RateOwner, rateQuota, sameRates } from "./PublishRate
 import { type PublishHandler, type Received, WaitingPublishes } from "./WaitingPublishes.ts"
 
 /** The connection that an Incoming belongs to. */
-export interface Publisher extends FrameSource {
-  readonly outlet: Outlet
-  readonly version: ProtocolVersion
-  readonly sessionId: string
-  readonly subject: Subject
-  readonly mountpoint: string
-  readonly translation: Translation | undefined
-  readonly asking: { readonly permissions: Permissions }
+export interface Publisher extends FrameSource, ClientConnection {
   /** Replaces `authorization.deny_action`. */
   onDenied?(): void
   /** Only a bridge has this, because it is a client of the publisher. Returns the reason for an acknowledgement. */
@@ -50,7 +42,7 @@ export class Incoming implements PublishHandler, RateOwner {
   readonly isLocal = false
   /** Exists only while acks wait. */
   private gate: AckGate | null = null
-  private readonly owner: Publisher & Waiter
+  private readonly owner: Publisher
   private readonly journal: Journal
   /**
    * True if the store has refused a message of an MQTT 3 client. PUBACK cannot report that, so the client is
@@ -80,7 +72,7 @@ export class Incoming implements PublishHandler, RateOwner {
   constructor(
     services: ConnectionServices,
     session: SessionHandle,
-    connection: Publisher & Waiter,
+    connection: Publisher,
     limits: LimitsSettings
   ) {
     this.owner = connection

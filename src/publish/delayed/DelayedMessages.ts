@@ -172,7 +172,7 @@ export class DelayedMessages {
   /** Returns undefined if the store does not have the message any more. */
   read(delayed: DelayedMessage): Effect.Effect<DelayedContent | undefined, StoreFailure> {
     const { id, record: kept } = delayed
-    return Effect.map(this.readRecords(kept === undefined ? [delayed] : []), (records) => {
+    return Effect.map(readDelayedRecords(this.engine, kept === undefined ? [delayed] : []), (records) => {
       const record = kept ?? records.get(id)
       return record && decodeDelayed(record, this.parts.topics)
     })
@@ -198,7 +198,7 @@ export class DelayedMessages {
       this.parts.log.warning("store: delayed messages cannot be read and wait", { reason: Cause.pretty(cause) })
       return Effect.sleep(retryMillis)
     }
-    Effect.runFork(Effect.matchCauseEffect(this.readRecords(wanted), { onSuccess, onFailure }))
+    Effect.runFork(Effect.matchCauseEffect(readDelayedRecords(this.engine, wanted), { onSuccess, onFailure }))
       .addObserver(() => this.isLoading = false)
   }
 
@@ -270,11 +270,6 @@ export class DelayedMessages {
       else if (this.engine !== undefined && delayed.dueAt > now + soonMillis) delayed.record = undefined
       return false
     })
-  }
-
-  private readRecords(messages: ReadonlyArray<DelayedMessage>) {
-    const { engine } = this
-    return engine === undefined ? Effect.succeed(new Map<string, Uint8Array>()) : readDelayedRecords(engine, messages)
   }
 
   private store(delayed: DelayedMessage, record: Uint8Array, isAwaited: boolean): Recorded {
@@ -371,10 +366,11 @@ const runsOf = (messages: ReadonlyArray<DelayedMessage>): ReadonlyArray<Readonly
 
 /** Returns the records by id. A record that the store has lost is missing. */
 const readDelayedRecords = Effect.fnUntraced(function* (
-  engine: Pick<Engine, "readRecords">,
+  engine: Engine | undefined,
   messages: ReadonlyArray<DelayedMessage>
 ): Effect.fn.Return<ReadonlyMap<string, Uint8Array>, StoreFailure> {
   const records = new Map<string, Uint8Array>()
+  if (engine === undefined) return records
   const readRun = Effect.fnUntraced(function* (run: ReadonlyArray<DelayedMessage>) {
     const ids = new Set(run.map(({ id }) => id))
     let limit = ids.size

@@ -117,7 +117,11 @@ export class DelayedPublisher extends Actor implements Timed {
       if (this.allowance-- <= 0) return
       delayed.take(next)
       const { publisher } = next
-      const line = getOrInsert(this.lines, publisher, () => ({ due: new Set(), attempt: undefined, notBefore: 0 }))
+      const line = getOrInsert(
+        this.lines,
+        publisher,
+        (): Line => ({ due: new Set(), attempt: undefined, notBefore: 0 })
+      )
       line.due.add(next)
       this.goOn(publisher, line)
     }

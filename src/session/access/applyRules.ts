@@ -6,35 +6,19 @@ import { LongCheck } from "../../access/rules/LongCheck.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Decision } from "../../access/rules/Rule.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
-import type { Subscriber } from "../../router/Route.ts"
 import { aclFilter, type Subscription } from "../../router/Subscription.ts"
-import type { ClientConnection, SessionCommand } from "../ClientConnection.ts"
-import type { DurableState } from "../DurableState.ts"
-import type { Inbox } from "../Inbox.ts"
+import type { ClientConnection } from "../ClientConnection.ts"
 import { unmountedFilter } from "../mountpoint.ts"
-import type { Outgoing } from "../outgoing/Outgoing.ts"
-import type { SessionServices } from "../SessionServices.ts"
+import type { SessionView } from "../SessionView.ts"
 import { removeSubscriptions } from "../subscriptions/subscriptionRequests.ts"
 import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
 import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "./ReadAuthorizer.ts"
 
 /** The session, as the access rules see it. */
-export interface CheckedSession extends Subscriber {
-  readonly services: SessionServices
-  readonly client: ClientConnection | null
-  readonly durable: DurableState | null
-  readonly inbox: Inbox
-  readonly isLeaving: boolean
-  readonly isOfClient: boolean
-  readonly lazyOutgoing: Outgoing | null
-  readonly outgoing: Outgoing
-  /** How many messages wait for the client or are in flight. */
-  readonly owed: number
-  readonly subscriptions: Subscriptions | null
+export interface CheckedSession extends SessionView {
   /** The client for which the session was checked last, and the serial number of the rules. */
   checkedFor: ClientIdentity | null
   checkedUnder: number
-  command(command: SessionCommand): void
 }
 
 /** True if the session has nothing that the access rules could deny to a client. */

@@ -7,30 +7,12 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import type { Picker } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
-import type { ClientConnection } from "../ClientConnection.ts"
-import type { DurableState } from "../DurableState.ts"
-import type { Inbox } from "../Inbox.ts"
-import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import type { SessionView } from "../SessionView.ts"
 
-export interface MemberSession extends Subscriber {
-  readonly services: SessionServices
-  readonly client: ClientConnection | null
-  readonly durable: DurableState | null
-  readonly subscriptions: Subscriptions | null
-  readonly inbox: Inbox
-  readonly outgoing: Outgoing
-  readonly lazyOutgoing: Outgoing | null
-  readonly owed: number
-  readonly expiryMillis: number
+export interface MemberSession extends SessionView {
   readonly awaitsAck: boolean
-  readonly isLeaving: boolean
-  readonly isFinished: boolean
   readonly inCluster: { readonly token: number; readonly mayHaveCopies: boolean; readonly isSuperseded: boolean } | null
-  /** Gives its shared groups the messages that its client does not take (GiveBack.ts). */
-  giveBack(): void
-  wake(): void
 }
 
 export const isSession = (subscriber: Subscriber): subscriber is MemberSession => "inbox" in subscriber

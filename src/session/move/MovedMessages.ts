@@ -7,36 +7,24 @@
 import { headerLength } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
-import { Route, type Subscriber } from "../../router/Route.ts"
+import { Route } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
 import { getOrInsert } from "../../std/collections.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
 import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../store/messageId.ts"
 import { messageOf } from "../../store/storedMessage.ts"
-import type { DurableState } from "../DurableState.ts"
-import type { Inbox } from "../Inbox.ts"
-import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import type { Subscriptions } from "../subscriptions/Subscriptions.ts"
+import type { SessionView } from "../SessionView.ts"
 import { type DedupState, DedupWindow } from "./DedupWindow.ts"
 import type { SessionState } from "./RemoteSessions.ts"
 import { TakenDeliveries, type TakenFrom, takenKind, type TakenRange } from "./TakenDeliveries.ts"
 
 /** The session, as its moved messages see it. */
-export interface ReceivingSession extends Subscriber {
-  readonly durable: DurableState | null
-  readonly inbox: Inbox
-  readonly subscriptions: Subscriptions | null
-  readonly isFinished: boolean
+export interface ReceivingSession extends SessionView {
   /** The attached client has not got its CONNACK yet. */
   readonly awaitsConnack: boolean
   readonly move: { readonly isLeaving: boolean; readonly isOutdated: boolean; readonly startedClean: boolean }
-  readonly outgoing: Outgoing
   readonly keepsExchanges: boolean
-  /** False for the sessions of bridges and message rules. */
-  readonly isOfClient: boolean
-  giveBack(): void
-  wake(): void
 }
 
 export class MovedMessages {

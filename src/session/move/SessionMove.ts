@@ -5,9 +5,7 @@
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { SessionRow } from "../../store/Engine.ts"
-import type { SessionCommand } from "../ClientConnection.ts"
 import type { LastWill } from "../LastWill.ts"
-import type { SessionServices } from "../SessionServices.ts"
 import { MovedMessages, type ReceivingSession } from "./MovedMessages.ts"
 import {
   type ConnectionRecord,
@@ -19,11 +17,8 @@ import {
 
 /** The session, as its move sees it. */
 export interface MovingSession extends ReceivingSession {
-  readonly services: SessionServices
-  readonly expiryMillis: number
   lastWill: LastWill | null
   movedMessages: MovedMessages | null
-  command(command: SessionCommand): void
   dismiss(reasonCode: number, reason: string): void
   save(): void
 }

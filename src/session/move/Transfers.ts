@@ -277,8 +277,13 @@ export class Transfers {
     return true
   }
 
+  /** `done` gets the batch that has everything. */
   private merge(present: Session, state: SessionState, done: (batch: number) => void): void {
-    mergeInto(present, state, this.registry.services.settings.authentication.takeover === "same_user", done)
+    const { userName } = state.row
+    const isAnothers = this.registry.services.settings.authentication.takeover === "same_user" &&
+      userName !== undefined && present.userName !== undefined && userName !== present.userName
+    if (isAnothers) giveUp(present, state, done)
+    else present.command({ _tag: "Step", run: () => mergeInto(present, state, done) })
   }
 
   private living(clientId: string): Session | undefined {
@@ -332,20 +337,6 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
 /** The highest number of subscriptions that can be checked within one turn. */
 const mostChecked = 1_000
 
-/** `done` gets the batch that has everything. With `isByUser`, a client id belongs to one user. */
-const mergeInto = (
-  session: Session,
-  state: SessionState,
-  isByUser: boolean,
-  done: (batch: number) => void
-): void => {
-  const { userName } = state.row
-  const isAnothers = isByUser && userName !== undefined && session.userName !== undefined &&
-    userName !== session.userName
-  if (isAnothers) giveUp(session, state, done)
-  else session.command({ _tag: "Step", run: () => take(session, state, done) })
-}
-
 /**
  * Two users had a session of this client id while their nodes did not see each other. Neither gets the messages of
  * the other.
@@ -368,7 +359,7 @@ const giveUp = (present: Session, { deliveries, row }: SessionState, done: (batc
   })
 }
 
-const take = (session: Session, state: SessionState, done: (batch: number) => void): void => {
+const mergeInto = (session: Session, state: SessionState, done: (batch: number) => void): void => {
   const { move, services: { journal } } = session
   // If the other session is newer than the clean start, the clean start does not apply to it.
   if (state.row.token !== undefined && state.row.token >= (move.cleanToken ?? Infinity)) move.cleanToken = null

@@ -24,16 +24,17 @@ export interface ConnectingRegistry {
   inTurn(run: () => void): boolean
 }
 
-type Waiting = OpenRequest & { readonly askedAt: number }
+/** `askedAt` is the token from the arrival of the CONNECT. */
+type WaitingConnect = OpenRequest & { readonly askedAt: number }
 
 interface Claim {
   /** The CONNECT that has caused the claim, and the one that waits for it now. */
-  readonly first: Waiting
-  last: Waiting
+  readonly first: WaitingConnect
+  last: WaitingConnect
   /** It counts for limits and quotas while it waits. */
   reserved: SessionUsage
   /** With `authentication.takeover = "same_user"`, the last CONNECT of each other user. They claim afterwards. */
-  others: Map<string | null, Waiting> | null
+  others: Map<string | null, WaitingConnect> | null
 }
 
 const superseded: ConnectionEvent = {
@@ -114,7 +115,7 @@ export class WaitingConnects {
     if (added !== undefined) this.open(request, added.owner, unclaimed)
   }
 
-  private enter(waiting: Waiting): void {
+  private enter(waiting: WaitingConnect): void {
     const { admission, services: { tallies } } = this.registry
     const { clientId, connection } = waiting
     const claim = this.claims.get(clientId)
@@ -132,7 +133,7 @@ export class WaitingConnects {
   }
 
   /** The claim may be that of a stranger, which must not keep the user of the session out. */
-  private queue(claim: Claim, waiting: Waiting): void {
+  private queue(claim: Claim, waiting: WaitingConnect): void {
     if (this.registry.admission.refusesSession(waiting)) return
     const user = userOf(waiting.connection)
     claim.others ??= new Map()
@@ -178,7 +179,7 @@ export class WaitingConnects {
     }
   }
 
-  private claim(waiting: Waiting, reserved: SessionUsage): void {
+  private claim(waiting: WaitingConnect, reserved: SessionUsage): void {
     const { registry } = this
     const { askedAt, clientId, connect: { cleanStart }, connection, expiryMillis } = waiting
     this.claims.set(clientId, { first: waiting, last: waiting, reserved, others: null })
@@ -235,15 +236,6 @@ const userDigest = (userName: string | null): string =>
 // node. Plain functions for the registry and for the cluster's claims.
 // Invariants: a CONNECT neither closes nor outranks a later connection of its client. But a grant of the database is
 // final: no connection record overrules it, and its token stays as it is.
-
-interface WaitingConnect {
-  readonly clientId: string
-  readonly connect: { readonly cleanStart: boolean }
-  readonly expiryMillis: number
-  readonly connection: { readonly hasClosed?: boolean }
-  /** The token from its arrival. */
-  readonly askedAt: number
-}
 
 /** The token that a CONNECT has got with its claim. */
 type GrantedToken = Pick<Grant, "isFinal" | "token">

@@ -2,6 +2,7 @@
 // append to it. The scheduler flushes it when no actor has anything left to do. Invariant: bytes leave in the order in
 // which they were appended, and nothing leaves after `close`.
 import type { Counters } from "../../metrics/Counters.ts"
+import type { Frame } from "../../mqtt/Message.ts"
 import type { Output } from "../../mqtt/Output.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import type { Scheduler, Task } from "../../otp/Scheduler.ts"
@@ -61,7 +62,7 @@ export class Outlet implements Task {
   private start = 0
   private end = 0
   /** The ranges before the last one. Most turns have only the last. */
-  private earlier: Array<{ buffer: Buffer; start: number; end: number }> | null = null
+  private earlier: Array<Frame> | null = null
   private pending = 0
   private scheduled = false
   private closed = false
@@ -183,11 +184,7 @@ export class Outlet implements Task {
     this.pending = 0
   }
 
-  private writeJoined(
-    earlier: Array<{ buffer: Buffer; start: number; end: number }>,
-    last: Buffer,
-    total: number
-  ): boolean {
+  private writeJoined(earlier: Array<Frame>, last: Buffer, total: number): boolean {
     const output = this.arena.output
     output.reserve(total)
     const joined = output.buffer

@@ -6,37 +6,23 @@ import type { Owner } from "../../ledger/Owner.ts"
 import type { StreamRequest, Subscribe, SubscriptionRequest, Unsubscribe } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels, hasWildcard, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
-import type { Subscriber } from "../../router/Route.ts"
 import { isShared, type Subscription } from "../../router/Subscription.ts"
 import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "../access/ReadAuthorizer.ts"
-import {
-  AdministratorRequest,
-  type ClientConnection,
-  type Requester,
-  type SessionCommand
-} from "../ClientConnection.ts"
-import type { DurableState } from "../DurableState.ts"
+import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"
 import type { HeldAck } from "../HeldAcks.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { SessionMove } from "../move/SessionMove.ts"
-import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { SessionServices } from "../SessionServices.ts"
+import type { SessionView } from "../SessionView.ts"
 import { bookmarkFor, mostStreamSubscriptions, withStreamRequests } from "../streams/streamRequests.ts"
 import { automaticAs, subscriptionCost, type SubscriptionHolder, Subscriptions } from "./Subscriptions.ts"
 
 /** The session, as its requests for subscriptions see it. */
-export interface SubscribingSession extends Subscriber, SubscriptionHolder {
-  readonly services: SessionServices
-  readonly client: ClientConnection | null
+export interface SubscribingSession extends SessionView, SubscriptionHolder {
   /** The client whose rights were checked for the subscriptions. */
   readonly checkedFor: ClientIdentity | null
-  readonly durable: DurableState | null
-  readonly outgoing: Outgoing
-  readonly lazyOutgoing: Outgoing | null
   subscriptions: Subscriptions | null
   readonly inCluster: SessionMove | null
-  command(command: SessionCommand): void
-  giveBack(): void
   /** Sends the ack once the store has the changes of the session. */
   sendAck(ack: HeldAck): void
 }
@@ -103,7 +89,7 @@ export const unsubscribe = (session: SubscribingSession, connection: Requester, 
  * existed.
  */
 export const removeSubscriptions = (
-  session: Pick<SubscribingSession, "durable" | "lazyOutgoing" | "services" | "subscriptions"> & Subscriber,
+  session: SessionView,
   topicFilters: ReadonlyArray<string>,
   removed: () => void
 ): ReadonlyArray<number> => {
