@@ -8,6 +8,7 @@ import { ProtobufError } from "../mqtt/sparkplug/readProtobuf.ts"
 import { unpackSparkplug } from "../platform/unpackSparkplug.ts"
 import { BinaryHeap } from "../std/BinaryHeap.ts"
 import { getOrInsert } from "../std/collections.ts"
+import { invariant } from "../std/invariant.ts"
 
 export interface Birth {
   /** The time that `remember` has got. */
@@ -142,6 +143,7 @@ export class UsageTree {
   add(bytes: number): void {
     const { parent } = this
     this.bytes += bytes
+    invariant(this.bytes >= 0, "a publisher releases only the memory that it holds")
     if (this.bytes === 0) {
       parent?.bySize?.delete(this)
       parent?.byName?.delete(this.name)

@@ -11,6 +11,7 @@ import { fittingMark, type Mark, MarkTrail, seal, seriesLength } from "../mqtt/b
 import type { Message } from "../mqtt/Message.ts"
 import type { Marks } from "../router/Router.ts"
 import { fnv1a, mixed } from "../std/hash.ts"
+import { invariant } from "../std/invariant.ts"
 import type { Journal } from "../store/Journal.ts"
 
 export interface BridgeMarksParts {
@@ -251,6 +252,7 @@ export class SeenMessages {
     this.holders.set(publisher, holder)
     this.ranges.set(range, [...this.ranges.get(range) ?? noBlocks, block])
     this.blocks.add(block)
+    invariant(this.blocks.size <= this.mostBlocks, "the memory of seen messages is bounded")
     holder.blocks.add(block)
     if (this.isLarge(holder)) this.large.add(holder)
     return entries

@@ -7,6 +7,7 @@ import type { Message, Recorded } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Scheduler, Task } from "../otp/Scheduler.ts"
 import type { Forward } from "../router/RemoteRoutes.ts"
+import { invariant } from "../std/invariant.ts"
 import type { Journal, Waiter } from "../store/Journal.ts"
 import { whenHookDecides } from "./MessageHooks.ts"
 import { later, type Publish, type PublishResult, refusedWith, whenDecided } from "./publish.ts"
@@ -176,6 +177,7 @@ class PendingAck implements Task, Waiter {
   }
 
   private finish(acknowledgement: Acknowledgement): void {
+    invariant(!this.isOver, "a message is acknowledged once")
     this.isOver = true
     this.acknowledged(acknowledgement)
   }

@@ -229,6 +229,7 @@ export class DelayedPublisher extends Actor implements Timed {
 
   private awaitOtherNodes(delayed: DelayedMessage, forward: Forward): void {
     const wake = (): void => {
+      invariant(this.forwards > 0, "a forwarded message is settled once")
       this.forwards--
       this.parts.delayed.remove(delayed)
     }
