@@ -1,7 +1,7 @@
 // One client socket: it reads packets, passes them on, and writes responses and deliveries. The platform pushes chunks
 // of bytes and wakes the connection. The session posts events. The connection handles both in its own turn. Its parts
-// are the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (subscribe/) and the idle timer.
-// Invariants: packets are handled in the order in which they came, and none before CONNECT is acknowledged.
+// are the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (FilterRequest.ts) and the idle timer.
+// Packets are handled in the order in which they came, and none before CONNECT is acknowledged.
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 import { sessionIdOf } from "../config/sessionIds.ts"
 import type { LimitsSettings } from "../config/Settings.ts"

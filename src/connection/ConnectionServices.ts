@@ -1,5 +1,6 @@
-// The parts of the broker that connections use: the services of sessions, and access control. The app makes this record
-// once, and each listener gets a copy with the settings of its zone.
+// The parts of the broker that connections use: the services of sessions, access control, and the interfaces of
+// plugins, listeners and `$SYS`. The app makes this record once, and each listener gets a copy with the settings of its
+// zone.
 import type { AuthenticationInForce } from "../access/authentication/Authentication.ts"
 import type { Bans } from "../access/bans/Bans.ts"
 import type { Subject } from "../access/rules/Rule.ts"
@@ -105,7 +106,7 @@ export interface PresentTerms {
 /**
  * Reports clients that connect and disconnect. `$SYS` implements it, and a connection calls it after CONNACK and when
  * the connection has ended.
- * Invariant: each client that was reported as connected is reported once as disconnected, and before its next
+ * Each client that was reported as connected is reported once as disconnected, and before its next
  * connection is reported.
  */
 export interface Presence {

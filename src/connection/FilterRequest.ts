@@ -1,7 +1,7 @@
 // One SUBSCRIBE or UNSUBSCRIBE until its ack. The packet is read, checked by the access rules and given to the
 // session in portions, so that a packet with 100,000 filters does not hold up other clients. The specification allows
 // it: a packet counts as one packet for each filter [MQTT-3.8.4-4] [MQTT-3.10.4-6]. The connection reads no other
-// packet meanwhile. Invariants: the session gets nothing before the whole packet was read; the client gets one ack,
+// packet meanwhile. The session gets nothing before the whole packet was read; the client gets one ack,
 // after the last portion.
 import { LongCheck } from "../access/rules/LongCheck.ts"
 import { type TopicError, TopicTemplate } from "../config/TopicTemplate.ts"
@@ -174,7 +174,7 @@ const portionOf = (packet: Request, from: number): Request => {
 
 // --- topic rewrite ---------------------------------------------------------------------------------------------------
 // Applies `[rewrite]` to the filters of a SUBSCRIBE or UNSUBSCRIBE, before anything else checks them.
-// Invariant: the prefixes of shared and local subscriptions and of streams stay in front. The rules do not see them.
+// The prefixes of shared and local subscriptions and of streams stay in front. The rules do not see them.
 
 const subscribes = new LongCheck<Subscribe, SubscriptionRequest, SubscriptionRequest>()
 const unsubscribes = new LongCheck<Unsubscribe, string, string>()

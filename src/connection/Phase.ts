@@ -1,4 +1,4 @@
-// The phases of a connection from the accepted socket to its end, and the ways in which it can end.
+// The phases of a connection from the accepted socket to its end, the ways in which it can end, and its deadlines.
 import type { Settings } from "../config/Settings.ts"
 import type { Disconnect } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
@@ -23,7 +23,7 @@ export interface Ending {
   readonly publishWill: boolean
   /** The session expiry that DISCONNECT asks for. Undefined: the value from CONNECT applies. */
   readonly expiryMillis: number | undefined
-  /** The reason as one word, for `$SYS` (connection/ConnectionServices.ts). */
+  /** The reason as one word, for `$SYS` (`Presence`). */
   readonly because: string
   /** For the log. Undefined: the client has sent DISCONNECT. */
   readonly reason: string | undefined

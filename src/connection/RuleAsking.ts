@@ -69,7 +69,7 @@ export class RuleAsking {
 // --- SUBSCRIBE -------------------------------------------------------------------------------------------------------
 // Makes the permissions of a connection, and asks them about the filters of a SUBSCRIBE. The access rules see topics as
 // the client writes them, without the mount point, as in the original.
-// Invariant: a denied filter is marked and gets 0x87 (3.1.1: 0x80). The other filters are not changed.
+// A denied filter is marked and gets 0x87 (3.1.1: 0x80). The other filters are not changed.
 
 const permissionsOf = ({ services: { rules, settings }, subject }: Asker): Permissions =>
   new Permissions(rules, subject, settings.authorization.cacheSize)

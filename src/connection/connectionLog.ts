@@ -1,5 +1,5 @@
 // The log lines and counters of one connection. A line's fields are made only when the line is written, because in a
-// flood most lines are only counted. Invariant: no password and no token gets into the log.
+// flood most lines are only counted. No password and no token gets into the log.
 import type { Subject } from "../access/rules/Rule.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
@@ -121,8 +121,8 @@ const presentClient = ({ clientId, remoteAddress, subject, version }: Logged): P
 })
 
 /**
- * Returns the reason, with the name of the setting if a limit was reached. After CONNACK `disconnected` writes the reason
- * into its line.
+ * Returns the reason, with the name of the setting if a limit was reached. After CONNACK `disconnected` writes the
+ * reason into its line.
  */
 const protocolError = (connection: Logged, { clause, message, reasonCode }: ProtocolError): string => {
   const { counters, log } = connection.services

@@ -1,5 +1,5 @@
-// Handles the packets that have arrived, in one turn of a client's connection or of a bridge's connection to its remote
-// broker.
+// The input of a client's connection, or of a bridge's connection to its remote broker. Received bytes wait in a
+// bounded mailbox with backpressure, and each turn handles a limited number of packets.
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { OtherResult } from "./RuleAsking.ts"
@@ -23,8 +23,9 @@ const framesPerTurn = 512
 const stepsPerFrame = 8
 
 /**
- * Reads the stream of bytes in its order [MQTT-7.1.1-1] [MQTT5-4.2-1]. Packets are handled one after the other, so their
- * responses have the same order [MQTT-4.6.0-2] [MQTT-4.6.0-3]. Returns false if the turn ended before all were handled.
+ * Reads the stream of bytes in its order [MQTT-7.1.1-1] [MQTT5-4.2-1]. Packets are handled one after the other, so
+ * their responses have the same order [MQTT-4.6.0-2] [MQTT-4.6.0-3]. Returns false if the turn ended before all were
+ * handled.
  */
 export const takeFrames = (source: FrameSource, scheduler: Scheduler): boolean => {
   let budget = framesPerTurn

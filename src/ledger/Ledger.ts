@@ -1,5 +1,5 @@
 // Counts each owner's resources, and has its quotas. Plain state. The part that holds a resource charges it here.
-// Invariant: a quota refuses only what is new. Restored and handed-over state is always charged.
+// A quota refuses only what is new. Restored and handed-over state is always charged.
 import { Record } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import type { Quota, QuotaSettings } from "../config/sections/quotas.ts"

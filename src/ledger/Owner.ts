@@ -1,5 +1,5 @@
 // Decides who is charged for what a client makes the broker hold.
-// Invariant: a client cannot choose its owner. Client ids and unverified user names do not count.
+// A client cannot choose its owner. Client ids and unverified user names do not count.
 import type { Message, Origin } from "../mqtt/Message.ts"
 import { networkKey } from "../platform/addresses.ts"
 

@@ -45,8 +45,8 @@ export class Tally<Key = Owner> {
   }
 
   /**
-   * For a resource that cannot be taken back. One owner may use the whole limit. A reserve above it is for those who hold
-   * at most half as much as the largest owner. Each of them may take half of what is left of the reserve.
+   * For a resource that cannot be taken back. One owner may use the whole limit. A reserve above it is for those who
+   * hold at most half as much as the largest owner. Each of them may take half of what is left of the reserve.
    * If holdings can change their owner, that must not take the new owner above the limit.
    */
   admits(owner: Key, amount: number, limit: number, reserve = reserveOf(limit)): boolean {

@@ -8,7 +8,7 @@ import { malformed } from "./ProtocolError.ts"
 /**
  * A PUBLISH as a subscriber receives it from a broker. Unlike `Message` it can have subscription identifiers and an
  * empty topic with a topic alias. Topic and properties are decoded when somebody reads them.
- * Invariant: `payload` is a view of the received chunk, which nobody writes to again.
+ * `payload` is a view of the received chunk, which nobody writes to again.
  */
 export class Delivery {
   readonly qos: QoS

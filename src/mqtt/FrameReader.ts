@@ -7,7 +7,7 @@ import { ReasonCode } from "./ReasonCode.ts"
  * `next` returned true, the packet is buffer[start..end). `header` is its first byte, `bodyStart` the start of its
  * body. A packet that lies in one chunk is not copied. A packet that spans chunks is joined in a separate buffer. Do
  * not use the reader after a ProtocolError: it cannot find the start of the next packet.
- * Invariant: the reader checks the size of a packet before it stores a byte of its body.
+ * The reader checks the size of a packet before it stores a byte of its body.
  */
 export class FrameReader {
   /** In bytes, for the whole packet with its fixed header. */

@@ -24,7 +24,7 @@ import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByt
 
 /**
  * The publisher of a message, as the entrance has checked it. All messages of a connection share one object.
- * Invariant: nobody finds a publisher by its client id, because another client may have this id by now.
+ * Nobody finds a publisher by its client id, because another client may have this id by now.
  */
 export interface Identity {
   /** In the form of a session id (config/sessionIds.ts). */

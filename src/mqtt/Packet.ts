@@ -1,7 +1,7 @@
 /**
  * The packets that a broker receives, as plain data with the names of the specification. PUBLISH is a `Message`;
  * PUBACK, PUBREC, PUBREL and PUBCOMP are numbers, see acknowledgement.ts.
- * Invariant: these objects are only made from packets that passed every check of decodeControl.ts.
+ * These objects are only made from packets that passed every check of decodeControl.ts.
  */
 
 /** The protocol level of CONNECT: 3 is MQTT 3.1, 4 is MQTT 3.1.1, 5 is MQTT 5. */

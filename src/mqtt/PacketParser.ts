@@ -7,7 +7,7 @@ import { malformed } from "./ProtocolError.ts"
 /**
  * Turns mqtt-packet's event-based parser into a function: one whole packet in, one object out. Live traces use it, with
  * one parser for CONNECT and one for each version. That is safe because `parse` gives its result before it returns.
- * Invariant: a packet that mqtt-packet rejects causes a ProtocolError and does not affect the next one.
+ * A packet that mqtt-packet rejects causes a ProtocolError and does not affect the next one.
  */
 
 let parsed: ParsedPacket | undefined

@@ -25,7 +25,7 @@ export interface PublishLimits {
  * Decodes the PUBLISH in a reader into a Message, after all checks of section 3.3 of the three specifications. Each
  * connection has one decoder, because it holds the client's topic aliases, which end with the connection
  * [MQTT-3.3.2-7].
- * Invariant: a Message is only made from bytes that passed every check, so later readers of these bytes check nothing.
+ * A Message is only made from bytes that passed every check, so later readers of these bytes check nothing.
  */
 export class PublishDecoder {
   /** Belongs to the last decoded packet; 0 for QoS 0. */

@@ -8,7 +8,7 @@ import { parseSharedFilter, validateTopicFilter } from "./Topic.ts"
 /**
  * Decodes SUBSCRIBE and UNSUBSCRIBE, a few filters at a time. A packet of 1 MiB can have a hundred thousand filters,
  * and decoding them all at once would delay every other client. `read` throws ProtocolError.
- * Invariant: `packet` is complete and checked only after `read` returned true. Until then the reader must stay at this
+ * `packet` is complete and checked only after `read` returned true. Until then the reader must stay at this
  * frame.
  */
 export class RequestDecoder {

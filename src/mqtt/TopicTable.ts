@@ -7,8 +7,8 @@ import { isBirthTopic } from "./sparkplug/sparkplugTopic.ts"
 import { isSystemTopic, levelsOf } from "./Topic.ts"
 
 /**
- * Caches topic names for the packet path. A known name is found by its bytes, without a new string and without new
- * checks. All connections of a broker share one table.
+ * Interns topic names for the packet path, in a direct-mapped cache. A known name is found by its bytes, without a new
+ * string and without new checks. All connections of a broker share one table.
  * Invariant: every TopicName in it passed all checks of a topic name. A new name replaces the old one in its slot, so
  * two TopicNames with the same text can exist: compare `text`, not the objects.
  */

@@ -1,5 +1,5 @@
-// Finds control characters and Unicode noncharacters. MQTT lets a receiver close the connection at them (section 1.5.4),
-// and clients on libmosquitto do so.
+// Finds control characters and Unicode noncharacters. MQTT lets a receiver close the connection at them (section
+// 1.5.4), and clients on libmosquitto do so.
 import type { PublishProperties } from "./Packet.ts"
 
 const beyondPrintableAscii = /[^ -~]/

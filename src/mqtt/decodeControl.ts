@@ -130,7 +130,7 @@ const expectNoFlags = (flags: number, clause: string): void => {
 }
 
 // --- CONNECT ---------------------------------------------------------------------------------------------------------
-// Decodes CONNECT of all versions in one pass, with all checks of section 3.1. This file only decides whether the
+// Decodes CONNECT of all versions in one pass, with all checks of section 3.1. The decoder only decides whether the
 // packet is valid. The connection validates its content: an empty client id, a wrong password, a version that the
 // listener does not accept.
 

@@ -1,6 +1,6 @@
 // Hashes a payload with a key. The hash is HalfSipHash-1-3 with 64 bits of output, which needs only operations on 32
 // bits. For short payloads it is much faster than a call of the runtime's hashes.
-// Invariant: the result never changes, because marks of bridges carry it to other brokers and into the store.
+// The result never changes, because marks of bridges carry it to other brokers and into the store.
 import type { Buffer } from "node:buffer"
 
 /** The two halves of a hash, as signed integers. */

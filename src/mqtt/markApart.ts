@@ -1,3 +1,4 @@
+// Takes the mark of bridges out of the bytes of a PUBLISH.
 import { Buffer } from "node:buffer"
 import { readMark } from "./bridgeMark.ts"
 import { copyBytes } from "./copyBytes.ts"

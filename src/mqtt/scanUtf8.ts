@@ -1,6 +1,6 @@
 /**
  * Checks in one pass that bytes are well-formed UTF-8, and finds the characters that MQTT restricts.
- * Invariant: every received string passes this check before it becomes a JavaScript string.
+ * Every received string passes this check before it becomes a JavaScript string.
  */
 
 /** The bytes are not well-formed UTF-8: an overlong or truncated form, a surrogate, or a code point above U+10FFFF. */

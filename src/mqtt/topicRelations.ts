@@ -1,6 +1,6 @@
 // The relations of topic filters to names and to each other: matches, covers, overlaps, and what two of them have in
 // common. The first three compare valid texts character by character and allocate nothing.
-// Invariant: a leading wildcard does not match names that begin with "$" (section 4.7.2).
+// A leading wildcard does not match names that begin with "$" (section 4.7.2).
 
 const slash = 0x2f
 const plus = 0x2b

@@ -2,7 +2,7 @@
  * Base class of everything that owns state. A life of an actor is one supervised fiber. The fiber is parked until the
  * actor stops or crashes, or until somebody interrupts it. Its finalizer is `closed`.
  * The Scheduler runs the actor's batches as plain code (docs/adr/0001). Other code leaves input and calls `wake`.
- * Invariant: `receive` never runs inside a sender's stack and never twice at once. If it throws, only this actor
+ * `receive` never runs inside a sender's stack and never twice at once. If it throws, only this actor
  * crashes, as a defect of its fiber.
  */
 import { Effect, Exit, Fiber } from "effect"
@@ -112,8 +112,8 @@ export abstract class Actor implements Task {
   }
 
   /**
-   * Begins a life and returns its fiber. The fiber succeeds after `stop`, and dies with the defect after a crash. If the
-   * actor has lived before, this is a restart.
+   * Begins a life and returns its fiber. The fiber succeeds after `stop`, and dies with the defect after a crash. If
+   * the actor has lived before, this is a restart.
    */
   live(fork: Fork): Fiber.Fiber<void> {
     const { unreported } = this

@@ -1,5 +1,5 @@
 // An actor whose only input is a mailbox. A message that needs a response carries a function for it.
-// Invariant: each message is handled once. If handling throws, that message is lost, and the next life handles the
+// Each message is handled once. If handling throws, that message is lost, and the next life handles the
 // messages after it.
 import { Actor } from "./Actor.ts"
 import type { Scheduler } from "./Scheduler.ts"

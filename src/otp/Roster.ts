@@ -1,5 +1,5 @@
-// A roster is a set without an order. It suits objects that exist once for each client, because it takes 8 bytes for each
-// member. A `Set` or `Map` of Bun takes 40 to 200, because its table grows fourfold.
+// A roster is a set without an order. It suits objects that exist once for each client, because it takes 8 bytes for
+// each member. A `Set` or `Map` of Bun takes 40 to 200, because its table grows fourfold.
 // Invariant: a member is in one roster at most, and its `position` is its index there.
 
 export interface RosterMember {

@@ -1,8 +1,8 @@
 /**
- * The run queue of one broker. I/O callbacks only store input and queue actors; the scheduler runs the queued actors. A
- * turn is one setImmediate: first the tasks in their order, then the flushes (one write for each socket). After each
- * turn the event loop reads its sockets.
- * Invariants: a task never runs inside the stack of its sender. A turn has a time limit, and the remaining tasks wait
+ * The run queue of one broker, with cooperative scheduling. I/O callbacks only store input and queue actors; the
+ * scheduler runs the queued actors. A turn is one setImmediate: first the tasks in their order, then the flushes (one
+ * write for each socket). After each turn the event loop reads its sockets.
+ * A task never runs inside the stack of its sender. A turn has a time limit, and the remaining tasks wait
  * for the next turn. A long task calls `spend` as it works, and continues in its next run when `spend` returns true.
  */
 import { clearImmediate, setImmediate } from "node:timers"

@@ -1,6 +1,6 @@
 // A supervisor as in Erlang/OTP. It starts children, restarts or forgets those that end, and stops them in reverse
-// order (ChildSpec.ts has the exception).
-// A crashed child restarts alone (docs/adr/0002).
+// order (`ChildSpec.id` has the exception).
+// A crashed child restarts alone, with exponential back-off (docs/adr/0002).
 // If children crash too often, the supervisor stops them all and fails. Its parent decides what happens next.
 // The supervisor's state is plain and changes synchronously. So plain code can start children, and a crash is handled
 // by the time the crashed fiber has ended.
@@ -33,6 +33,7 @@ export interface ChildSpec {
   readonly inspect?: (limit: number) => Pick<TreeNode, "children" | "omitted">
 }
 
+/** A child as `ctl tree` shows it. */
 export interface TreeNode {
   readonly name: string
   readonly kind: "worker" | "supervisor"
@@ -44,6 +45,7 @@ export interface TreeNode {
   readonly omitted?: number
 }
 
+/** The end of a child, for the log. */
 export interface CrashReport {
   readonly supervisor: string
   readonly child: string
@@ -475,7 +477,7 @@ interface Backoff {
 const defaultBackoff: Backoff = { firstMillis: 50, maxMillis: 5000, jitter: 0.2 }
 
 /**
- * The restart limit of one supervisor and the back-off of its children.
+ * The restart limit of one supervisor, over a sliding window.
  * Invariant: within any `withinMillis`, at most `times` restarts are allowed.
  */
 export class RestartLimit {

@@ -1,7 +1,7 @@
 /**
- * Holds hundreds of thousands of deadlines (keep alives, time-outs, expiries, will delays) without a runtime timer for
- * each. Pure: its owner calls `advance` regularly.
- * Invariant: a timer fires once and never early. It fires in the first `advance` after its deadline, rounded up to a
+ * A hashed timing wheel. It holds hundreds of thousands of deadlines (keep alives, time-outs, expiries, will delays)
+ * without a runtime timer for each. Pure: its owner calls `advance` regularly.
+ * A timer fires once and never early. It fires in the first `advance` after its deadline, rounded up to a
  * whole tick.
  */
 

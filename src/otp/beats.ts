@@ -1,6 +1,7 @@
-// Regular work happens on beats: at the multiples of its period on the broker's clock. So the timers of a process share
-// one wake-up, and the frames of a worker reach the others while they are awake. A wake-up costs far more than its work,
-// because other processes have used the caches of the processor meanwhile. Plain functions; all times are in ms.
+// Timer coalescing. Regular work happens on beats: at the multiples of its period on the broker's clock. So the timers
+// of a process share one wake-up, and the frames of a worker reach the others while they are awake. A wake-up costs far
+// more than its work, because other processes have used the caches of the processor meanwhile. Plain functions; all
+// times are in ms.
 
 /** A timer of the runtime can fire a little early, and must still fire after its beat. */
 const marginMillis = 3

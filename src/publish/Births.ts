@@ -1,6 +1,6 @@
 // Remembers the last birth of each node and device of Sparkplug B. A birth is read only when somebody needs its names.
-// Invariant: the estimated memory stays within the limit. The largest publisher of the largest owner pays, with the birth
-// that was not used for the longest time.
+// Invariant: the estimated memory stays within the limit. The largest publisher of the largest owner pays, with the
+// birth that was not used for the longest time (LRU).
 import { noOwner, type Owner } from "../ledger/Owner.ts"
 import type { Tally } from "../ledger/Tally.ts"
 import { MetricNames, noNames } from "../mqtt/sparkplug/MetricNames.ts"
@@ -111,8 +111,8 @@ export class Births {
 let made = 0
 
 /**
- * A tree of those who hold memory, such as owners and their publishers. Each level knows its largest holder.
- * Invariant: a holder has the sum of the bytes below it, and exists only while it has bytes.
+ * A tree of those who hold memory, such as owners and their publishers. Each level knows its largest child.
+ * Invariant: a node has the sum of the bytes below it, and exists only while it has bytes.
  */
 export class UsageTree {
   bytes = 0

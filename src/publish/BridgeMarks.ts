@@ -1,7 +1,7 @@
-// Adds a mark (mqtt/bridgeMark.ts) to messages that go to other brokers. It uses incoming marks to recognise messages
-// that were here before. So messages never loop or arrive twice, however the brokers are connected. Plain code that
-// runs only for messages of bridges.
-// Invariants: a message gets its number once, so all its copies have the same number. A mark only suppresses a message
+// Loop detection and deduplication for bridges. Adds a mark (mqtt/bridgeMark.ts) to messages that go to other brokers.
+// It uses incoming marks to recognise messages that were here before. So messages never loop or arrive twice, however
+// the brokers are connected. Plain code that runs only for messages of bridges.
+// A message gets its number once, so all its copies have the same number. A mark only suppresses a message
 // with the same payload, and nobody knows it before the message exists. Each copy that is dropped is counted and
 // traced. A message that was refused, or that the store has lost, is not remembered.
 import { randomBytes, randomFillSync, randomInt } from "node:crypto"

@@ -1,6 +1,6 @@
 // `publish` calls these hooks before it delivers a message. The plugins of this node implement them
 // (plugin/MessagePipeline.ts).
-// Invariant: without plugins the step is one comparison with null.
+// Without plugins the step is one comparison with null.
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import type { Birth } from "./Births.ts"
@@ -35,7 +35,7 @@ export interface MessageHooks {
    * later. The publisher then gives each message to `publish` with its result.
    */
   runAll(messages: ReadonlyArray<Message>, done: (results: ReadonlyArray<HookResult>) => void): void
-  /** Whether a plugin wants messages under `$SYS`. The broker makes most of them only if somebody wants them. */
+  /** True if a plugin wants messages under `$SYS`. The broker makes most of them only if somebody wants them. */
   readonly wantsSystem: boolean
   wants(topicName: TopicName): boolean
 }

@@ -99,7 +99,7 @@ export class PublishQueue implements Task {
 // --- acknowledgements ------------------------------------------------------------------------------------------------
 // Publishes a message and reports when it is safe. That is the moment at which a client would get PUBACK or PUBREC. For
 // publishers without a socket, such as the HTTP API.
-// Invariant: a message with QoS 1 or 2 is acknowledged after the store has committed it and the other nodes have it. If
+// A message with QoS 1 or 2 is acknowledged after the store has committed it and the other nodes have it. If
 // the store fails first, the message is withdrawn and refused.
 
 export type Acknowledgement = Pick<PublishResult, "denied" | "quota" | "reasonCode" | "receivers">

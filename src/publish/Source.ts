@@ -1,5 +1,5 @@
 // A source is a publisher as `publish` sees it: the connection of a client, a will, or the broker itself under `$SYS`.
-// It has the attributes of the publisher that the steps need. Invariant: a source has all fields, so no message can get
+// It has the attributes of the publisher that the steps need. A source has all fields, so no message can get
 // a value of another publisher.
 import type { Permissions } from "../access/rules/Permissions.ts"
 import type { Subject } from "../access/rules/Rule.ts"
@@ -50,8 +50,8 @@ export const brokerSource: Source = {
 }
 
 /**
- * Returns the identity for the messages of a publisher. This is usually the subject itself, which costs no memory. But a
- * retained message outlives its publisher, and must not keep the publisher's own access rules in memory.
+ * Returns the identity for the messages of a publisher. This is usually the subject itself, which costs no memory. But
+ * a retained message outlives its publisher, and must not keep the publisher's own access rules in memory.
  */
 export const originOf = (subject: Subject, sessionId: string): Identity =>
   subject.rules === undefined && subject.clientId === sessionId

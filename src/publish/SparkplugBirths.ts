@@ -1,5 +1,5 @@
 // Keeps the births of Sparkplug B that are published on this node, for the dashboard and for message rules.
-// Invariant: a birth is known before any subscriber or message rule of this node gets it. A retained copy is
+// A birth is known before any subscriber or message rule of this node gets it. A retained copy is
 // that of the last birth.
 import type { SparkplugSettings } from "../config/sections/sparkplug.ts"
 import type { Ledger } from "../ledger/Ledger.ts"

@@ -1,6 +1,6 @@
 // Topic rewrite and delayed publish, before `publish`: `[rewrite]` gives a message another topic, and
 // `$delayed/SECONDS/` lets it wait. Every entrance passes here, in the publisher's turn.
-// Invariants: all steps of `publish` see the real topic. The access rules also check the topic before a rewrite, so a
+// All steps of `publish` see the real topic. The access rules also check the topic before a rewrite, so a
 // rewrite gives no client a right. Without rewrite rules, other messages cost two comparisons.
 import { Buffer, isUtf8 } from "node:buffer"
 import { awaited } from "../access/rules/AskedRules.ts"
@@ -187,7 +187,7 @@ export class TopicRewriter {
 // --- rewrite rules ---------------------------------------------------------------------------------------------------
 // The rules of `[rewrite]`, either for messages or for subscriptions. They see a topic as its client writes it, without
 // the mount point.
-// Invariants: a topic is rewritten once. Its rules take a limited number of steps, however long it is.
+// A topic is rewritten once. Its rules take a limited number of steps, however long it is.
 
 /** The rules that have the same filter. */
 interface Section {

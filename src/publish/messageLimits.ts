@@ -1,6 +1,6 @@
 // Limits the messages that message rules and plugins make from the input of clients. The decoder limits all other
 // messages.
-// Invariant: such a message is never larger or deeper than one that a client of some zone may send. Pure.
+// Such a message is never larger or deeper than one that a client of some zone may send. Pure.
 import { Buffer } from "node:buffer"
 import type { Settings } from "../config/Settings.ts"
 import { controlCharacter } from "../mqtt/controlCharacters.ts"

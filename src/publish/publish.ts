@@ -1,5 +1,5 @@
 // Every message enters the broker here: from clients, wills and the broker itself. The steps run from top to bottom in
-// the publisher's turn. A step may refuse the message, or ask the publisher to try again later. Invariant: a message
+// the publisher's turn. A step may refuse the message, or ask the publisher to try again later. A message
 // that is refused, or that waits for a result, is neither retained nor delivered.
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
@@ -208,7 +208,7 @@ export const makePublish = (parts: PublishParts): Publish => {
   return Object.assign(publish, { hooks })
 }
 
-/** Whether the access rules allow the message now, without a result that has to be fetched. */
+/** True if the access rules allow the message now, without a result that has to be fetched. */
 export const isAllowed = (message: Message, { mountpoint, permissions }: Source): boolean =>
   permissions === null || decisionOf(permissions, mountpoint, message).allowed
 
@@ -259,7 +259,7 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
 const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain }: Message): boolean =>
   journal.failing !== null || (journal.isOverQuota && !(retain && payloadLength === 0))
 
-/** Whether a store that is closed, here or on another node, has to take the message before it can be acknowledged. */
+/** True if a store that is closed, here or on another node, has to take the message before it can be acknowledged. */
 const cannotStore = ({ journal, router }: PublishParts, message: Message, source: Source): boolean => {
   if (router.remote.cannotKeep(message)) return true
   if (!isStoreClosed(journal, message)) return false

@@ -1,5 +1,5 @@
 // Describes the publisher of a will or of a delayed message in a text for the store. The text has the attributes that
-// the access rules need, and the mount point in the topic. Invariant: if the client has access rules of its own (from
+// the access rules need, and the mount point in the topic. If the client has access rules of its own (from
 // its token), only their decision on this message is stored. Attributes that are not in the text are unknown.
 import { RuleSet } from "../access/rules/RuleSet.ts"
 import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../access/rules/Rule.ts"

@@ -1,4 +1,4 @@
-// The retained messages of a node as a tree of topic levels, so that a wildcard subscription visits only branches that
+// The retained messages of a node as a trie of topic levels, so that a wildcard subscription visits only branches that
 // can match. Pure. The Retainer owns it; other code only reads.
 // Invariant: each node has a message, or one of the nodes below it has one. `size`, `payloadBytes`, `expiring` and
 // the tallies are the sums over all messages in the tree.
@@ -253,7 +253,7 @@ export const nothingRetained: RetainedReading = { done: true, next: () => undefi
 
 /**
  * Returns the retained messages that match a filter, one at a time, for a new subscription.
- * Invariant: a message that stays retained while the cursor is in use is returned exactly once. A message stored after
+ * A message that stays retained while the cursor is in use is returned exactly once. A message stored after
  * the cursor was created is never returned, because the subscription delivers it. Expired messages are not returned.
  */
 export class RetainedCursor {
@@ -305,7 +305,7 @@ const dollar = 36
 /**
  * Visits the nodes of a RetainedTree that match a filter, one node a step, depth first. It never enters branches that
  * cannot match, and needs memory for one iterator per level.
- * Invariant: the tree may change between two steps. Nodes that exist the whole time are visited once, removed nodes are
+ * The tree may change between two steps. Nodes that exist the whole time are visited once, removed nodes are
  * not visited, and new nodes may or may not be visited.
  */
 class RetainedWalk {

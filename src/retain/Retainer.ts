@@ -1,6 +1,6 @@
 // The actor that owns the RetainedTree. Connections send it the messages to retain. Sessions read `cursor` and `get`
 // directly, in their own turn.
-// Invariants: the limits decide in the publisher's turn, so a message in the mailbox will be retained. Each message above
+// The limits decide in the publisher's turn, so a message in the mailbox will be retained. Each message above
 // a limit is counted and logged. A crash loses only the message that caused it.
 import type { RetainSettings } from "../config/Settings.ts"
 import { Ledger } from "../ledger/Ledger.ts"
@@ -19,7 +19,7 @@ import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree 
 /**
  * Tells other nodes about changes of retained messages. Declared here and implemented by the cluster (floor 3). A node
  * without a cluster has none.
- * Invariant: the retainer reports each accepted change in the publisher's turn, before the journal records it.
+ * The retainer reports each accepted change in the publisher's turn, before the journal records it.
  */
 export interface RetainedReplicas {
   /**

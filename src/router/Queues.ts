@@ -1,5 +1,5 @@
-// The queues of shared groups, as the router and the cluster see them. session/groups/ implements these interfaces. A
-// group has a queue on a node only while it needs one. Keys are those of groupKey.ts.
+// Shared groups beyond the route table: their queues, their members on other nodes, and the keys that name them.
+// session/groups/ implements the queues. A group has a queue on a node only while it needs one.
 import type { Message } from "../mqtt/Message.ts"
 import { parseSharedFilter } from "../mqtt/Topic.ts"
 import type { Route, Subscriber } from "./Route.ts"
@@ -99,7 +99,7 @@ export type Search = "new" | "running" | "awaited" | "over"
 /** The member that a node needs to get a waiting message. */
 export type Taker = "any" | "connected" | "accepting"
 
-/** The queue of a group calls this interface. Keys are those of groupKey.ts. */
+/** The queue of a group calls this interface. Keys come from `groupKey`. */
 export interface OtherMembers {
   count(key: string): MemberCounts
   /** The sum of the parts of their limits that the members bring to this group. */

@@ -1,5 +1,5 @@
 // The subscribers on other nodes, as the router sees them. The interface is declared here and implemented by the
-// cluster; a node without a cluster has `noRemoteRoutes`. Invariant: the router reports each change of this node's
+// cluster; a node without a cluster has `noRemoteRoutes`. The router reports each change of this node's
 // filters and shared groups by `changed`, `groupChanged` or `replaced`.
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
@@ -51,7 +51,7 @@ export interface RemoteRoutes {
   lastIdsInOutage(): ReadonlyArray<MessageId> | null
   /** Returns the positions that this node has not reached yet. */
   behind(ids: ReadonlyArray<MessageId>): ReadonlyArray<MessageId>
-  /** Whether the message that is being delivered comes before one of these positions. */
+  /** True if the message that is being delivered comes before one of these positions. */
   wasSeen(ids: ReadonlyArray<MessageId>): boolean
   /**
    * Hands the message to each peer that has a matching filter, or a shared group without a member here. It never blocks
@@ -60,11 +60,11 @@ export interface RemoteRoutes {
    * twice.
    */
   publish(message: Message, storeFirst: boolean): ForwardResult
-  /** Whether another node may have a filter under `$SYS`. Nodes that are gone may still count. */
+  /** True if another node may have a filter under `$SYS`. Nodes that are gone may still count. */
   readonly wantsSystem: boolean
-  /** Whether a message on this topic would go to another node now. */
+  /** True if a message on this topic would go to another node now. */
   concerns(topicName: TopicName): boolean
-  /** Whether the message is for a durable session on another node, and no store can take it for that session. */
+  /** True if the message is for a durable session on another node, and no store can take it for that session. */
   cannotKeep(message: Message): boolean
   /**
    * A subscription with this filter was added, changed or removed. Shared and "$local/" subscriptions are not reported.
@@ -104,7 +104,7 @@ export const noRemoteRoutes: RemoteRoutes = {
 /**
  * A Forward stands for the other nodes that a message with QoS 1 or 2 went to. The acknowledgement of the message waits
  * for the Forward, which the cluster makes.
- * Invariant: a Forward is settled once. By then, each of these nodes has the message, or this node has stored a copy
+ * A Forward is settled once. By then, each of these nodes has the message, or this node has stored a copy
  * for that node.
  */
 export class Forward {

@@ -1,5 +1,5 @@
 // The actor that owns the RouteTable. Sessions send it requests to subscribe and unsubscribe, and it responds by a
-// callback. Publishing does not use the mailbox: it reads the table at once, in the publisher's turn. Invariants: when
+// callback. Publishing does not use the mailbox: it reads the table at once, in the publisher's turn. When
 // the response comes, the table has all subscriptions that the session recorded before its request, even if the router
 // crashed in between. After a crash, waiting requests are kept, and readers use the old table until the new one is
 // ready.
@@ -58,10 +58,10 @@ export interface Marks {
    * get the same message over two bridges.
    */
   enterFromNode(message: Message): boolean
-  /** Whether this broker or cluster has this name in marks, or had it before. */
+  /** True if this broker or cluster has this name in marks, or had it before. */
   isOwnName(name: string): boolean
   /**
-   * Whether bridges on other nodes may take the topic. Then this node marks the message, so that the copies sent over
+   * True if bridges on other nodes may take the topic. Then this node marks the message, so that the copies sent over
    * two bridges have the same mark. Null: there are fewer than two bridges.
    */
   concernsOthers: ((topic: string) => boolean) | null
@@ -106,7 +106,7 @@ const stepsPerFilter = 64
 
 export class Router extends MailboxActor<Request> {
   readonly marks: Marks
-  /** Whether a message would go round if this subscriber with No Local got it. Null: no bridge has found a loop. */
+  /** True if a message would go round if this subscriber with No Local got it. Null: no bridge has found a loop. */
   withholds: ((message: Message, subscriber: string) => boolean) | null = null
   private table: RouteTable
   private options: RouterOptions
@@ -163,12 +163,12 @@ export class Router extends MailboxActor<Request> {
     return this.table.filterCount
   }
 
-  /** Whether a client of any node may have subscribed to something under `$SYS`. */
+  /** True if a client of any node may have subscribed to something under `$SYS`. */
   get wantsSystem(): boolean {
     return this.table.wantsSystem || this.remote.wantsSystem
   }
 
-  /** Whether a message on this topic would reach a subscriber on any node. */
+  /** True if a message on this topic would reach a subscriber on any node. */
   concerns(topicName: TopicName): boolean {
     const { groups, routes } = this.match(topicName)
     return routes.length > 0 || groups.length > 0 || this.remote.concerns(topicName)

@@ -1,5 +1,6 @@
 // Maps topic filters to values, and finds the values of all filters that match a topic. Plain code; the RouteTable
-// stores its routes here. Filters without wildcards are in a Map. Filters with wildcards are in a trie of their levels.
+// stores its routes here. Filters without wildcards are in a Map. Filters with wildcards are in a compressed trie
+// (radix tree) of their levels.
 // Invariant: each node below the root has a value or at least two children. So there are at most twice as many nodes as
 // filters, even if filters have many levels.
 import { hasWildcard } from "../mqtt/Topic.ts"

@@ -1,6 +1,6 @@
-// Decides whether a CONNECT gets a session: by the store, the user of the session, the quotas and the node's limit. A part
-// of the registry, in its turns.
-// Invariant: limits and quotas are checked before the claim, because a claim ends or moves the session on another node.
+// Decides whether a CONNECT gets a session: by the store, the user of the session, the quotas and the node's limit. A
+// part of the registry, in its turns.
+// Limits and quotas are checked before the claim, because a claim ends or moves the session on another node.
 import { isOfClient } from "../config/sessionIds.ts"
 import { noOwner, type Owner, ownerOf } from "../ledger/Owner.ts"
 import type { Connect } from "../mqtt/Packet.ts"

@@ -1,5 +1,5 @@
 // CONNACK, SUBACK and UNSUBACK of a durable session wait here until the store has committed the changes that they
-// confirm. Plain state of one Session. Invariant: acks leave in the order in which they came. While the store
+// confirm. Plain state of one Session. Acks leave in the order in which they came. While the store
 // accepts no changes, they leave as refusals.
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Subscription } from "../router/Subscription.ts"

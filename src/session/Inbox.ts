@@ -1,5 +1,5 @@
 // The mailbox of one session. It has a list for messages of the router, one for acknowledgements of the client and one
-// for commands. Other actors add entries, and the session empties the lists in its turn. Invariants: no object is made
+// for commands. Other actors add entries, and the session empties the lists in its turn. No object is made
 // for a message. A list keeps its order, and after a crash it still has all entries that the session has not handled.
 import type { Message } from "../mqtt/Message.ts"
 import type { Route } from "../router/Route.ts"

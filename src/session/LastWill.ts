@@ -1,6 +1,6 @@
 // The Will Message of one session. It is kept while the client is connected. If the connection ends without a
 // DISCONNECT 0x00, it is published after the Will Delay Interval, or earlier if the session ends first. Plain state of
-// one Session. Invariant: a will is published at most once, and never after it was cancelled.
+// one Session. A will is published at most once, and never after it was cancelled.
 import { Permissions } from "../access/rules/Permissions.ts"
 import { type Decision, nobodyKnown, type Subject, unmountedTopic } from "../access/rules/Rule.ts"
 import { shownId } from "../config/sessionIds.ts"
@@ -195,7 +195,7 @@ export class LastWill {
  * this. The will is stored as the row of a session without other data. So a starting broker handles it like any other
  * session that has lost its client. The client does not wait for the store. A CONNECT adds one row to the next batch,
  * which follows within 100 ms.
- * Invariant: the row is deleted with the session.
+ * The row is deleted with the session.
  */
 export class KeptWill {
   private readonly journal: Journal

@@ -1,7 +1,7 @@
 // Keeps the end of a connection ahead of the client's next connection, if the two are reported on different ways: by
 // two nodes, or by two message rules. The next connection waits until the message rules have written the end, and until
 // the other nodes have handled this node's messages. One round does this for all ends that have gathered.
-// Invariant: no wait is endless. A message rule or a node that has missed one round is not waited for until it has
+// No wait is endless. A message rule or a node that has missed one round is not waited for until it has
 // caught up.
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"

@@ -1,6 +1,6 @@
 // A mount point is a prefix that the broker puts before every topic that a client sends. The broker removes it from the
 // topics that the client gets. So clients of different mount points never get each other's messages. "" means none and
-// costs one comparison. Plain functions. Invariant: within the broker every topic is complete; the prefix is removed
+// costs one comparison. Plain functions. Within the broker every topic is complete; the prefix is removed
 // only on the way to the client.
 import type { Settings } from "../config/Settings.ts"
 import { type Message, renamedMessage } from "../mqtt/Message.ts"

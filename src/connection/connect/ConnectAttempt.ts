@@ -1,6 +1,6 @@
 // The state of one CONNECT until its CONNACK: the results of the checks (checks.ts), and the request to authentication.
 // The connection drops it with CONNACK, so passwords and wills do not stay in memory.
-// Invariant: authentication is asked once, and the request is cancelled if the client leaves.
+// Authentication is asked once, and the request is cancelled if the client leaves.
 import {
   type Authentication,
   type Awaited,

@@ -1,6 +1,7 @@
-// Every CONNECT passes these checks, from top to bottom. A check returns the refusal that the client gets, or nothing.
-// It may also store results in the attempt, for later checks and for the session. The decoder has refused wrong
-// protocol names, levels and flags before (mqtt/decodeControl.ts).
+// Leads a client from its CONNECT to the request for its session. Every CONNECT passes these checks, from top to
+// bottom. A check returns the refusal that the client gets, or nothing. It may also store results in the attempt, for
+// later checks and for the session. The decoder has refused wrong protocol names, levels and flags before
+// (mqtt/decodeControl.ts).
 import { randomUUID } from "node:crypto"
 import type { Awaited } from "../../access/authentication/Authentication.ts"
 import { checkedUserName } from "../../access/authentication/Authenticator.ts"
@@ -286,9 +287,9 @@ function checkOwnBridge({ connect, connection }: ConnectAttempt): CheckResult {
 }
 
 // --- from the checks to the session ----------------------------------------------------------------------------------
-// Leads a client from its CONNECT to the request for its session. It runs the checks, and sends AUTH packets if the
-// client has to prove its identity. The connection calls this with the CONNECT, and again when a result is there.
-// Invariant: the session is requested once, and only after all checks have passed.
+// The connection calls `goOnConnecting` with the CONNECT, and again when a result is there. It sends AUTH packets if
+// the client has to prove its identity.
+// The session is requested once, and only after all checks have passed.
 
 /** The connection of the client. It holds these fields itself, because its session reads them for each message. */
 export interface ConnectingClient extends ClientConnection {

@@ -1,5 +1,6 @@
 // Holds back the PUBACK, PUBREC and PUBCOMP packets of one connection. They wait until the store has committed the
-// change and other nodes have the message. Plain state of one Incoming.
+// change and other nodes have the message. One group commit releases many of them, and a full gate applies
+// backpressure. Plain state of one Incoming.
 // Invariant: PUBACKs and PUBRECs leave in the order in which they came, and so do PUBCOMPs; none leaves before its
 // batch is committed.
 import type { Recorded } from "../../mqtt/Message.ts"

@@ -1,7 +1,7 @@
 // The receiving half of a connection. It decodes each PUBLISH, checks it against the limits of the connection,
 // publishes it and acknowledges it. It also makes sure that a QoS 2 message is published once. Plain code, owned by one
 // Connection or by the RemoteConnection of a bridge, and called inside its turn.
-// Invariant: acknowledgements leave in the order of the packets that they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
+// Acknowledgements leave in the order of the packets that they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import type { LimitsSettings } from "../../config/Settings.ts"
@@ -247,8 +247,8 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /**
-   * A QoS 2 message is published at its first PUBLISH. Until PUBREL arrives, another PUBLISH with the same identifier is
-   * a duplicate: this function acknowledges it and returns false.
+   * A QoS 2 message is published at its first PUBLISH. Until PUBREL arrives, another PUBLISH with the same identifier
+   * is a duplicate: this function acknowledges it and returns false.
    */
   private beginsExchange(packetIdentifier: number): boolean {
     const { awaitingPubrel } = this.session
@@ -386,8 +386,8 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /**
-   * A message with QoS 0 that is retained or kept in a stream has no acknowledgement that could wait. Instead, the broker reads nothing from its
-   * client until the store has room. If the store fails, the broker reads on.
+   * A message with QoS 0 that is retained or kept in a stream has no acknowledgement that could wait. Instead, the
+   * broker reads nothing from its client until the store has room. If the store fails, the broker reads on.
    */
   private awaitRoom(): void {
     const { failing, isFull } = this.journal

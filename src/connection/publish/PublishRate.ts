@@ -1,6 +1,4 @@
-// The limits for messages and bytes that one client may publish in a second. One Incoming owns this object, which
-// exists only if a limit is set.
-// Invariant: if the rate pauses a connection, the connection is woken when the pause ends.
+// Rate limits for publishers, with token buckets: those of one client, and the quota of one owner.
 import type { LimitsSettings } from "../../config/Settings.ts"
 import type { Owner } from "../../ledger/Owner.ts"
 import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
@@ -23,6 +21,10 @@ export interface RateOwner {
 const messageRate = "limits.message_rate"
 const byteRate = "limits.byte_rate"
 
+/**
+ * The limits for messages and bytes that one client may publish in a second. One Incoming owns this object, which
+ * exists only if a limit is set. If the rate pauses a connection, the connection is woken when the pause ends.
+ */
 export class PublishRate implements Timed {
   private readonly owner: RateOwner
   private readonly wheel: TimerWheel<Timed>
@@ -67,7 +69,7 @@ export class PublishRate implements Timed {
     return "read"
   }
 
-  /** Whether the client has to wait. The connection is woken when the broker may read again. */
+  /** True if the client has to wait. The connection is woken when the broker may read again. */
   slowed(now: number): boolean {
     if (!this.slows) return false
     const messages = this.messages?.waitMillis(now) ?? 0
@@ -105,7 +107,7 @@ type Parts = Pick<SessionServices, "counters" | "ledger" | "log">
 
 /**
  * Applies `quotas.message_rate`. All connections and HTTP requests of an owner share one bucket.
- * Invariant: the number of buckets follows the number of owners that have published lately. A full bucket equals a new
+ * The number of buckets follows the number of owners that have published lately. A full bucket equals a new
  * one, so deleting it changes nothing.
  */
 export class OwnerRates {

@@ -1,6 +1,6 @@
 // The PUBLISH packets of one connection that wait for access rules or plugins. This is one packet, or a batch for a
 // plugin in a thread. A batch has the packets that had arrived when its first one was read. Made by Incoming.
-// Invariants: the packets are handled in their order, and before any later packet or protocol error. Plugins get a
+// The packets are handled in their order, and before any later packet or protocol error. Plugins get a
 // message once, and only if the access rules allow it and it is not a QoS 2 duplicate.
 import type { FrameReader } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -28,7 +28,7 @@ export interface PublishHandler extends Source {
   readonly isFull: boolean
   /** Throws ProtocolError. */
   read(reader: FrameReader): Received
-  /** Whether a QoS 2 message would be published, after `before` other new ones. */
+  /** True if a QoS 2 message would be published, after `before` other new ones. */
   isNewExchange(packetIdentifier: number, before: number): boolean
   /** Returns false if the message has to wait. Throws ProtocolError. */
   handleReceived(received: Received, hookResult: HookResult | undefined): boolean

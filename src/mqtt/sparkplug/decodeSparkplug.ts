@@ -1,6 +1,6 @@
 // Decodes a payload of Sparkplug B for people and databases: each metric gets its name, its type and one `value`.
 // The page, `emqttd sub`, message rules and charts share it.
-// Invariant: the result is JSON, except that integers above 2^53 are bigints. No type is guessed, and a bad metric
+// The result is JSON, except that integers above 2^53 are bigints. No type is guessed, and a bad metric
 // does not affect the others.
 import { type MetricNames, noNames, type ResolvedMetric } from "./MetricNames.ts"
 import {

@@ -1,5 +1,5 @@
 // Reads a message of Protocol Buffers by a table of its fields, as far as Sparkplug needs it. It runs in browsers too.
-// Invariant: no integer is rounded, and any bytes give either a result or a ProtobufError.
+// No integer is rounded, and any bytes give either a result or a ProtobufError.
 import { getOrInsert } from "../../std/collections.ts"
 import { isValidUtf8 } from "../scanUtf8.ts"
 

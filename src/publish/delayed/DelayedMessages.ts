@@ -1,6 +1,6 @@
 // The messages of this node that wait for their time. Memory has an index of all, and the records of those that are due
-// next or not committed yet. Publishers add messages, and DelayedPublisher.ts takes those that are due. Operators cancel
-// them, and a node that leaves hands them over.
+// next or not committed yet. Publishers add messages, and DelayedPublisher.ts takes those that are due. Operators
+// cancel them, and a node that leaves hands them over.
 // Invariants: a message and its record come and go in the same turn. The limits refuse only new messages, never those
 // that were acknowledged before, here or on another node.
 import { Cause, Effect } from "effect"
@@ -58,7 +58,7 @@ interface Uncommitted {
 
 /** A message that is due within this time may have its record in memory, in ms. */
 export const soonMillis = 2_000
-/** The pause after a failed read, in ms. */
+/** The back-off after a failed read, in ms. */
 const retryMillis = 1_000
 
 /** A map of all messages would take a fifth more memory. */
@@ -308,7 +308,8 @@ export class DelayedMessages {
     const { byPublisher, parts: { ledger }, settings } = this
     const { bytes, owner } = delayed
     const publisher = publisherKey(delayed)
-    // A modest publisher may have the address of a greedy one. New client ids are free, so it gets only half the reserve.
+    // A modest publisher may have the address of a greedy one. New client ids are free, so it gets only half the
+    // reserve.
     const admits = (resource: keyof typeof byPublisher, amount: number, limit: number): boolean =>
       ledger.held[resource].admits(owner, amount, limit) ||
       byPublisher[resource].admits(publisher, amount, limit, Math.floor(reserveOf(limit) / 2))

@@ -1,6 +1,6 @@
 // Publishes delayed messages when they are due. Bans, access rules and plugins check each of them again, as they are
 // then. If a result takes time, only the messages of that publisher wait.
-// Invariants: the messages of a publisher go in the order of their times. A record is deleted in the batch that stores
+// The messages of a publisher go in the order of their times. A record is deleted in the batch that stores
 // the deliveries of its message, so a crash neither loses the message nor stores it twice.
 import type { Bans } from "../../access/bans/Bans.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
@@ -66,7 +66,7 @@ const returnMillis = 3_000
  */
 const messagesPerTick = 500
 const loadedAtOnce = { messages: messagesPerTick, bytes: 4 * 1024 * 1024 }
-/** The pause after a source of access rules has not responded, or the store of another node has failed, in ms. */
+/** The back-off after a source of access rules has not responded, or the store of another node has failed, in ms. */
 const retryMillis = 2_000
 /** Limits of the publishers that wait for a result, and of the messages that other nodes have not confirmed. */
 const mostLines = 1_000

@@ -1,7 +1,7 @@
 // Decides for each message whether the client of a session may read it. Outgoing asks it in two cases. First, another
 // client has resumed the session or the access rules have changed: then this class checks until no older message is
 // left. Second, a subscription is wider than a file of Mosquitto lets the client read: then this class checks as long
-// as the connection lasts. Other sessions have no authorizer. Invariant: a message is delivered if the client may
+// as the connection lasts. Other sessions have no authorizer. A message is delivered if the client may
 // subscribe to exactly its topic, or if the access rules allow the whole filter of a matching subscription.
 import type { Authorization } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"

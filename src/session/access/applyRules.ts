@@ -1,5 +1,5 @@
 // Applies the access rules to a session that exists already: when a client resumes it, and when the rules change while
-// a client is connected. The session calls this in its turn. Invariant: a subscription that is denied to the client is
+// a client is connected. The session calls this in its turn. A subscription that is denied to the client is
 // removed, and its waiting messages are checked before they are sent.
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { LongCheck } from "../../access/rules/LongCheck.ts"
@@ -93,7 +93,7 @@ export const applyChangedRules = (
 // Finds the subscriptions of a session that the access rules deny to its client now. The session calls this in its turn
 // when a client resumes it, and when the access rules have changed while a client is connected. It then removes the
 // subscriptions.
-// Invariant: if the access rules give no result about a subscription, a resuming client loses it.
+// If the access rules give no result about a subscription, a resuming client loses it.
 
 /** A client must not reach clients of another listener through a session that began there. */
 const outside: Decision = { allowed: false, file: undefined, line: 0, by: "the mount point of the listener" }
@@ -165,7 +165,7 @@ const reauthorize = (
 // --- plugins ---------------------------------------------------------------------------------------------------------
 // Asks `onSubscribe` of the plugins about the subscriptions of a session that another client resumes. Otherwise a
 // client could read what a plugin refuses it, by taking the client id of somebody who may read it.
-// Invariant: the plugins get a few filters at a time, so a large session does not hold up other clients.
+// The plugins get a few filters at a time, so a large session does not hold up other clients.
 
 const filtersAtOnce = 128
 const none: ReadonlyArray<string> = []

@@ -1,13 +1,13 @@
 // Spreads the messages for one bridge over its sessions. Each connection of the bridge has a session, and all of them
 // subscribe to the same topics. The publisher's client id selects the session for a message. Bridges.ts changes the
 // number of sessions.
-// Invariant: one session takes a message, and all messages of a publisher go to the same one while the number of
+// One session takes a message, and all messages of a publisher go to the same one while the number of
 // sessions stays.
 import { fnv1a, mixed } from "../../std/hash.ts"
 
 /**
- * "Jump" hashing: returns a number below `count`. If `count` grows, keys move only to the new numbers. If it shrinks,
- * only the keys of the removed numbers move.
+ * Jump consistent hashing: returns a number below `count`. If `count` grows, keys move only to the new numbers. If it
+ * shrinks, only the keys of the removed numbers move.
  */
 export const jumpHash = (key: string, count: number): number => {
   let seed = mixed(fnv1a(key))

@@ -471,7 +471,7 @@ const backoffMillisPerMessage = 10
  * Handles the messages of a shared group that no connected member on this node accepts. Such a message visits each
  * other node with a connected member. If nobody accepts it, it is parked until another member connects. A part of one
  * GroupQueue.
- * Invariant: a message is dropped here only if all members are connected and none accepts it.
+ * A message is dropped here only if all members are connected and none accepts it.
  */
 class Refusals implements Keeper {
   readonly connected = false

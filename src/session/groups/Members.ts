@@ -1,5 +1,6 @@
-// The members of one shared group on this node, and the limits that its queue has besides theirs. Unlike the router, it
-// also counts a session that is on its way to another node. Plain state of one GroupQueue.
+// The members of a shared group, as its queue sees them: which of them takes a message, pays for the queue, or keeps
+// messages while it is away. Most members are sessions. The others are event streams of the HTTP API, which are
+// connected until they end and acknowledge nothing.
 import type { Ledger } from "../../ledger/Ledger.ts"
 import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import { publishSize } from "../../mqtt/encodePublish.ts"
@@ -61,7 +62,7 @@ const fits = (route: Route, message: Message, moreBytes: number): boolean => {
 export const accepts = (route: Route, message: Message, moreBytes = 0): boolean =>
   route.subscriber.connected && mayRead(route, message) && fits(route, message, moreBytes)
 
-// --- whether a member has room ---------------------------------------------------------------------------------------
+// --- the room of a member --------------------------------------------------------------------------------------------
 
 /** The queue gives a member at most this many messages at a time. */
 const mostAtOnce = 64
@@ -112,6 +113,8 @@ export const memberForWaiting = (group: Picker, message: Message): Route | undef
   return member !== undefined && takesWaiting(member, message) ? member : undefined
 }
 
+// --- the members of one queue ----------------------------------------------------------------------------------------
+
 export interface Limits {
   capacity: number
   maxBytes: number
@@ -126,6 +129,10 @@ export interface Member {
 
 const isCurrent = ({ route, subscriber }: Member): boolean => isMember(subscriber, route.topicFilter)
 
+/**
+ * The members of one shared group on this node, and the limits that its queue has besides theirs. Unlike the router, it
+ * also counts a session that is on its way to another node. Plain state of one GroupQueue.
+ */
 export class Members {
   /** The members on other nodes add these limits. */
   readonly elsewhere: Limits = { capacity: 0, maxBytes: 0 }
@@ -198,7 +205,7 @@ const comparedAtOnce = 8
 /**
  * Chooses the owner that is charged for the queue of a shared group: that of the member who can best afford it. Plain
  * state of one GroupQueue.
- * Invariant: a member with a smaller quota, or one that holds more, does not become the payer. So it cannot make the
+ * A member with a smaller quota, or one that holds more, does not become the payer. So it cannot make the
  * group lose messages.
  */
 export class Payer {

@@ -176,9 +176,9 @@ interface WindowOwner {
 }
 
 /**
- * The sessions of this node that record which messages they have received (DedupWindow.ts). It limits the memory of the
+ * The sessions of this node that record which messages they have received. It limits the memory of the
  * windows and ends them when the cluster has settled.
- * Invariant: a window is kept for `keptMillis` after its last move.
+ * A window is kept for `keptMillis` after its last move.
  */
 export class DedupWindows {
   /** The number of blocks in all records. */

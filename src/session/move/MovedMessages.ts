@@ -1,8 +1,8 @@
 // Takes deliveries from other nodes into a session, and skips the messages that the session gets on another node. A
 // session gets this part when it begins to move, or when another node sends something for it (SessionMove.ts). The
-// methods run in the session's turn, but the registry sets up an arriving session in its own turn, and the cluster renews
-// and ends deduplication windows in its turn.
-// Invariants: the session gets no message twice, although a message can arrive in two ways. While deliveries of the
+// methods run in the session's turn, but the registry sets up an arriving session in its own turn, and the cluster
+// renews and ends deduplication windows in its turn.
+// The session gets no message twice, although a message can arrive in two ways. While deliveries of the
 // other node are arriving, messages of the router wait in the inbox, so they come after those deliveries.
 import { headerLength } from "../../mqtt/FrameReader.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -443,8 +443,8 @@ const renamed = (row: StoredDelivery, name: MessageId | undefined): StoredDelive
 }
 
 // --- messages without an id ------------------------------------------------------------------------------------------
-// Finds messages that reach a session twice: once from the router, and once with the session from another node.
-// Invariant: each message that was added is found once.
+// These messages may reach a session twice: once from the router, and once with the session from another node.
+// Each message that was added is found once.
 
 /** A message that arrives in two ways may have two times of receipt. They differ by at most this time, in ms. */
 const apartMillis = 2_000

@@ -1,8 +1,6 @@
-// The sessions of other nodes, as the registry sees them. If this node does not hold a client id, the registry claims
-// the id before it opens the session. The response may bring the session from another node. Declared here and
-// implemented by the cluster.
-// A node without a cluster has `null` instead and asks nobody. Invariant: `done` is called once for each claim, in a
-// turn of its own.
+// The cluster, as sessions and their registry see it. If this node does not hold a client id, the registry claims the
+// id before it opens the session. The response may bring the session from another node. The cluster implements both
+// interfaces. A node without a cluster has `null` instead and asks nobody.
 import type { Message } from "../../mqtt/Message.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { SessionRow, StoredDelivery, SubscriptionRow } from "../../store/Engine.ts"
@@ -46,7 +44,7 @@ export interface ClaimRequest {
   readonly cleanStart: boolean
   /** True if the claimant needs the session's state. Otherwise the holder only ends the session. */
   readonly resume: boolean
-  /** Names the user who must own the session (move/WaitingConnects.ts). Null: any user. */
+  /** Names the user who must own the session (`userDigest`). Null: any user. */
   readonly mark: string | null
   /** The token from the arrival of the CONNECT. */
   readonly askedAt: number
@@ -91,6 +89,7 @@ export interface RemoteSessions {
    * on other nodes.
    */
   attached(clientId: string): number
+  /** Calls `done` once, in a turn of its own. */
   claim(request: ClaimRequest, done: (claimed: Claimed) => void): void
   /** A merge on this node has broken off, because the newer session has left. The older one has to follow it. */
   stayed(clientId: string): void
@@ -131,8 +130,8 @@ export interface WillOrigin {
 }
 
 /**
- * Resolves conflicts between sessions of one client on two nodes that did not see each other. Declared here and
- * implemented in cluster/sessions/reconcile. A node without a cluster has `null` instead.
+ * Resolves conflicts between sessions of one client after a split brain, when two nodes did not see each other.
+ * cluster/sessions/reconcile implements it.
  * Invariant: each connection has a token, and the later connection of a client id has the greater one.
  */
 export interface Reconciler {

@@ -1,6 +1,6 @@
 // Reads a session out, page by page, so that the cluster can move it to another node. The client has gone, but the
 // session still takes messages. A durable session is read from the store, others from memory.
-// Invariants: no page repeats a delivery of an earlier one. Until `finish` the session is complete and can
+// No page repeats a delivery of an earlier one. Until `finish` the session is complete and can
 // still stay on this node.
 import { Message } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"

@@ -1,6 +1,6 @@
 // Remembers which deliveries a session has taken from sessions that other nodes had for its client. Until the other
 // node says that its session has ended, it may offer them again after a crash of either node. The store has these
-// ranges in the batch of the deliveries themselves, and they move with the session. Invariant: a delivery that was
+// ranges in the batch of the deliveries themselves, and they move with the session. A delivery that was
 // taken is not taken again, even if the session has moved on.
 import { isShared } from "../../router/Subscription.ts"
 import type { StoredDelivery } from "../../store/Engine.ts"

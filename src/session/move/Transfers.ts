@@ -141,8 +141,8 @@ export class Transfers {
     if (session === undefined) return reply(null)
     this.registry.remove(clientId)
     const { journal } = this.registry.services
-    // Until its end is on disk, a crash would bring the session and its will back. A will alone is no reason to make the
-    // client wait for a store that is down.
+    // Until its end is on disk, a crash would bring the session and its will back. A will alone is no reason to make
+    // the client wait for a store that is down.
     const wait = session.durable === null ? whenCommittedOrStalled : whenCommitted
     const isStored = session.durable !== null || session.lastWill !== null
     const ended = () => wait(journal, isStored ? journal.barrier() : 0, () => reply(null))
@@ -328,10 +328,10 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
 }
 
 // --- the merge of two sessions ---------------------------------------------------------------------------------------
-// Merges an older session of a client into its present one. The registry calls it. The present session takes the
+// Merges an older session of a client into its present one. The present session takes the
 // messages. If it has never subscribed, it also takes the subscriptions: the client has asked to resume them, and may
 // have missed the CONNACK that said there was no session.
-// Invariant: a connected client gets only subscriptions that the access rules allow at once. A client that connects
+// A connected client gets only subscriptions that the access rules allow at once. A client that connects
 // later is checked then.
 
 /** The highest number of subscriptions that can be checked within one turn. */

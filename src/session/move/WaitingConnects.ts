@@ -88,7 +88,7 @@ export class WaitingConnects {
     return userName === undefined || userDigest(userName) === mark
   }
 
-  /** Another node wants the session for this user (userDigest.ts). A registry that is too busy says no. */
+  /** Another node wants the session for this user (`userDigest`). A registry that is too busy says no. */
   authorizeUser(clientId: string, mark: string, reply: (may: boolean) => void): void {
     if (!this.registry.inTurn(() => reply(this.isUsers(clientId, mark)))) reply(false)
   }
@@ -226,7 +226,7 @@ export class WaitingConnects {
 /**
  * Makes a digest that identifies the user of a session. The digest has a bounded length, and nodes send it to each
  * other. At most 45 characters. `userName` is null if the client gave none.
- * Invariant: two digests are equal if and only if the user names are equal, or neither client gave one.
+ * Two digests are equal if and only if the user names are equal, or neither client gave one.
  */
 const userDigest = (userName: string | null): string =>
   userName === null ? "-" : `+${createHash("sha256").update(userName, "utf16le").digest("base64")}`
@@ -234,7 +234,7 @@ const userDigest = (userName: string | null): string =>
 // --- outdated CONNECTs -----------------------------------------------------------------------------------------------
 // Decides whether a CONNECT is outdated. While it waits for its claim, its client may give up and connect to another
 // node. Plain functions for the registry and for the cluster's claims.
-// Invariants: a CONNECT neither closes nor outranks a later connection of its client. But a grant of the database is
+// A CONNECT neither closes nor outranks a later connection of its client. But a grant of the database is
 // final: no connection record overrules it, and its token stays as it is.
 
 /** The token that a CONNECT has got with its claim. */

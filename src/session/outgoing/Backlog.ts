@@ -1,6 +1,6 @@
 // Messages of a durable session that are on disk and not in memory: after a restart, or because the queue was long or
 // the memory full. They are read in pages when the client is there and its queue runs low. Plain state of one
-// Outgoing. Invariants: the backlog returns each of its deliveries once, in the order of their sequences, and no other
+// Outgoing. The backlog returns each of its deliveries once, in the order of their sequences, and no other
 // delivery. Only the last few are in memory.
 import type { Message } from "../../mqtt/Message.ts"
 import { isShared } from "../../router/Subscription.ts"
@@ -90,8 +90,8 @@ export class Backlog {
   /** The highest sequence that the backlog has seen. */
   private youngest: number
   /**
-   * Deliveries in these ranges are finished, or the session has them elsewhere. In ascending order. Gaps are rare, except
-   * while sessions of a cluster are merged.
+   * Deliveries in these ranges are finished, or the session has them elsewhere. In ascending order. Gaps are rare,
+   * except while sessions of a cluster are merged.
    */
   private gaps: Array<Range> = []
   private after = 0

@@ -1,6 +1,7 @@
-// Decides which sessions may send while memory is short. A message that was sent cannot be taken back: it stays in the
-// socket until the client reads it, and in flight until the client acknowledges it. Plain state of the QueuedMemory.
-// Invariants: a client that has taken everything gets a small message at once. No session waits for ever for others.
+// Backpressure: decides which sessions may send while memory is short. A message that was sent cannot be taken back: it
+// stays in the socket until the client reads it, and in flight until the client acknowledges it. Plain state of the
+// QueuedMemory.
+// A client that has taken everything gets a small message at once. No session waits for ever for others.
 import type { Owner } from "../../ledger/Owner.ts"
 import { sumOf } from "../../std/collections.ts"
 import type { Waiter } from "../../store/Journal.ts"

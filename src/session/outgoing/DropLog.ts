@@ -1,5 +1,5 @@
-// Counts the messages that one session sends and drops, and logs the dropped ones. Plain state of one Outgoing.
-// Invariants: each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
+// Counts the messages that one session sends and drops, and logs the dropped ones and the end of the session.
+// Each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
 // full, the log gets one line.
 import type { Owner } from "../../ledger/Owner.ts"
 import type { RecordedEvent } from "../../metrics/ClientEvents.ts"

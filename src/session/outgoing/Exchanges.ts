@@ -319,7 +319,7 @@ const none: Array<InflightEntry> = []
  * PUBLISHes and PUBRELs of QoS 2 that wait until the store has committed their state, so that no crash can make a
  * duplicate. Plain state of one Exchanges, which has this part only while something waits. When the connection ends,
  * the next one sends them like all exchanges that are under way.
- * Invariant: each kind leaves in the order in which it came.
+ * Each kind leaves in the order in which it came.
  */
 class HeldExchanges {
   private readonly journal: Journal

@@ -1,5 +1,6 @@
-// Divides memory that is short: first among the owners, then among the holders of each owner. Plain code.
-// Invariant: a share is cut only when all larger ones have been cut to its size.
+// Divides memory that is short by max-min fairness: first among the owners, then among the holders of each owner. Plain
+// code.
+// A share is cut only when all larger ones have been cut to its size.
 import type { Owner } from "../../ledger/Owner.ts"
 import { sumOf } from "../../std/collections.ts"
 

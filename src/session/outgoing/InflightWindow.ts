@@ -1,4 +1,5 @@
-// The QoS 1 and 2 messages that have a packet identifier and whose exchange is not finished. Owned by one session.
+// The window of flow control: the QoS 1 and 2 messages that have a packet identifier and whose exchange is not
+// finished. Owned by one session.
 // Invariant: an identifier names at most one entry. An entry leaves only when the client has finished its exchange or
 // the session ends.
 import type { Message } from "../../mqtt/Message.ts"

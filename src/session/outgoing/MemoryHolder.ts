@@ -51,7 +51,8 @@ export interface MemoryHolder {
   /** Visits each message. Null: it holds nothing. */
   measure(): MemoryUsage | null
   /**
-   * Asks the holder to leave its stored messages on disk, and to drop others until their `costOf` is at most `keptBytes`.
+   * Asks the holder to leave its stored messages on disk, and to drop others until their `costOf` is at most
+   * `keptBytes`.
    * It calls `responded` afterwards.
    */
   giveBack(keptBytes: number): void

@@ -1,7 +1,7 @@
 // The sending half of a session. It decides for each message whether it goes now, waits in the queue, or is dropped.
 // Plain code, owned by one Session and called in its turn. `deliver` takes messages and `pump` sends them. Exchanges.ts
 // handles the acknowledgements of QoS 1 and 2.
-// Invariants: messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
+// Messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
 // [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
 import { isOfClient } from "../../config/sessionIds.ts"
 import { noOwner, type Owner } from "../../ledger/Owner.ts"
@@ -330,8 +330,8 @@ export class Outgoing implements MemoryHolder, Sender {
   // --- messages out ------------------------------------------------------------------------------------------------
 
   /**
-   * Sends what the client can take now: first repeated packets, then the queue, then retained messages and streams. Returns true if
-   * there is more for the next turn.
+   * Sends what the client can take now: first repeated packets, then the queue, then retained messages and streams.
+   * Returns true if there is more for the next turn.
    */
   pump(): boolean {
     const { connection } = this

@@ -1,5 +1,5 @@
 // The way out to one client: ranges of bytes that are written to the socket once a turn. The connection and its session
-// append to it. The scheduler flushes it when no actor has anything left to do. Invariant: bytes leave in the order in
+// append to it. The scheduler flushes it when no actor has anything left to do. Bytes leave in the order in
 // which they were appended, and nothing leaves after `close`.
 import type { Counters } from "../../metrics/Counters.ts"
 import type { Frame } from "../../mqtt/Message.ts"

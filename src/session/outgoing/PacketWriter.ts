@@ -1,5 +1,5 @@
 // Writes PUBLISH and PUBREL packets for one client into the outlet of its connection. Plain code, owned by one
-// Outgoing. Invariant: no packet exceeds the client's Maximum Packet Size. A larger message counts as sent and is
+// Outgoing. No packet exceeds the client's Maximum Packet Size. A larger message counts as sent and is
 // dropped [MQTT5-3.1.2-25].
 import { writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { publishSize, writePublish } from "../../mqtt/encodePublish.ts"

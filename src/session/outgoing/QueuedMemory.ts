@@ -1,5 +1,5 @@
 // Counts the memory of messages that wait in sessions, in queues, inflight windows and sockets. The node has one such
-// object. Above its limit the largest holders give memory back (planReclaim.ts) and pause (Backpressure.ts). Only then
+// object. Above its limit the largest holders give memory back (`planReclaim`) and pause (Backpressure.ts). Only then
 // are they grouped by owner. Long before that, the sessions of absent clients leave their messages on disk. So the
 // memory does not grow with the store.
 // Invariant: a message counts once, however many sessions hold it. Each session that holds it adds the cost of one
@@ -173,7 +173,7 @@ export class QueuedMemory {
 
 // --- reclaiming memory -----------------------------------------------------------------------------------------------
 // Decides who gives memory back when the memory for messages is full.
-// Invariant: no message is dropped if it is enough to leave stored messages on disk.
+// No message is dropped if it is enough to leave stored messages on disk.
 
 /** Holders give memory back until this share of the limit is in use. */
 const keptShare = 0.75
@@ -253,7 +253,7 @@ const countedFrom = 16 * 1024
 /**
  * Counts the packets that clients have begun to send, and those that wait in the sockets of ended connections. Only the
  * end of a socket frees them. Plain state of the QueuedMemory.
- * Invariant: at the limit the largest owners lose connections, whoever has sent the last bytes.
+ * At the limit the largest owners lose connections, whoever has sent the last bytes.
  */
 class UnfinishedPackets {
   private readonly memory: { readonly limit: number; readonly collector: { check(): void } | undefined }

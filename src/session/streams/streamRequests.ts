@@ -1,6 +1,6 @@
-// Recognises the filters of a SUBSCRIBE that read a stream. Such a request goes on with its inner filter, so access rules,
-// mount points and plugins check it like any other subscription. Plain functions.
-// Invariant: the name of a stream grants nothing.
+// Recognises the filters of a SUBSCRIBE that read a stream. Such a request gets a bookmark and goes on with its inner
+// filter, so access rules, mount points and plugins check it like any other subscription. Plain functions.
+// The name of a stream grants nothing.
 import type { StreamSettings } from "../../config/Settings.ts"
 import type { StreamRequest, Subscribe, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"

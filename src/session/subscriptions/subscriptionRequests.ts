@@ -1,5 +1,5 @@
 // Carries out SUBSCRIBE and UNSUBSCRIBE for a session, whether the client or an administrator sends them. The session
-// calls this in its turn. Invariant: SUBACK and UNSUBACK follow once the router has the change, and the store too if
+// calls this in its turn. SUBACK and UNSUBACK follow once the router has the change, and the store too if
 // the session is durable.
 import type { Settings } from "../../config/Settings.ts"
 import type { Owner } from "../../ledger/Owner.ts"
