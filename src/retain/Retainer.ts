@@ -74,6 +74,8 @@ interface Warning {
   rejected: number
 }
 
+const firstWarning = (): Warning => ({ notBefore: 0, rejected: 0 })
+
 const mostWithControl = 100
 
 export class Retainer extends MailboxActor<Message> {
@@ -299,7 +301,7 @@ export class Retainer extends MailboxActor<Message> {
   private reject(limit: string, message: Message): false {
     const { onLimit, warnMillis = 10_000 } = this.options
     if (onLimit === undefined) return false
-    const warning = getOrInsert(this.warnings, limit, () => ({ notBefore: 0, rejected: 0 }))
+    const warning = getOrInsert(this.warnings, limit, firstWarning)
     warning.rejected++
     const now = this.scheduler.now
     if (now < warning.notBefore) return false
