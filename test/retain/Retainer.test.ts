@@ -32,7 +32,7 @@ const countersOf = (retainer: Retainer) => {
   const counters = { stored: 0, replaced: 0, deleted: 0, expired: 0, rejected: new Map<string, number>() }
   const tree = retainer["tree"]
   const [set, remove, sweep] = [tree.set.bind(tree), tree.delete.bind(tree), tree.sweep.bind(tree)]
-  const warn = retainer["warn"].bind(retainer)
+  const reject = retainer["reject"].bind(retainer)
   tree.set = (message, expiresAt) => {
     const former = set(message, expiresAt)
     counters[former === undefined ? "stored" : "replaced"]++
@@ -48,9 +48,9 @@ const countersOf = (retainer: Retainer) => {
       counters.expired++
       onExpired?.(message)
     })
-  retainer["warn"] = (limit, message) => {
+  retainer["reject"] = (limit, message) => {
     counters.rejected.set(limit, (counters.rejected.get(limit) ?? 0) + 1)
-    warn(limit, message)
+    return reject(limit, message)
   }
   return counters
 }
