@@ -52,9 +52,9 @@ const List = () => {
           { title: t.out, kind: "number minor", cell: (row) => row.out_per_second },
           { title: t.in, kind: "number minor", cell: (row) => row.in_per_second },
           { title: c.waiting, kind: "number", cell: (row) => row.queued_messages },
-          { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> },
-          { title: c.actions, kind: "actions", cell: actionFor }
+          { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> }
         ]}
+        actions={actionFor}
       />
     </Card>
   )

@@ -70,9 +70,9 @@ const List = () => {
             kind: "number",
             cell: ({ oldest_at }) => oldest_at === null ? "–" : <Time at={oldest_at} />
           },
-          { title: t.readers, kind: "number minor", cell: (row) => row.readers },
-          { title: c.actions, kind: "actions", cell: exportLinks }
+          { title: t.readers, kind: "number minor", cell: (row) => row.readers }
         ]}
+        actions={exportLinks}
       />
     </Card>
   )

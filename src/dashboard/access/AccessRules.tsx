@@ -68,20 +68,16 @@ export const AccessRules = () => {
                 <Text of={sentenceOf(row)} />
               </>
             )
-          },
-          {
-            title: c.actions,
-            kind: "actions",
-            cell: (row) => (
-              <Action
-                words={t.remove}
-                subject={`${listed(row.rule["effect"])} ${sentenceOf(row)}`}
-                isDangerous
-                run={() => change("DELETE", `rules/${row.number}`)}
-              />
-            )
           }
         ]}
+        actions={(row) => (
+          <Action
+            words={t.remove}
+            subject={`${listed(row.rule["effect"])} ${sentenceOf(row)}`}
+            isDangerous
+            run={() => change("DELETE", `rules/${row.number}`)}
+          />
+        )}
       />
       <Pager pages={pages} next={end < (total ?? 0) ? String(end) : null} />
     </Card>

@@ -3,6 +3,7 @@
 import type { Activation, Subject } from "../../manage/activation/api.ts"
 import type { ConfigChange, ConfigChanged } from "../../manage/config/api.ts"
 import type { Reloaded } from "../../manage/node/api.ts"
+import { sumOf } from "../../std/collections.ts"
 import { ask, mayChange, messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
@@ -31,7 +32,7 @@ const reload = async (subject: Subject): Promise<void> => {
 const confirm = async (subject: Subject, activation: Activation): Promise<void> => {
   const { obstacle, toml } = activation
   const foreseen = obstacle === undefined ? await send({ ...activation.change, dry_run: true }) : []
-  const clients = foreseen.reduce((total, { disconnects }) => total + disconnects, 0)
+  const clients = sumOf(foreseen, ({ disconnects }) => disconnects)
   const consequences = [...activation.consequences, ...clients === 0 ? [] : [t.disconnects(clients)]]
   question.set({
     words: { title: t[subject].question, verb: obstacle === undefined ? t.turnOn : t.reload },

@@ -61,19 +61,15 @@ export const Bans = () => {
             )
           },
           { title: c.reason, kind: "minor", cell: (row) => row.reason || row.by },
-          { title: c.expires, cell: (row) => row.until === null ? texts.page.never : <Time at={row.until} /> },
-          {
-            title: c.actions,
-            kind: "actions",
-            cell: ({ kind, value }) => (
-              <Action
-                words={t.remove}
-                subject={value}
-                run={() => change("DELETE", withQuery("bans", { kind, value }))}
-              />
-            )
-          }
+          { title: c.expires, cell: (row) => row.until === null ? texts.page.never : <Time at={row.until} /> }
         ]}
+        actions={({ kind, value }) => (
+          <Action
+            words={t.remove}
+            subject={value}
+            run={() => change("DELETE", withQuery("bans", { kind, value }))}
+          />
+        )}
       />
       {(total ?? 0) > limit && (
         <footer>

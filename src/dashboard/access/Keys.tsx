@@ -50,21 +50,17 @@ export const Keys = () => {
             title: c.expires,
             kind: "minor",
             cell: (row) => row.expires_at === null ? texts.page.never : <Time at={row.expires_at} />
-          },
-          {
-            title: c.actions,
-            kind: "actions",
-            cell: ({ from, name }) =>
-              from === "file" ? t.inFile : (
-                <Action
-                  words={t.remove}
-                  subject={name}
-                  isDangerous
-                  run={() => change("DELETE", removalPath("keys", name))}
-                />
-              )
           }
         ]}
+        actions={({ from, name }) =>
+          from === "file" ? t.inFile : (
+            <Action
+              words={t.remove}
+              subject={name}
+              isDangerous
+              run={() => change("DELETE", removalPath("keys", name))}
+            />
+          )}
       />
       <Pager pages={pages} next={response.value?.next} />
     </Card>

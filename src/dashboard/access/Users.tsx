@@ -52,9 +52,9 @@ export const Users = () => {
                 {row.superuser && <span class="count">{t.superuser}</span>}
               </>
             )
-          },
-          { title: c.actions, kind: "actions", cell: (row) => <Actions name={row.name} /> }
+          }
         ]}
+        actions={(row) => <Actions name={row.name} />}
       />
       <Pager pages={pages} next={users?.[perPage] && users[perPage - 1]?.name} />
     </Card>

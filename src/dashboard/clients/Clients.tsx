@@ -12,18 +12,14 @@ import { Card, Details } from "../widgets/Card.tsx"
 import { ctl, curl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
 import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
-import { Name, Time } from "../widgets/Text.tsx"
+import { Name, NameLink, Time } from "../widgets/Text.tsx"
 import { ClientDetails } from "./ClientDetails.tsx"
 
 const t = texts.clients
 const c = texts.columns
 const limit = 50
 
-const ClientLink = ({ id }: { readonly id: string }) => (
-  <button class="link" onClick={() => go("clients", id)}>
-    <Name of={id} />
-  </button>
-)
+const ClientLink = ({ id }: { readonly id: string }) => <NameLink of={id} open={() => go("clients", id)} />
 
 export const Clients = () => {
   const { subject } = useShared(route)

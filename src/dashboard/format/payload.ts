@@ -31,7 +31,8 @@ const images = [["image/png", /^\x89PNG\r\n\x1a\n/], ["image/jpeg", /^\xff\xd8\x
 
 const hexOf = (bytes: Uint8Array): string => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ")
 
-const attempt = <A>(read: () => A): A | undefined => {
+/** Undefined if `read` throws, as a parser does for a text in another format. */
+export const attempt = <A>(read: () => A): A | undefined => {
   try {
     return read()
   } catch {

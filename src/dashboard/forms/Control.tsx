@@ -1,6 +1,7 @@
 // The input for one setting. Its form follows from the kind of the setting.
 import { useState } from "preact/hooks"
 import { texts } from "../texts.ts"
+import { plainText } from "../widgets/Form.tsx"
 import type { ControlProps } from "./ControlProps.ts"
 import { type Entry, hidden, isBlank, isEmpty, isPassword, linesOf, type Row, textOf } from "./draft.ts"
 import { PemFile } from "./PemFile.tsx"
@@ -13,8 +14,6 @@ const abbreviations = /\b(?:alpn|ca|crl|dn|http|jwks|jwt|ldap|sni|sql|tcp|tls|ur
 export const labelOf = (key: string): string =>
   key.replace(/[_.]/g, " ").replace(abbreviations, (word) => word.toUpperCase()).replace(/qos/g, "QoS")
     .replace(/^./, (first) => first.toUpperCase())
-
-export const plainText = { autocomplete: "off", autocapitalize: "off", spellcheck: false } as const
 
 export const Control = (props: ControlProps) => {
   const { declaration, enter, entry, example = "", fallback, ties } = props

@@ -2,7 +2,7 @@
 import type { Difference } from "../../manage/config/api.ts"
 import { texts } from "../texts.ts"
 import { Sql } from "../widgets/Sql.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Code } from "../widgets/Text.tsx"
 import { tomlValue } from "./changeText.ts"
 import type { Value } from "./draft.ts"
 
@@ -11,19 +11,13 @@ const isSql = (key: string, value: string): boolean =>
   (/(?:template|query)$/.test(key) && /^\s*(?:select|insert|update|delete|with|call)\s/i.test(value))
 
 export const SettingValue = ({ name, of }: { readonly name: string; readonly of: Value }) =>
-  typeof of === "string" && isSql(name, of) ? <Sql of={of} /> : (
-    <code>
-      <Text of={tomlValue(of)} />
-    </code>
-  )
+  typeof of === "string" && isSql(name, of) ? <Sql of={of} /> : <Code of={tomlValue(of)} />
 
 export const Differences = ({ of }: { readonly of: ReadonlyArray<Difference> }) => (
   <ul class="differences">
     {of.map(({ after = null, before = null, key }) => (
       <li key={key}>
-        <code class="quiet">
-          <Text of={key} />
-        </code>
+        <Code class="quiet" of={key} />
         <p>
           {before !== null && (
             <del>

@@ -12,7 +12,7 @@ import { Command } from "../widgets/Copy.tsx"
 import { question } from "../widgets/Dialog.tsx"
 import { Switch } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Paragraph, Text } from "../widgets/Text.tsx"
 import { useBasis } from "./basis.tsx"
 import { commandOf, hasSecret, tomlOf } from "./changeText.ts"
 import { Differences } from "./Differences.tsx"
@@ -140,9 +140,7 @@ export const Editor = ({ children, drafts, isWaiting = false, only, removal, tes
           <button type="button" class="plain" onClick={close}>{texts.page.close}</button>
         </header>
         {!isWritable && (
-          <p class="note warn">
-            <Text of={mayChange() ? basis.config.read_only_because ?? "" : t.notForViewers} />
-          </p>
+          <Paragraph class="note warn" of={mayChange() ? basis.config.read_only_because ?? "" : t.notForViewers} />
         )}
         <errorsContext.Provider value={{ errors, isAttempted: attempt !== undefined }}>
           <fieldset disabled={!mayChange()}>{children}</fieldset>

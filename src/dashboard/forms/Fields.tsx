@@ -3,11 +3,12 @@ import { type ComponentChildren, createContext } from "preact"
 import { useContext, useId, useState } from "preact/hooks"
 import type { KeyError } from "../../manage/errors.ts"
 import { texts } from "../texts.ts"
+import { plainText } from "../widgets/Form.tsx"
 import { Icon } from "../widgets/Icon.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Code, Paragraph, Text } from "../widgets/Text.tsx"
 import { type OpenDraft, useBasis } from "./basis.tsx"
 import { tomlValue } from "./changeText.ts"
-import { Control, labelOf, plainText } from "./Control.tsx"
+import { Control, labelOf } from "./Control.tsx"
 import type { ControlProps } from "./ControlProps.ts"
 import { SettingValue } from "./Differences.tsx"
 import { fieldOf, hidden, isBlank, isEmpty, isWithin, pathOf } from "./draft.ts"
@@ -46,11 +47,7 @@ export const FieldRow = ({ children, errors = [], help, label }: RowProps) => {
           "aria-invalid": errors.length > 0
         })}
         <div id={`${id}-help`} class="help">
-          {errors.map((error) => (
-            <p key={error} class="error" role="alert">
-              <Text of={error} most={1_000} />
-            </p>
-          ))}
+          {errors.map((error) => <Paragraph key={error} class="error" role="alert" of={error} most={1_000} />)}
           {help}
         </div>
       </div>
@@ -110,10 +107,7 @@ export const SettingField = (
       <Explanation of={isLocked ? paragraphs : paragraphs.map(withoutSecretFile)} isOpen={isExplained}>
         {hasDefault && (
           <span>
-            {t.default}{" "}
-            <code>
-              <Text of={tomlValue(fallback)} />
-            </code>
+            {t.default} <Code of={tomlValue(fallback)} />
           </span>
         )}
         {!isLocked && (hasDefault ? !isBlank(entry) : entry === hidden) && (

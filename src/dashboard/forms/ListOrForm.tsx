@@ -5,7 +5,7 @@ import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { Name, Text } from "../widgets/Text.tsx"
+import { NameLink, Paragraph } from "../widgets/Text.tsx"
 import { useBasis, WithBasis } from "./basis.tsx"
 import { namesOf } from "./draft.ts"
 
@@ -39,9 +39,7 @@ const KnownForm = ({ form: Form, kind, name }: Omit<Props, "children"> & FormPro
       title={texts.editor.unknown}
       tools={<button onClick={() => go(route.value.part)}>{texts.page.close}</button>}
     >
-      <p class="empty">
-        <Text of={texts.editor.noTable(`${kind}.${name}`)} />
-      </p>
+      <Paragraph class="empty" of={texts.editor.noTable(`${kind}.${name}`)} />
     </Card>
   )
 }
@@ -64,10 +62,8 @@ export const AddButton = (
   )
 
 export const FormLink = ({ name, parameters }: LinkProps & { readonly name: string }) => (
-  <button
-    class="link"
-    onClick={() => go(route.value.part, name, parameters)}
-  >
-    <Name of={name} />
-  </button>
+  <NameLink
+    of={name}
+    open={() => go(route.value.part, name, parameters)}
+  />
 )

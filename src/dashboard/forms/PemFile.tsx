@@ -7,7 +7,7 @@ import { toBase64 } from "../format/payload.ts"
 import { messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
-import { Text, Time } from "../widgets/Text.tsx"
+import { Paragraph, Text, Time } from "../widgets/Text.tsx"
 import type { ControlProps } from "./ControlProps.ts"
 
 const t = texts.files
@@ -68,11 +68,7 @@ export const PemFile = ({ declaration: { key }, enter, entry, ties }: ControlPro
         </button>
         <input ref={chooser} type="file" name={key} hidden onChange={(event) => choose(event.currentTarget)} />
       </div>
-      {error !== undefined && (
-        <p class="help error" role="alert">
-          <Text of={error} />
-        </p>
-      )}
+      {error !== undefined && <Paragraph class="help error" role="alert" of={error} />}
       {certificate && (
         <p class="help">
           <Text of={t.isFor(certificate.names.join(", ") || certificate.subject)} />{" "}

@@ -6,7 +6,7 @@ import { messageOf, send } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Alert, Badge } from "../widgets/notices.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Paragraph, Text } from "../widgets/Text.tsx"
 import { useBasis } from "./basis.tsx"
 import { changeOf, type Draft } from "./draft.ts"
 
@@ -83,11 +83,7 @@ export const Steps = ({ of }: { readonly of: ReadonlyArray<DryRunStep> }) => (
             {!ok && `${t.failed}: `}
             <Text of={text} most={1_000} />
           </p>
-          {advice && (
-            <p class="quiet">
-              <Text of={advice} most={1_000} />
-            </p>
-          )}
+          {advice && <Paragraph class="quiet" of={advice} most={1_000} />}
         </div>
       </li>
     ))}

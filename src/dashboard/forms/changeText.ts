@@ -1,5 +1,6 @@
 // Writes a change of settings as TOML and as a command. Pure.
 // Invariant: neither has a password or the value of a header.
+import { getOrInsert } from "../../std/collections.ts"
 import { commandText, invisible } from "../format/names.ts"
 import { type Basis, type Change, findSetting, hidden, isPassword, type Value } from "./draft.ts"
 
@@ -40,8 +41,7 @@ export const tomlOf = (tables: Basis["tables"], { set, unset }: Change): string 
   const byTable = new Map<string, Array<string>>()
   const add = (key: string, line: (name: string) => string) => {
     const dot = key.lastIndexOf(".")
-    const table = key.slice(0, dot)
-    byTable.set(table, [...byTable.get(table) ?? [], line(key.slice(dot + 1))])
+    getOrInsert(byTable, key.slice(0, dot), () => []).push(line(key.slice(dot + 1)))
   }
   for (const [key, value] of Object.entries(set)) {
     add(key, (name) => `${name} = ${tomlValue(shownValue(tables, key, value))}`)

@@ -2,6 +2,7 @@
 // Invariant: a change has only the keys whose entries differ from the store. So it never sends a hidden secret back.
 import type { Config, FixedSetting, SettingDeclaration, TableDeclaration } from "../../manage/config/api.ts"
 import type { ListedSetting } from "../../manage/support/api.ts"
+import { attempt } from "../format/payload.ts"
 
 export type Value = ListedSetting["value"]
 
@@ -97,14 +98,6 @@ export const isBlank = (entry: Entry): boolean =>
 
 export const isEmpty = (value: Value): boolean => value === "" || (Array.isArray(value) && value.length === 0)
 
-const parsed = (text: string): Value | undefined => {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
-
 export const linesOf = (text: string): ReadonlyArray<string> =>
   text.split("\n").map((line) => line.trim()).filter((line) => line !== "")
 
@@ -121,7 +114,7 @@ export const valueOf = ({ choices, fields = [], kind }: SettingDeclaration, entr
   if (kind === "text" || kind === "path") return entry === `""` ? "" : entry
   if (kind === "choice") return choices?.find((one) => textOf(one) === entry) ?? entry
   // Explanations write values as in the file, so users may type "30s" with its quotes, or a list with brackets.
-  const value = parsed(entry)
+  const value = attempt((): Value => JSON.parse(entry))
   if (kind === "list") return Array.isArray(value) ? value : linesOf(entry)
   if (kind === "other" && value === undefined && entry.includes("\n")) return linesOf(entry)
   return value ?? entry.trim()

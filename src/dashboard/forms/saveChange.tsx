@@ -9,7 +9,7 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { type Question, question } from "../widgets/Dialog.tsx"
 import { Badge, type Tone } from "../widgets/notices.tsx"
-import { Name, Text } from "../widgets/Text.tsx"
+import { Name, Paragraph, Text } from "../widgets/Text.tsx"
 import { Differences } from "./Differences.tsx"
 
 const t = texts.outcome
@@ -80,9 +80,11 @@ export const Effects = ({ of: { dry_run, nodes, warnings } }: { readonly of: Con
             </p>
           )}
           {(lines.length === 0 && dry_run ? [t.noEffect] : lines).map((line) => (
-            <p key={line} class={`effect ${disrupts(outcome) || restart.includes(line) ? "warn" : tones[state]}`}>
-              <Text of={line} />
-            </p>
+            <Paragraph
+              key={line}
+              class={`effect ${disrupts(outcome) || restart.includes(line) ? "warn" : tones[state]}`}
+              of={line}
+            />
           ))}
         </li>
       )

@@ -60,9 +60,9 @@ export const Files = () => {
             cell: (row) => isOwnCa(row) ? t.ownCa : <Text of={contentOf(row)} most={64} />
           },
           { title: c.expires, cell: ({ certificate }) => certificate && <Time at={certificate.expires_at} /> },
-          { title: t.usedBy, cell: (row) => row.used_by.join(", ") || "–" },
-          { title: c.actions, kind: "actions", cell: actionFor }
+          { title: t.usedBy, cell: (row) => row.used_by.join(", ") || "–" }
         ]}
+        actions={actionFor}
       />
     </Card>
   )

@@ -78,9 +78,9 @@ const Lists = () => {
             { title: t.written, kind: "number minor", cell: (row) => row.written },
             { title: c.waiting, kind: "number", cell: (row) => row.stored },
             { title: t.refused, kind: "number minor", cell: (row) => row.set_aside },
-            { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> },
-            { title: c.actions, kind: "actions", cell: actionFor }
+            { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> }
           ]}
+          actions={actionFor}
         />
       </Card>
       <Card

@@ -1,14 +1,14 @@
 // Shows what the message rule in the form makes of recent messages, and of a message that the user types.
 import { useEffect, useState } from "preact/hooks"
 import type { RuleDraft, RuleDryRun, RuleRemark, TriedMessage } from "../../manage/trials/api.ts"
-import { plainText } from "../forms/Control.tsx"
 import type { DryRun } from "../forms/useDryRun.ts"
 import { messageOf } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
+import { plainText } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Code, Paragraph, Text } from "../widgets/Text.tsx"
 
 const t = texts.results
 
@@ -19,11 +19,7 @@ export const remarkText = ({ column, line, message }: RuleRemark): string =>
 
 export const Warnings = ({ of = [] }: { readonly of: ReadonlyArray<RuleRemark> | undefined }) => (
   <>
-    {of.map(remarkText).map((warning) => (
-      <p key={warning} class="note warn">
-        <Text of={warning} />
-      </p>
-    ))}
+    {of.map(remarkText).map((warning) => <Paragraph key={warning} class="note warn" of={warning} />)}
   </>
 )
 
@@ -53,11 +49,7 @@ export const Results = ({ onExample, dryRun: { error, value } }: Props) => {
             {value.messages.map((message, at) => <Tried key={at} of={message} />)}
           </ol>
         )
-        : (
-          <p class="empty">
-            <Text of={empty()} />
-          </p>
-        )}
+        : <Paragraph class="empty" of={empty()} />}
       <details class="more">
         <summary>{t.own}</summary>
         <div class="fields inset">
@@ -93,19 +85,9 @@ const Tried = (
       </b>
       <span class="count">{t.sources[source]}</span>
     </p>
-    <code class="quiet">
-      <Text of={payload} most={160} />
-    </code>
-    {results.map(({ json }, at) => (
-      <code key={at} class="effect good">
-        <Text of={json} />
-      </code>
-    ))}
-    {problem && (
-      <p class="effect warn">
-        <Text of={problem.split("\n")[0] ?? ""} />
-      </p>
-    )}
+    <Code class="quiet" of={payload} most={160} />
+    {results.map(({ json }, at) => <Code key={at} class="effect good" of={json} />)}
+    {problem && <Paragraph class="effect warn" of={problem.split("\n")[0] ?? ""} />}
     {!problem && total_results === 0 && <p class="effect idle">{t.noResult}</p>}
     {shortened && <p class="quiet small">{t.shortened(total_results)}</p>}
   </li>

@@ -7,7 +7,7 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Badge } from "../widgets/notices.tsx"
-import { Name, Text, Time } from "../widgets/Text.tsx"
+import { NameLink, Paragraph, Time } from "../widgets/Text.tsx"
 
 const t = texts.attention
 const shownAtFirst = 6
@@ -52,16 +52,12 @@ export const Attention = () => {
         {concerns.slice(0, showsAll ? undefined : shownAtFirst).map((concern, index) => (
           <li key={concern.kind === "certificate" ? index : `${concern.kind} ${concern.subject}`}>
             <Badge tone={isError(concern) ? "bad" : "warn"}>{t.kinds[concern.kind]}</Badge>
-            <button
-              class="link"
-              onClick={() =>
+            <NameLink
+              of={concern.subject || t.unknown}
+              open={() =>
                 openConcern(concern)}
-            >
-              <Name of={concern.subject || t.unknown} />
-            </button>
-            <p>
-              <Text of={concern.message} most={240} />
-            </p>
+            />
+            <Paragraph of={concern.message} most={240} />
             {concern.since !== null && (
               <span class="quiet">
                 {t.since} <Time at={concern.since} />

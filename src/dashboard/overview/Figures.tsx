@@ -38,7 +38,7 @@ export const Figures = () => {
                   {past === undefined ? t.peak(numberText(Math.max(...values))) : timeText(past)}
                 </span>
               </p>
-              <Curve values={values} floor={0} pointed={pointed} onPoint={setPointed} />
+              <Curve values={values} pointed={pointed} onPoint={setPointed} />
             </div>
           )
         })}
@@ -72,20 +72,17 @@ export const Figures = () => {
 
 interface CurveProps {
   readonly values: ReadonlyArray<number>
-  /** The value at the bottom. By default it is a little below the lowest one. */
-  readonly floor?: number
   /** The index of the value under the pointer. */
-  readonly pointed?: number | undefined
-  readonly onPoint?: (index: number | undefined) => void
+  readonly pointed: number | undefined
+  readonly onPoint: (index: number | undefined) => void
 }
 
 /** A small curve without axes. A table with the same values is always near it, so screen readers skip the curve. */
-const Curve = ({ floor, onPoint, pointed, values }: CurveProps) => {
-  const [lowest, highest] = [Math.min(...values), Math.max(...values)]
-  const bottom = floor ?? lowest - ((highest - lowest) / 4 || 1)
+const Curve = ({ onPoint, pointed, values }: CurveProps) => {
+  const highest = Math.max(...values)
   const last = Math.max(1, values.length - 1)
   const points = (values.length === 1 ? [...values, ...values] : values)
-    .map((value, at) => `${at},${(82 - 76 * ((value - bottom) / (highest - bottom) || 0)).toFixed(1)}`).join(" ")
+    .map((value, at) => `${at},${(82 - 76 * (value / highest || 0)).toFixed(1)}`).join(" ")
   return (
     <svg
       class="curve"
@@ -94,9 +91,9 @@ const Curve = ({ floor, onPoint, pointed, values }: CurveProps) => {
       aria-hidden
       onPointerMove={({ clientX, currentTarget }) => {
         const { left, width } = currentTarget.getBoundingClientRect()
-        onPoint?.(Math.round((clientX - left) / width * (values.length - 1)))
+        onPoint(Math.round((clientX - left) / width * (values.length - 1)))
       }}
-      onPointerLeave={() => onPoint?.(undefined)}
+      onPointerLeave={() => onPoint(undefined)}
     >
       <polygon points={`0,100 ${points} ${last},100`} />
       <polyline points={points} />

@@ -12,7 +12,7 @@ import { go, type PartName } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Icon } from "../widgets/Icon.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Paragraph } from "../widgets/Text.tsx"
 import { Attention } from "./Attention.tsx"
 import { Figures } from "./Figures.tsx"
 import { FirstStart } from "./FirstStart.tsx"
@@ -75,9 +75,7 @@ const Line = (
   <li>
     <Icon of={part} />
     <button class="link" onClick={() => go(part)}>{texts.parts[part]}</button>
-    <p class="quiet">
-      <Text of={text} most={160} />
-    </p>
+    <Paragraph class="quiet" of={text} most={160} />
     {children}
   </li>
 )

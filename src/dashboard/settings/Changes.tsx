@@ -10,7 +10,7 @@ import { ctl } from "../widgets/Copy.tsx"
 import { Alert, Badge, showError } from "../widgets/notices.tsx"
 import { save } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Text, Time } from "../widgets/Text.tsx"
+import { Paragraph, Text, Time } from "../widgets/Text.tsx"
 
 const t = texts.changes
 const c = texts.columns
@@ -27,11 +27,7 @@ export const Changes = () => {
   return (
     <>
       <Card title={t.nodes}>
-        {config?.read_only_because && (
-          <p class="note">
-            <Text of={config.read_only_because} />
-          </p>
-        )}
+        {config?.read_only_because && <Paragraph class="note" of={config.read_only_because} />}
         <Table
           stacks
           response={response}
@@ -48,11 +44,7 @@ export const Changes = () => {
                     : <Badge tone="bad">{t.behind}</Badge>}
                   {[...faults, ...need_restart.length > 0 ? [texts.outcome.needRestart(need_restart)] : []].map((
                     line
-                  ) => (
-                    <p key={line} class="quiet">
-                      <Text of={line} />
-                    </p>
-                  ))}
+                  ) => <Paragraph key={line} class="quiet" of={line} />)}
                 </>
               )
             },

@@ -13,7 +13,7 @@ import { ctl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
 import { Icon } from "../widgets/Icon.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Code, Text } from "../widgets/Text.tsx"
 
 const t = texts.settings
 const c = texts.columns
@@ -122,22 +122,14 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
 }
 
 const Key = ({ of: { key, setting } }: { readonly of: Listed }) =>
-  setting === undefined
-    ? (
-      <code>
-        <Text of={key} />
-      </code>
-    )
-    : (
-      <>
-        <button class="link" onClick={() => go("settings", key)}>
-          <code>
-            <Text of={key} />
-          </code>
-        </button>
-        <p class="quiet small gist">{setting.declaration.explanation[0]}</p>
-      </>
-    )
+  setting === undefined ? <Code of={key} /> : (
+    <>
+      <button class="link" onClick={() => go("settings", key)}>
+        <Code of={key} />
+      </button>
+      <p class="quiet small gist">{setting.declaration.explanation[0]}</p>
+    </>
+  )
 
 const SettingForm = ({ name, setting }: { readonly name: string; readonly setting: FoundSetting }) => {
   const draft = useDraft(setting.table.name, setting.name)

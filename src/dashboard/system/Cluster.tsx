@@ -8,7 +8,7 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Paragraph } from "../widgets/Text.tsx"
 import { State } from "./State.tsx"
 
 const t = texts.cluster
@@ -27,9 +27,7 @@ export const Cluster = () => {
     <Card title={t.nodes} count={rows?.length} command={cluster ? ctl("cluster", "status") : ctl("status")}>
       {cluster?.majority === false && <p class="note bad">{t.noMajority}</p>}
       {cluster?.unreachable.map(({ address, reason }) => (
-        <p key={address} class="note warn">
-          <Text of={t.unreachable(address, reason)} />
-        </p>
+        <Paragraph key={address} class="note warn" of={t.unreachable(address, reason)} />
       ))}
       <Table
         stacks

@@ -8,7 +8,7 @@ import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Text } from "../widgets/Text.tsx"
+import { Paragraph, Text } from "../widgets/Text.tsx"
 import { Counts, State } from "./State.tsx"
 
 const t = texts.plugins
@@ -36,17 +36,15 @@ export const Plugins = () => {
             cell: (row) => (
               <>
                 <Text of={`${row.name} ${row.version}`} />
-                <p class="quiet">
-                  <Text of={row.description} />
-                </p>
+                <Paragraph class="quiet" of={row.description} />
               </>
             )
           },
           { title: c.state, cell: (row) => <State {...row} /> },
           { title: texts.parts.topics, kind: "minor", cell: (row) => row.topics.join(", ") },
-          { title: t.calls, kind: "number minor", cell: (row) => <Counts of={row.results} /> },
-          { title: c.actions, kind: "actions", cell: actionFor }
+          { title: t.calls, kind: "number minor", cell: (row) => <Counts of={row.results} /> }
         ]}
+        actions={actionFor}
       />
     </Card>
   )

@@ -1,9 +1,10 @@
 // The state of a bridge, a message rule, a plugin or a member, with its reason and its start.
 import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
+import { sumOf } from "../../std/collections.ts"
 import { numberText, spanText } from "../format/numbers.ts"
 import { texts } from "../texts.ts"
 import { Badge, type Tone } from "../widgets/notices.tsx"
-import { Text, Time } from "../widgets/Text.tsx"
+import { Paragraph, Time } from "../widgets/Text.tsx"
 
 const toneOf = (state: string): Tone => {
   if (["connected", "running", "alive"].includes(state)) return "good"
@@ -20,11 +21,7 @@ export const State = (
         {texts.attention.since} <Time at={since} />
       </span>
     )}
-    {reason && (
-      <p class="quiet">
-        <Text of={reason} />
-      </p>
-    )}
+    {reason && <Paragraph class="quiet" of={reason} />}
   </>
 )
 
@@ -43,7 +40,7 @@ export const Counts = ({ of }: { readonly of: Readonly<Record<string, number>> }
   const counts = Object.entries(of).filter(([, count]) => count > 0)
   return (
     <>
-      {numberText(counts.reduce((sum, [, count]) => sum + count, 0))}
+      {numberText(sumOf(counts, ([, count]) => count))}
       {counts.map(([reason, count]) => (
         <p key={reason} class="quiet small">{numberText(count)} {reason.replaceAll("_", " ")}</p>
       ))}

@@ -11,7 +11,7 @@ import { Card, Properties } from "../widgets/Card.tsx"
 import { Check, Field, type Fields, Form } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { Payload } from "../widgets/Payload.tsx"
-import { Name, Text, Time } from "../widgets/Text.tsx"
+import { Code, Name, Paragraph, Text, Time } from "../widgets/Text.tsx"
 import type { Outgoing, Received } from "./packets.ts"
 import { type Identity, type Line, TestConnection, testState, update } from "./TestConnection.ts"
 
@@ -186,11 +186,7 @@ const Messages = () => {
             <li key={number} class={message ? "message" : tone}>
               <Time at={at} />
               {/* New lines would push an open message out of view. */}
-              {message ? <Message of={message} onOpen={() => setHeld(shown)} /> : (
-                <p>
-                  <Text of={text} />
-                </p>
-              )}
+              {message ? <Message of={message} onOpen={() => setHeld(shown)} /> : <Paragraph of={text} />}
             </li>
           ))}
         </ol>
@@ -210,9 +206,7 @@ const Message = ({ of, onOpen }: { readonly of: Received; readonly onOpen: () =>
       <b>
         <Text of={of.topic} most={60} />
       </b>
-      <code class="quiet">
-        <Text of={previewOf(of.payload)} lines />
-      </code>
+      <Code class="quiet" of={previewOf(of.payload)} lines />
       {of.retain && <span class="count">{texts.topics.isRetained}</span>}
       <span class="count wide-only">{texts.columns.qos} {of.qos}</span>
     </summary>

@@ -1,6 +1,6 @@
 // The MQTT connection of the test client, over a WebSocket to the origin of the page. It stays open while the user
 // looks at other parts.
-// Invariant: the page keeps a hundred lines, and disconnects before a flood of messages can block it.
+// The page keeps a hundred lines, and disconnects before a flood of messages can block it.
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { login, withQuery } from "../state/api.ts"
 import { Shared } from "../state/Shared.ts"

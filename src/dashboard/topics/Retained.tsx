@@ -23,6 +23,10 @@ const askToDelete = async (filter: string): Promise<void> => {
   })
 }
 
+const deleteButton = ({ topic }: { readonly topic: string }) => (
+  <button onClick={() => askToDelete(topic).catch(showError)}>{t.remove(1).verb}</button>
+)
+
 export const Retained = ({ current, filter }: { readonly filter: string; readonly current: string | undefined }) => {
   const [sorting, setSorting] = useState<Sorting>({ sort: "topic", order: "asc" })
   const pages = usePages(JSON.stringify([filter, sorting]))
@@ -54,13 +58,9 @@ export const Retained = ({ current, filter }: { readonly filter: string; readonl
             kind: "number minor",
             sort: "received_at",
             cell: (row) => spanText((Date.now() - row.received_at) / 1000)
-          },
-          mayChange() && {
-            title: c.actions,
-            kind: "actions",
-            cell: (row) => <button onClick={() => askToDelete(row.topic).catch(showError)}>{t.remove(1).verb}</button>
           }
         ]}
+        actions={mayChange() && deleteButton}
       />
       <Pager pages={pages} next={next} />
     </>

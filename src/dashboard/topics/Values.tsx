@@ -10,7 +10,7 @@ import { Properties } from "../widgets/Card.tsx"
 import { Alert, tell } from "../widgets/notices.tsx"
 import { Json, Payload, save, type ShowField } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Name, Text, Time } from "../widgets/Text.tsx"
+import { Code, Name, NameLink, Time } from "../widgets/Text.tsx"
 import { chart, type ChartedField, chartedFields, isCharted, mostFields, removeFromChart } from "./address.ts"
 import { fieldAt } from "./fields.ts"
 import { type FollowedValues, loadPayload, unpack, type Value } from "./useValues.ts"
@@ -64,14 +64,7 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
           [c.time, <Time at={value.at} />],
           [
             t.publisher,
-            value.publisher && (
-              <button
-                class="link"
-                onClick={() => go("clients", value.publisher)}
-              >
-                <Name of={value.publisher} />
-              </button>
-            )
+            value.publisher && <NameLink of={value.publisher} open={() => go("clients", value.publisher)} />
           ],
           [c.qos, value.retain ? `${value.qos} · ${texts.topics.isRetained}` : value.qos],
           [t.stream, stream]
@@ -108,11 +101,7 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
             },
             {
               title: c.value,
-              cell: (row) => (
-                <code>
-                  <Text of={row.content.text} most={56} lines />
-                </code>
-              )
+              cell: (row) => <Code of={row.content.text} most={56} lines />
             }
           ]}
         />

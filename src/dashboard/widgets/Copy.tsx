@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact"
 import { commandText } from "../format/names.ts"
 import { texts } from "../texts.ts"
 import { showError, tell } from "./notices.tsx"
-import { Text } from "./Text.tsx"
+import { Code } from "./Text.tsx"
 
 const copy = async (text: string): Promise<void> => {
   try {
@@ -25,11 +25,7 @@ const copy = async (text: string): Promise<void> => {
 /** `children` show the text in another way, such as with colours. */
 export const Command = ({ children, text }: { readonly text: string; readonly children?: ComponentChildren }) => (
   <div class="command">
-    {children ?? (
-      <code>
-        <Text of={text} most={Infinity} lines />
-      </code>
-    )}
+    {children ?? <Code of={text} most={Infinity} lines />}
     <button type="button" onClick={() => copy(text).catch(showError)}>{texts.page.copy}</button>
   </div>
 )

@@ -6,7 +6,7 @@ import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Form, type FormProps } from "./Form.tsx"
 import { tell } from "./notices.tsx"
-import { Text } from "./Text.tsx"
+import { Code } from "./Text.tsx"
 
 export interface Question extends Pick<FormProps, "isDangerous" | "run"> {
   readonly words: { readonly verb: string; readonly title: string; readonly effect?: string }
@@ -44,9 +44,7 @@ const OpenDialog = ({ children, isDangerous = false, isQuiet, run, subject, word
       <h2>{words.title}</h2>
       {subject !== undefined && (
         <p class="command">
-          <code>
-            <Text of={subject} most={1_000} isName />
-          </code>
+          <Code of={subject} most={1_000} isName />
         </p>
       )}
       {words.effect !== undefined && <p>{words.effect}</p>}

@@ -47,6 +47,8 @@ export const Form = ({ cancel, children, isDangerous, isDisabled, run, verb }: F
   )
 }
 
+export const plainText = { autocomplete: "off", autocapitalize: "off", spellcheck: false } as const
+
 interface FieldProps {
   readonly label: string
   readonly name: string
@@ -61,7 +63,7 @@ interface FieldProps {
 }
 
 export const Field = ({ label, options, type, wide, ...rest }: FieldProps) => {
-  const shared = { id: useId(), autocomplete: "off", autocapitalize: "off", spellcheck: false, ...rest } as const
+  const shared = { id: useId(), ...plainText, ...rest } as const
   const control = () => {
     if (type === "lines") return <textarea rows={2} {...shared} />
     if (type === "number") return <input type="number" min={0} max={0xffff_ffff} {...shared} />

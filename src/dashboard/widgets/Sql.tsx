@@ -1,5 +1,6 @@
 // Shows SQL with its line breaks and with colours, and lets users type it so.
 import { invisible } from "../format/names.ts"
+import { plainText } from "./Form.tsx"
 import { Text } from "./Text.tsx"
 
 const keywords =
@@ -49,9 +50,7 @@ export const SqlInput = ({ enter, ties, value }: InputProps) => (
   <div class={hasMarks(value) ? "sql-input apart" : "sql-input"}>
     <textarea
       {...ties}
-      autocomplete="off"
-      autocapitalize="off"
-      spellcheck={false}
+      {...plainText}
       value={value}
       onInput={(event) =>
         enter(event.currentTarget.value)}

@@ -8,7 +8,7 @@ import { numberText } from "../format/numbers.ts"
 import type { Fetched } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "./notices.tsx"
-import { Text } from "./Text.tsx"
+import { Paragraph, Text } from "./Text.tsx"
 
 export interface Column<Row> {
   readonly title: string
@@ -29,6 +29,8 @@ interface Props<Row> {
   /** Undefined until the response is there. */
   readonly rows: ReadonlyArray<Row> | undefined
   readonly columns: ReadonlyArray<Column<Row> | false>
+  /** The buttons of a row. They stand in the last column. */
+  readonly actions?: Column<Row>["cell"] | false
   readonly keyOf: (row: Row, index: number) => string
   readonly empty?: ComponentChildren
   /** The key of the row that is open. */
@@ -64,6 +66,7 @@ export const Table = <Row extends object | number>(
   if (response?.error !== undefined) return <Alert of={response.error} />
   if (rows === undefined) return <p class="empty" aria-busy>{texts.page.loading}</p>
   const columns = props.columns.filter((column) => column !== false)
+  if (props.actions) columns.push({ title: texts.columns.actions, kind: "actions", cell: props.actions })
   const heading = ({ kind, sort, title }: Column<Row>) => {
     const order = sort !== undefined && sorting?.sort === sort ? sorting.order : undefined
     const next = order === "desc" || (order === undefined && kind === undefined) ? "asc" : "desc"
@@ -99,11 +102,7 @@ export const Table = <Row extends object | number>(
 }
 
 export const MissingNodes = ({ of = [] }: { readonly of: ReadonlyArray<Missing> | undefined }) =>
-  of.length === 0 ? null : (
-    <p class="note warn">
-      <Text of={texts.page.missing(of.map(({ node }) => node))} />
-    </p>
-  )
+  of.length === 0 ? null : <Paragraph class="note warn" of={texts.page.missing(of.map(({ node }) => node))} />
 
 export interface Pages {
   /** The cursor of the page that is shown. */

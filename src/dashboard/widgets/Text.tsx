@@ -50,7 +50,30 @@ export const Text = ({ isName = false, lines = false, most = 400, of }: Props) =
   )
 }
 
+interface BlockProps extends Props {
+  readonly class?: string
+  readonly role?: "alert"
+}
+
+export const Paragraph = ({ class: classes, role, ...text }: BlockProps) => (
+  <p class={classes} role={role}>
+    <Text {...text} />
+  </p>
+)
+
+export const Code = ({ class: classes, ...text }: Omit<BlockProps, "role">) => (
+  <code class={classes}>
+    <Text {...text} />
+  </code>
+)
+
 export const Name = ({ of }: { readonly of: string }) => <Text of={of} most={48} isName />
+
+export const NameLink = ({ of, open }: { readonly of: string; readonly open: () => void }) => (
+  <button class="link" onClick={open}>
+    <Name of={of} />
+  </button>
+)
 
 /** The latest time that a Date can have. A ban may last longer. */
 const endOfTime = 8.64e15

@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact"
 import { useEffect } from "preact/hooks"
 import { messageOf } from "../state/api.ts"
 import { Shared, useShared } from "../state/Shared.ts"
-import { Text } from "./Text.tsx"
+import { Paragraph } from "./Text.tsx"
 
 export type Tone = "good" | "warn" | "bad" | "idle"
 
@@ -12,11 +12,7 @@ export const Badge = ({ children, tone }: { readonly tone: Tone; readonly childr
 )
 
 export const Alert = ({ of }: { readonly of: string | undefined }) =>
-  of === undefined ? null : (
-    <p class="note bad" role="alert">
-      <Text of={of} />
-    </p>
-  )
+  of === undefined ? null : <Paragraph class="note bad" role="alert" of={of} />
 
 const toast = new Shared<{ readonly text: string } | undefined>(undefined)
 
@@ -33,11 +29,7 @@ export const Toast = () => {
   }, [shown])
   return (
     <div role="status">
-      {shown && (
-        <p class="toast">
-          <Text of={shown.text} />
-        </p>
-      )}
+      {shown && <Paragraph class="toast" of={shown.text} />}
     </div>
   )
 }

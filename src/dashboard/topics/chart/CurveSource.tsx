@@ -2,6 +2,7 @@
 // components show nothing themselves. They report each new curve to the chart.
 import { useEffect, useRef } from "preact/hooks"
 import type { Chart } from "../../../manage/streams/api.ts"
+import { evictOldest } from "../../../std/BoundedMap.ts"
 import { ask, messageOf, withQuery } from "../../state/api.ts"
 import { texts } from "../../texts.ts"
 import type { ChartedField } from "../address.ts"
@@ -26,7 +27,7 @@ export const LiveCurve = ({ field, report, topic }: Props) => {
       const number = points.has(id) ? undefined : numberIn(content, field)
       if (number !== undefined) points.set(id, { time: at, min: number, mean: number, max: number })
     }
-    for (const oldest of [...points.keys()].slice(0, -mostLivePoints)) points.delete(oldest)
+    evictOldest(points, mostLivePoints)
     const sorted = [...points.values()].sort((one, other) => one.time - other.time)
     report({ points: sorted, missing: value?.missing ?? [], ...(error !== undefined && { error }) })
   }, [values, error])
