@@ -3,6 +3,7 @@
 // message rule has a limited number of them; the oldest one goes first.
 import { Buffer } from "node:buffer"
 import type { MessageRuleSettings } from "../config/Settings.ts"
+import { getOrInsert, increment, sumOf } from "../std/collections.ts"
 import type { Journal } from "../store/Journal.ts"
 import { type Envelope, envelopeOf, storedForm, storedJson, storedRecord } from "./Envelope.ts"
 import { textOf } from "./sql/Value.ts"
@@ -43,7 +44,7 @@ export class DeadLetters {
   }
 
   get size(): number {
-    return [...this.byRule.values()].reduce((sum, { size }) => sum + size, 0)
+    return sumOf(this.byRule.values(), ({ size }) => size)
   }
 
   *records() {
@@ -72,21 +73,16 @@ export class DeadLetters {
   }
 
   private keep(rule: string, refused: RefusedResult, bytes: number): void {
-    let results = this.byRule.get(rule)
-    if (results === undefined) this.byRule.set(rule, results = new Map())
-    this.grow(rule, bytes - (results.get(refused.result.id)?.bytes ?? 0))
+    const results = getOrInsert(this.byRule, rule, () => new Map())
+    increment(this.bytesByRule, rule, bytes - (results.get(refused.result.id)?.bytes ?? 0))
     results.set(refused.result.id, { ...refused, bytes })
-  }
-
-  private grow(rule: string, bytes: number): void {
-    this.bytesByRule.set(rule, (this.bytesByRule.get(rule) ?? 0) + bytes)
   }
 
   remove(rule: string, id: string): void {
     const found = this.byRule.get(rule)?.get(id)
     if (found === undefined) return
     this.byRule.get(rule)?.delete(id)
-    this.grow(rule, -found.bytes)
+    increment(this.bytesByRule, rule, -found.bytes)
     this.journal.deleteRecord(deadLetterKind, `${rule}/${id}`)
   }
 

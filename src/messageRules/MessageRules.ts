@@ -16,6 +16,7 @@ import { PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
 import type { Sessions } from "../session/Sessions.ts"
+import { getOrInsert } from "../std/collections.ts"
 import { type MessageRuleInvalid, openWriter, readRule, readTemplates } from "./checkRules.ts"
 import { deadLetterKind, DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
 import { type Envelope, sealed, withBase64 } from "./Envelope.ts"
@@ -173,7 +174,7 @@ export class MessageRules implements Extension {
       if (!active.rule.settings.enabled || active.error !== undefined) continue
       for (const source of active.rule.rule.sources) {
         const event = isEventSource(source) ? eventOf(source) : undefined
-        if (event !== undefined) byEvent.set(event, [...byEvent.get(event) ?? [], active])
+        if (event !== undefined) getOrInsert(byEvent, event, () => []).push(active)
       }
     }
     const namesOf = (event: EventName) => new Set(byEvent.get(event)?.map(({ rule }) => rule.settings.name))

@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import { ruleZone } from "../config/sessionIds.ts"
 import { WaitingMessages } from "../consumer/WaitingMessages.ts"
 import type { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
+import { sumOf } from "../std/collections.ts"
 import type { DeadLetters } from "./DeadLetters.ts"
 import type { UnreadableExample } from "./RuleNotices.ts"
 import type { RuleSession, RuleSessions } from "./RuleSession.ts"
@@ -113,8 +114,8 @@ export class RuleStatuses {
         ...(discarded === 0 ? {} : { discarded }),
         ...(tooLarge === 0 ? {} : { too_large: tooLarge })
       },
-      stored: waiting.reduce((sum, { queuedMessages }) => sum + queuedMessages, 0),
-      storedBytes: waiting.reduce((sum, { queuedBytes }) => sum + queuedBytes, 0),
+      stored: sumOf(waiting, ({ queuedMessages }) => queuedMessages),
+      storedBytes: sumOf(waiting, ({ queuedBytes }) => queuedBytes),
       oldestMillis: ages.length === 0 ? undefined : Math.max(...ages)
     }
   }

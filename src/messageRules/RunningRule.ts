@@ -4,6 +4,7 @@ import { createHash, randomBytes } from "node:crypto"
 import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { atOnce, type Work } from "../otp/inSlices.ts"
+import { BoundedMap } from "../std/BoundedMap.ts"
 import { labelOf, sealed } from "./Envelope.ts"
 import type { MessageLabel, RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
@@ -97,7 +98,7 @@ export class RunningRule {
     leftOut: 0
   }
   /** By topic: the last result, and when it came. */
-  private last = new Map<string, { readonly at: number; readonly json: string }>()
+  private readonly last = new BoundedMap<string, { readonly at: number; readonly json: string }>(rememberedTopics)
   /** The placeholders of the rule's templates. */
   private paths: Template["paths"] = []
 
@@ -114,7 +115,7 @@ export class RunningRule {
     this.isAbout = sourceTest(rule.sources)
     this.warnings = ruleWarnings(settings, rule, sink)
     this.paths = templatesOf(settings, sink).flatMap(([, template]) => template.paths)
-    this.last = new Map()
+    this.last.clear()
   }
 
   /** Returns the results as the rule's session keeps them. `now` is a time in ms. */
@@ -216,14 +217,7 @@ export class RunningRule {
     const last = this.last.get(topic)
     const json = onChange ? digestOf(jsonOf(results)) : ""
     if (last !== undefined && (now - last.at < everyMillis || (onChange && last.json === json))) return false
-    this.last.delete(topic)
     this.last.set(topic, { at: now, json })
-    if (this.last.size > rememberedTopics) {
-      for (const oldest of this.last.keys()) {
-        this.last.delete(oldest)
-        break
-      }
-    }
     return true
   }
 }

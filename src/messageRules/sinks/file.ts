@@ -4,6 +4,8 @@ import { Effect, Result } from "effect"
 import { access, constants, type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises"
 import { basename, dirname, join, resolve } from "node:path"
 import type { SinkSettings } from "../../config/Settings.ts"
+import { sumOf } from "../../std/collections.ts"
+import { errorCode } from "../../std/errors.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed, type Writer } from "../Sink.ts"
 import { jsonOf } from "../sql/Value.ts"
@@ -113,9 +115,6 @@ class RotatingFile {
   }
 }
 
-const codeOf = (error: unknown): string =>
-  error instanceof Error && "code" in error ? String(error.code) : String(error)
-
 const lineWriter = ({ format, path }: SinkSettings, template: Template): (result: Envelope) => string => {
   const cells = parseCsv(template, true)
   const seemsCsv = !isJsonTemplate(template) && (/\.[ct]sv$/i.test(path) || looksLikeCsv(cells))
@@ -130,7 +129,7 @@ const rowOf = ({ fields }: Envelope): ReadonlyMap<string, string> =>
 
 /** The first line of each file names the columns. Returns the positions of the rows that have other ones. */
 const appendRows = async (file: RotatingFile, rows: ReadonlyArray<ReadonlyMap<string, string>>) => {
-  const head = await file.firstLine(rows.reduce((sum, row) => sum + Buffer.byteLength([...row.values()].join()) + 1, 0))
+  const head = await file.firstLine(sumOf(rows, (row) => Buffer.byteLength([...row.values()].join()) + 1))
   const columns = head === undefined ? [...rows[0]?.keys() ?? []] : cellsOf(head).map(csvCell)
   const known = new Set(columns)
   const fits = rows.map((row) => [...row.keys()].every((name) => known.has(name)))
@@ -143,7 +142,7 @@ const appendRows = async (file: RotatingFile, rows: ReadonlyArray<ReadonlyMap<st
 
 /** Rejects if the file cannot be written or made. It makes nothing. */
 const checkWritable = async (path: string, isFolder = false): Promise<void> => {
-  const found = await stat(path).catch((error) => codeOf(error) === "ENOENT" ? undefined : Promise.reject(error))
+  const found = await stat(path).catch((error) => errorCode(error) === "ENOENT" ? undefined : Promise.reject(error))
   if (found === undefined) return checkWritable(dirname(path), true)
   if (found.isDirectory() && !isFolder) throw Object.assign(new Error("a directory"), { code: "EISDIR" })
   await access(path, constants.W_OK)
@@ -166,7 +165,7 @@ export const openSink: OpenSink = (settings, { dataDir }) =>
           last = next.catch(() => {})
           return next
         },
-        catch: (error) => new SinkFailed({ kind: "passing", message: `${path}: ${codeOf(error)}` })
+        catch: (error) => new SinkFailed({ kind: "passing", message: `${path}: ${errorCode(error) || String(error)}` })
       })
     const table: Writer["write"] = (results) =>
       writeFitting(name, results, rowOf, (rows) =>

@@ -2,6 +2,7 @@
 // So a line that is written twice, as after a partial write, replaces itself.
 import { Effect, Result } from "effect"
 import { databaseOf } from "../../config/database/databaseOf.ts"
+import { sumOf } from "../../std/collections.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { classifyInflux } from "./classifyResponse.ts"
@@ -46,10 +47,7 @@ class PointClashes {
 
   remember(written: ReadonlyArray<PointOfResult>): void {
     for (const point of written) {
-      const length = [...point.fields].reduce(
-        (sum, [key, value]) => sum + key.length + value.length,
-        point.series.length
-      )
+      const length = point.series.length + sumOf(point.fields, ([key, value]) => key.length + value.length)
       if (this.last.size >= mostSeries && !this.last.has(point.series)) this.last.clear()
       if (length <= longestRemembered) this.last.set(point.series, point)
     }

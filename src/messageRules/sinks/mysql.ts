@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { type BackendFailure, backendFailure, type ServerError } from "../../access/backends/Backend.ts"
 import { ask, type MysqlConnection, openMysqlSession } from "../../access/backends/openMysql.ts"
 import type { SqlRow } from "../../access/backends/SqlBackend.ts"
+import { sumOf } from "../../std/collections.ts"
 import { type OpenSink, SinkFailed, type Verdict } from "../Sink.ts"
 import { databaseFailure } from "./databaseFailure.ts"
 import { type Placeholder, plainName, type Target } from "./sql/findPlaceholders.ts"
@@ -79,7 +80,7 @@ const slotOf = (
 
 /** Each parameter has a type and a length besides its bytes. */
 const packetSize = (parameters: ReadonlyArray<string | Buffer | null>): number =>
-  parameters.reduce((sum, one) => sum + 12 + (one === null ? 0 : Buffer.byteLength(one)), 32)
+  32 + sumOf(parameters, (one) => 12 + (one === null ? 0 : Buffer.byteLength(one)))
 
 const isPlain = (one: Parameter | null): one is string | Buffer | null =>
   one === null || typeof one === "string" || one instanceof Uint8Array

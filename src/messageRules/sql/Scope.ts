@@ -3,6 +3,7 @@
 import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
 import type { MetricNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { JsonError } from "../../platform/json/readJson.ts"
+import { sumOf } from "../../std/collections.ts"
 import { Budget, jsonSteps } from "./Budget.ts"
 import { isSequence, readValue, sizeOf, type Value, type ValueMap } from "./Value.ts"
 
@@ -26,7 +27,7 @@ export const columnsOf = (fields: ValueMap): Columns => ({
 })
 
 export const messageSize = (columns: Columns): number =>
-  columns.size ?? columns.names.reduce((sum, name) => sum + sizeOf(columns.get(name)), 0)
+  columns.size ?? sumOf(columns.names, (name) => sizeOf(columns.get(name)))
 
 /** A text or bytes that the rule has tried to read as JSON. */
 export interface Unreadable {

@@ -1,4 +1,5 @@
 // The functions of message rules for lists and maps.
+import { sumOf } from "../../../std/collections.ts"
 import { type Budget, partSteps } from "../Budget.ts"
 import { isNumeric } from "../numbers.ts"
 import type { Scope } from "../Scope.ts"
@@ -22,7 +23,7 @@ const namesOf = (from: ValueMap, budget: Budget): Array<string> => {
 const keysOf = (from: ValueMap, budget: Budget): ReadonlyArray<string> => {
   const names = namesOf(from, budget)
   if (names.length > 32) return names
-  budget.spend(names.reduce((sum, name) => sum + name.length, 0))
+  budget.spend(sumOf(names, (name) => name.length))
   return names.sort()
 }
 
@@ -52,7 +53,7 @@ const listedPath: Parameter<ReadonlyArray<string>> = {
   wanted: "a key or a list of keys",
   read: (value, scope) => {
     const path = (isList(value) ? value : [value]).map((key) => text.read(key))
-    scope?.budget.spend(path.reduce((sum, key) => sum + partSteps + (key?.length ?? 0), 0))
+    scope?.budget.spend(sumOf(path, (key) => partSteps + (key?.length ?? 0)))
     return path.length > 0 && path.every((key) => key !== undefined) ? path : undefined
   }
 }
