@@ -8,6 +8,7 @@ import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import { excessOf, type MessageLimits } from "../publish/messageLimits.ts"
 import { type AcknowledgedParts, publishAcknowledged, type PublishQueue } from "../publish/PublishQueue.ts"
+import { InputError } from "../std/InputError.ts"
 import type { RepublishTemplates } from "./checkRules.ts"
 import { type Envelope, hasBytes, templateFields } from "./Envelope.ts"
 import type { RuleNotices } from "./RuleNotices.ts"
@@ -67,19 +68,18 @@ export const republishing = (
 ): Writer => {
   const { name, template } = settings
   const { payload, topic } = templates
-  /** Returns a text if the result cannot be published. */
-  const messageOf = (result: Envelope): Message | string => {
+  const messageOf = (result: Envelope): Message | InputError => {
     const { hops } = result
     const fields = templateFields(result)
-    if (hops >= mostHops) return `${mostHops} rules have published it already`
+    if (hops >= mostHops) return new InputError(`${mostHops} rules have published it already`)
     const qos = qosOfText.get(filled(templates.qos, fields, inFlag))
     const retain = retainOfText.get(filled(templates.retain, fields, inFlag))
-    if (qos === undefined) return "its QoS is not 0, 1 or 2"
-    if (retain === undefined) return "its RETAIN is not true or false"
+    if (qos === undefined) return new InputError("its QoS is not 0, 1 or 2")
+    if (retain === undefined) return new InputError("its RETAIN is not true or false")
     const error = topicError(topic, fields)
-    if (error !== undefined) return `it cannot be published: ${error}`
+    if (error !== undefined) return new InputError(`it cannot be published: ${error}`)
     if (hasBrokenText(topic, fields) || (!isJsonTemplate(payload) && hasBrokenText(payload, fields))) {
-      return "a text has half of a surrogate pair, which UTF-8 cannot hold"
+      return new InputError("a text has half of a surrogate pair, which UTF-8 cannot hold")
     }
     if (result.hasBytes === true && encodesBytes(template === "" ? undefined : payload, fields)) {
       parts.notices.encoded(`JSON cannot hold bytes. A template such as "\${payload}" keeps them`)
@@ -95,13 +95,13 @@ export const republishing = (
         now: parts.now()
       })
       // No access rule applies here, so a client must not be able to choose a topic of the broker.
-      if (isBegunByValue(made.topic, topic)) return "a value must not begin the topic with $"
+      if (isBegunByValue(made.topic, topic)) return new InputError("a value must not begin the topic with $")
       const excess = excessOf(made, parts.limits())
-      if (excess !== undefined) return `it cannot be published: ${excess}`
+      if (excess !== undefined) return new InputError(`it cannot be published: ${excess}`)
       parts.hops.set(made, hops + 1)
       return made
     } catch (error) {
-      if (error instanceof ProtocolError) return `it cannot be published: ${error.message}`
+      if (error instanceof ProtocolError) return new InputError(`it cannot be published: ${error.message}`)
       throw error
     }
   }
@@ -119,8 +119,8 @@ export const republishing = (
       }
       const publishOne = (result: Envelope, index: number): void => {
         const message = messageOf(result)
-        if (typeof message === "string") {
-          refused.set(index, message)
+        if (message instanceof InputError) {
+          refused.set(index, message.reason)
           return onResult()
         }
         publishAcknowledged(parts, parts.queue, message, ({ quota, reasonCode }) => {
