@@ -16,7 +16,9 @@ import {
 } from "../config/sessionIds.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import { retired } from "../consumer/SessionClient.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
+import { awaitReads } from "../consumer/WaitingMessages.ts"
 import type { Extension, ExtensionHost } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
@@ -47,9 +49,6 @@ interface BridgesParts {
 }
 
 const noFilters = new Map<string, never>()
-/** How long a bridge keeps its messages after it was removed from the settings. */
-const keptMillis = 7 * 24 * 3_600_000
-const storePatienceMillis = 1_000
 
 /** Counts the messages of the remote broker that `publish` drops. Incoming counts those that the access rules deny. */
 const countingDrops = (services: ConnectionServices, tally: BridgeTally): ConnectionServices => {
@@ -122,8 +121,7 @@ export class Bridges implements Extension {
   /** Completes when `list` knows the ages of all messages that wait, or after a second if the store is silent. */
   get readWaiting(): Effect.Effect<void> {
     const own = [...this.byName.values()].flatMap(({ connections }) => connections.all)
-    const all = Effect.forEach(own, ({ readWaiting }) => readWaiting, { concurrency: "unbounded", discard: true })
-    return Effect.asVoid(Effect.timeoutOption(all, storePatienceMillis))
+    return awaitReads(own.map(({ readWaiting }) => readWaiting))
   }
 
   list(): ReadonlyArray<BridgeStatus> {
@@ -243,14 +241,14 @@ export class Bridges implements Extension {
     for (let index = 0; index < mostBridgeConnections; index++) {
       const clientId = bridgeClientId(name, index)
       const session = sessions.get(clientId)
-      if (session === undefined || session.expiryMillis <= keptMillis) continue
+      if (session === undefined || session.expiryMillis <= retired.expiryMillis) continue
       messages += session.owed
       const zoned = zonedConnectionServices(services, this.settings, bridgeZone(name))
-      const parts = { services: zoned, sessions, clientId, userName: "", subscriptions: [], expiryMillis: keptMillis }
+      const parts = { ...retired, services: zoned, sessions, clientId }
       openSession(parts, supervisor, ({ failure }) => failure === undefined || logNoSession(parts, failure))
     }
     sessions.bridges.order(name, undefined)
-    const kept = formatDuration(keptMillis)
+    const kept = formatDuration(retired.expiryMillis)
     if (messages > 0) services.log.warning("bridge: not in the settings any more", { bridge: name, messages, kept })
   }
 
@@ -258,7 +256,7 @@ export class Bridges implements Extension {
   private retireLate(): void {
     for (const name of this.removed) {
       const isLeft = [...this.parts.sessions.ofBridgesAndRules()]
-        .some(({ clientId, expiryMillis }) => isOfBridge(clientId, name) && expiryMillis > keptMillis)
+        .some(({ clientId, expiryMillis }) => isOfBridge(clientId, name) && expiryMillis > retired.expiryMillis)
       if (isLeft) this.retire(name)
     }
   }

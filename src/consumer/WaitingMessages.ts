@@ -24,6 +24,10 @@ export const queuedBytesOf = (session: Session): number => {
   return (outgoing?.queue.bytes ?? 0) + (outgoing?.inflight.bytes ?? 0) + onDisk(session).bytes
 }
 
+/** Waits for calls of `WaitingMessages.read`, but only for a second if the store is silent. */
+export const awaitReads = (reads: ReadonlyArray<Effect.Effect<void>>): Effect.Effect<void> =>
+  Effect.all(reads, { concurrency: "unbounded", discard: true }).pipe(Effect.timeoutOption(1_000), Effect.asVoid)
+
 export class WaitingMessages {
   private session: Session | undefined
   /** When the oldest message in the store was received. */

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util"
 import { ruleZone } from "../config/sessionIds.ts"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
+import { retired } from "../consumer/SessionClient.ts"
 import { openSession } from "../consumer/SessionOpener.ts"
 import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
@@ -24,7 +25,7 @@ import { republishing } from "./republish.ts"
 import { ResultWriter, type RunWrite } from "./ResultWriter.ts"
 import { RuleEvents } from "./RuleEvents.ts"
 import { RuleNotices } from "./RuleNotices.ts"
-import { retiredMillis, RuleReaders } from "./RuleReaders.ts"
+import { RuleReaders } from "./RuleReaders.ts"
 import { RuleRunner } from "./RuleRunner.ts"
 import type { RuleSession, RuleSessions } from "./RuleSession.ts"
 import { type RuleHealth, type RuleStatus, RuleStatuses } from "./RuleStatus.ts"
@@ -33,7 +34,6 @@ import type { Writer } from "./Sink.ts"
 import { type EventName, eventOf, isEventSource, topicFiltersOf } from "./sources.ts"
 import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
-import { JsonMemo } from "./sql/Scope.ts"
 
 interface MessageRulesParts {
   readonly services: ConnectionServices
@@ -47,9 +47,9 @@ interface MessageRulesParts {
 /** One rule with the parts that bring its results to the sink. */
 interface Active extends RuleHealth {
   readonly sink: SinkSettings | undefined
-  readers: RuleReaders | undefined
-  writer: ResultWriter | undefined
-  scope: Scope.Closeable | undefined
+  readers?: RuleReaders
+  writer?: ResultWriter
+  scope?: Scope.Closeable
 }
 
 /** The number of batches in flight for each connection of the sink. Together they have at most `mostOut` results. */
@@ -180,15 +180,10 @@ export class MessageRules implements Extension {
     const namesOf = (event: EventName) => new Set(byEvent.get(event)?.map(({ rule }) => rule.settings.name))
     const [starts, ends] = [namesOf("client_connected"), namesOf("client_disconnected")]
     this.parts.services.pendingEnds.areRulesSplit = starts.size > 0 && ends.size > 0 && !isDeepStrictEqual(starts, ends)
-    let ofMessage: JsonMemo | undefined
     const follower = byEvent.size === 0 ? null : new RuleEvents({
       wanted: new Set(byEvent.keys()),
       node: settings.node.name,
-      columnsOf: (message) => {
-        const reading = this.runner.readingOf(message)
-        ofMessage = reading.json
-        return reading.columns
-      },
+      runner: this.runner,
       infoOf: (clientId) => {
         const { client = null, userName = null } = sessions.get(clientId) ?? {}
         return {
@@ -197,10 +192,8 @@ export class MessageRules implements Extension {
           connected_at: client === null ? null : Math.round(scheduler.clock.toSystemTime(client.connectedAt))
         }
       },
-      tell: (event, columns) => {
+      tell: (event, columns, json) => {
         const id = newMessageId()
-        // `columnsOf` has just seen the message of this event. All its deliveries share the parsed payload.
-        const json = columns.names.includes("payload") ? ofMessage : new JsonMemo()
         const withId = {
           names: ["id", ...columns.names],
           get: (name: string) => name === "id" ? id : columns.get(name)
@@ -250,15 +243,7 @@ export class MessageRules implements Extension {
       const { log } = this.parts.services
       const definition = { settings: one, rule: parsed, sink }
       const rule = present?.rule ?? new RunningRule(definition, new RuleNotices(one.name, log))
-      const active: Active = {
-        rule,
-        sink,
-        readers: undefined,
-        writer: undefined,
-        scope: undefined,
-        sinkError: undefined,
-        error: undefined
-      }
+      const active: Active = { rule, sink }
       const writer = yield* Effect.tapError(this.writerOf(active, one), ({ message }) => {
         active.error = message
         // A running rule continues unchanged.
@@ -266,8 +251,11 @@ export class MessageRules implements Extension {
         return this.endWriter(active)
       })
       rule.change(definition)
-      for (const mistake of rule.warnings) {
-        log.about(`${one.name}.${mistake}`, "warning", "message rule has a warning", { rule: one.name, mistake })
+      for (const warning of rule.warnings) {
+        log.about(`${one.name}.${warning}`, "warning", "message rule has a warning", {
+          rule: one.name,
+          mistake: warning
+        })
       }
       if (present !== undefined) yield* this.endWriter(present)
       const batching = sink ?? sinkOfRepublish
@@ -325,9 +313,7 @@ export class MessageRules implements Extension {
     if (active.sink === undefined) {
       const { journal, scheduler } = services
       const { hops, queue } = this
-      const { notices } = active.rule
-      const [now, limits] = [() => scheduler.now, () => this.limits]
-      const parts = { journal, scheduler, queue, now, hops, limits, notices }
+      const parts = { journal, scheduler, queue, hops, limits: () => this.limits, notices: active.rule.notices }
       return Effect.map(readTemplates(one), (templates) => republishing(one, templates, parts))
     }
     active.scope = Scope.makeUnsafe()
@@ -372,14 +358,7 @@ export class MessageRules implements Extension {
     return Effect.forEach(left, ({ clientId, services: { zone } }) =>
       Effect.callback<void>((resume) => {
         services.log.warning("message rule is gone: its results are kept for seven days", { client_id: clientId })
-        const parts = {
-          services: zonedConnectionServices(services, settings, zone),
-          sessions,
-          clientId,
-          userName: "",
-          subscriptions: [],
-          expiryMillis: retiredMillis
-        }
+        const parts = { ...retired, services: zonedConnectionServices(services, settings, zone), sessions, clientId }
         openSession(parts, supervisor, () => resume(Effect.void))
       }), { discard: true })
   }
@@ -396,7 +375,7 @@ export class MessageRules implements Extension {
     return scope === undefined ? Effect.void : Scope.close(scope, Exit.void)
   }
 
-  // --- refused results ---------------------------------------------------------------------------------------------
+  // --- dead letters ------------------------------------------------------------------------------------------------
 
   /** Undefined: the settings have no such rule. */
   deadLettersOf(name: string): ReadonlyArray<RefusedResult> | undefined {

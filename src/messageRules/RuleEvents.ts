@@ -4,18 +4,18 @@ import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.t
 import type { EventFollower, FollowedClientInfo } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { connectFields } from "./MessageColumns.ts"
+import type { RuleRunner } from "./RuleRunner.ts"
 import type { EventName } from "./sources.ts"
-import { type Columns, columnsOf } from "./sql/Scope.ts"
+import { type Columns, columnsOf, JsonMemo } from "./sql/Scope.ts"
 import { type Value, type ValueMap } from "./sql/Value.ts"
 
 export interface RuleEventsParts {
   readonly wanted: ReadonlySet<EventName>
   readonly node: string
-  /** The fields of a message, as rules on topics get them. */
-  readonly columnsOf: (message: Message) => Columns
+  readonly runner: RuleRunner
   /** `username`, `peerhost` and `connected_at`, as far as the session of this client knows them. */
   readonly infoOf: (sessionId: string) => ValueMap
-  readonly tell: (event: EventName, columns: Columns) => void
+  readonly tell: (event: EventName, columns: Columns, json: JsonMemo) => void
 }
 
 const hostOf = (remoteAddress: string): string => remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
@@ -30,17 +30,8 @@ export class RuleEvents implements EventFollower {
   private tell(event: EventName, sessionId: string, fields: () => ValueMap): void {
     const { node, tell, wanted } = this.parts
     if (!wanted.has(event) || !isOfClient(sessionId)) return
-    tell(
-      event,
-      columnsOf({
-        event: event.replace("_", "."),
-        clientid: shownId(sessionId),
-        timestamp: Date.now(),
-        node,
-        ...this.parts.infoOf(sessionId),
-        ...fields()
-      })
-    )
+    const common = { event: event.replace("_", "."), clientid: shownId(sessionId), timestamp: Date.now(), node }
+    tell(event, columnsOf({ ...common, ...this.parts.infoOf(sessionId), ...fields() }), new JsonMemo())
   }
 
   private about(event: EventName, sessionId: string, message: Message, reason?: string): void {
@@ -48,7 +39,8 @@ export class RuleEvents implements EventFollower {
     // A message without a receiver is about its publisher, which may be a bridge. The columns have its identity.
     const hasReceiver = event !== "message_dropped"
     if (hasReceiver && !isOfClient(sessionId)) return
-    const columns = this.parts.columnsOf(message)
+    // All deliveries of a message share its parsed payload.
+    const { columns, json } = this.parts.runner.readingOf(message)
     const own: { readonly [name: string]: Value } = {
       event: event.replace("_", "."),
       clientid: shownId(sessionId),
@@ -59,7 +51,7 @@ export class RuleEvents implements EventFollower {
       ...(reason === undefined ? {} : { reason })
     }
     const names = [...new Set([...columns.names, ...Object.keys(own)])]
-    this.parts.tell(event, { names, get: (name) => Object.hasOwn(own, name) ? own[name] : columns.get(name) })
+    this.parts.tell(event, { names, get: (name) => Object.hasOwn(own, name) ? own[name] : columns.get(name) }, json)
   }
 
   connected(client: FollowedClientInfo, terms: Parameters<EventFollower["connected"]>[1]): void {

@@ -1,13 +1,12 @@
 // Tells the operator about messages that a message rule could not handle as they came: in the log, and in the status of
 // the rule. Invariant: no log line has a part of a payload.
 import type { EventLog } from "../metrics/EventLog.ts"
-import type { Unreadable } from "./sql/Scope.ts"
+import type { Columns, Scope, Unreadable } from "./sql/Scope.ts"
+import { textOf } from "./sql/Value.ts"
 
-export interface UnreadableExample {
+export interface UnreadableExample extends MessageLabel {
   /** In ms since 1970. */
   readonly at: number
-  readonly topic: string
-  readonly clientId: string
   /** Says what is wrong, without quoting the payload. */
   readonly reason: string
   /** Counted from 1: characters of a text, bytes otherwise. */
@@ -17,10 +16,15 @@ export interface UnreadableExample {
 }
 
 /** The message that a notice is about. */
-export interface MessageLabel {
+interface MessageLabel {
   readonly topic: string
   readonly clientId: string
 }
+
+export const messageLabelOf = (columns: Columns): MessageLabel => ({
+  topic: textOf(columns.get("topic") ?? null),
+  clientId: textOf(columns.get("clientid") ?? null)
+})
 
 const around = 100
 
@@ -57,22 +61,22 @@ export class RuleNotices {
     return { ...label, at, ...errorOf(unreadable), excerpt: excerptOf(unreadable) }
   }
 
-  notJson(unreadable: Unreadable, label: MessageLabel): void {
-    this.unreadable++
-    this.last = { unreadable, label, at: Date.now() }
-    this.warn("message rule: a payload is not JSON, so its parts are null", label, () => errorOf(unreadable))
-  }
-
-  notSparkplug(reason: string, label: MessageLabel): void {
-    this.warn("message rule: a payload is not Sparkplug B, so its parts are null", label, () => ({ reason }))
-  }
-
-  badMetric(reason: string, label: MessageLabel): void {
-    this.warn("message rule: a metric of Sparkplug B cannot be decoded", label, () => ({ reason }))
-  }
-
-  tooLarge(reason: string, label: MessageLabel): void {
-    this.warn("message rule: a message has reached a limit, its results are dropped", label, () => ({ reason }))
+  /** Called for each message. `limit` is the limit that the rule has reached, if any. */
+  report({ badMetric, columns, notSparkplug, unreadable }: Scope, limit: string | undefined): void {
+    if (unreadable !== undefined) {
+      this.unreadable++
+      this.last = { unreadable, label: messageLabelOf(columns), at: Date.now() }
+      this.warn("message rule: a payload is not JSON, so its parts are null", columns, errorOf(unreadable))
+    }
+    if (notSparkplug !== undefined) {
+      this.warn("message rule: a payload is not Sparkplug B, so its parts are null", columns, { reason: notSparkplug })
+    }
+    if (badMetric !== undefined) {
+      this.warn("message rule: a metric of Sparkplug B cannot be decoded", columns, { reason: badMetric })
+    }
+    if (limit !== undefined) {
+      this.warn("message rule: a message has reached a limit, its results are dropped", columns, { reason: limit })
+    }
   }
 
   /** Logs only the first time. */
@@ -85,11 +89,8 @@ export class RuleNotices {
     })
   }
 
-  private warn(
-    message: string,
-    { clientId, topic }: MessageLabel,
-    fields: () => Record<string, string | number>
-  ): void {
-    this.log.about(this.rule, "warning", message, () => ({ rule: this.rule, client_id: clientId, topic, ...fields() }))
+  private warn(message: string, columns: Columns, fields: Record<string, string | number>): void {
+    const { clientId, topic } = messageLabelOf(columns)
+    this.log.about(this.rule, "warning", message, () => ({ rule: this.rule, client_id: clientId, topic, ...fields }))
   }
 }

@@ -5,7 +5,7 @@ import { Effect } from "effect"
 import { ruleClientId } from "../config/sessionIds.ts"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import { outletFor } from "../connection/ConnectionServices.ts"
-import { type ConsumerParts, nowhere, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
+import { type ConsumerParts, nowhere, type RefusedFilter, retired, SessionClient } from "../consumer/SessionClient.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
@@ -20,8 +20,6 @@ export interface RuleReadersParts extends Pick<ReaderParts, "damaged" | "service
   readonly supervisor: Supervisor
 }
 
-/** A session that gets no new results ends after this time without a reader. */
-export const retiredMillis = 7 * 24 * 3_600_000
 const lookMillis = 1_000
 
 let serial = 0
@@ -89,7 +87,7 @@ export class RuleReaders {
         reader?.stop()
         this.readers.delete(clientId)
       } else if (reader === undefined) {
-        this.read({ clientId, subscriptions: [], expiryMillis: retiredMillis, opened: () => {} })
+        this.read({ ...retired, clientId, opened: () => {} })
       }
     }
   }
@@ -159,7 +157,7 @@ const bytesPerTurn = 128 * 1024
  * Takes the results of a message rule out of its session and hands them on. A result stays in the session until its
  * `done` is called, even across a restart of the broker. Invariant: at most `window` results are in flight at a time.
  */
-export class ResultReader extends SessionClient {
+class ResultReader extends SessionClient {
   readonly remoteAddress = "a sink"
   private readonly reader: ReaderParts
   /** The results that the session has sent since the reader's last turn, and their size. */

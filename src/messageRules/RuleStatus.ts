@@ -1,18 +1,18 @@
 // The status of a message rule, for `emqttd ctl message-rules`, the HTTP API and the metrics.
-import { Effect } from "effect"
+import type { Effect } from "effect"
 import { ruleZone } from "../config/sessionIds.ts"
-import { WaitingMessages } from "../consumer/WaitingMessages.ts"
+import { awaitReads, WaitingMessages } from "../consumer/WaitingMessages.ts"
 import type { ZoneDrops } from "../session/outgoing/ZoneDrops.ts"
 import { sumOf } from "../std/collections.ts"
 import type { DeadLetters } from "./DeadLetters.ts"
 import type { UnreadableExample } from "./RuleNotices.ts"
 import type { RuleSession, RuleSessions } from "./RuleSession.ts"
-import type { RunningRule } from "./RunningRule.ts"
+import type { RuleTally, RunningRule } from "./RunningRule.ts"
 
 /** "troubled" means that the sink fails and the results wait. "faulty" means that the SQL or a template is wrong. */
 export type RuleState = "running" | "troubled" | "disabled" | "faulty"
 
-export interface RuleStatus {
+export interface RuleStatus extends Readonly<Omit<RuleTally, "discarded" | "tooLarge">> {
   readonly name: string
   readonly state: RuleState
   /** Why it is in this state, in words. "" = running. */
@@ -25,12 +25,7 @@ export interface RuleStatus {
   readonly warnings: ReadonlyArray<string>
   /** "" = the results are published again. */
   readonly sink: string
-  readonly matched: number
-  readonly written: number
-  readonly retried: number
   readonly deadLetters: number
-  readonly withoutResult: number
-  readonly leftOut: number
   /** Messages that the rule could not read as JSON. */
   readonly unreadable: number
   readonly lastUnreadable: UnreadableExample | undefined
@@ -46,15 +41,13 @@ export interface RuleStatus {
 export interface RuleHealth {
   readonly rule: RunningRule
   /** Why the sink fails. Undefined while it works. */
-  sinkError: string | undefined
+  sinkError?: string | undefined
   /** The words of the sink about its failure. */
   response?: string | undefined
   /** The end of the pause after a failure, as a time of `performance.now()`. */
   retryAt?: number
-  error: string | undefined
+  error?: string
 }
-
-const storePatienceMillis = 1_000
 
 const stateOf = ({ error, rule, sinkError }: RuleHealth): RuleState => {
   if (error !== undefined) return "faulty"
@@ -77,11 +70,7 @@ export class RuleStatuses {
 
   /** Reads the ages of the results that wait in the store. */
   get readWaiting(): Effect.Effect<void> {
-    const reads = this.sessions.all().map((session) => this.waitingIn(session).read(session))
-    return Effect.all(reads, { concurrency: "unbounded", discard: true }).pipe(
-      Effect.timeoutOption(storePatienceMillis),
-      Effect.asVoid
-    )
+    return awaitReads(this.sessions.all().map((session) => this.waitingIn(session).read(session)))
   }
 
   private waitingIn(session: RuleSession): WaitingMessages {

@@ -6,7 +6,7 @@ import type { Message } from "../mqtt/Message.ts"
 import { atOnce, type Work } from "../otp/inSlices.ts"
 import { BoundedMap } from "../std/BoundedMap.ts"
 import { labelOf, sealed } from "./Envelope.ts"
-import type { MessageLabel, RuleNotices } from "./RuleNotices.ts"
+import { messageLabelOf, type RuleNotices } from "./RuleNotices.ts"
 import { ruleWarnings, templatesOf } from "./ruleWarnings.ts"
 import { sourceTest } from "./sources.ts"
 import { RuleLimit } from "./sql/Budget.ts"
@@ -56,11 +56,6 @@ export const newMessageId = (): string => {
  */
 const proportionalBytes = (messageBytes: number, results: number, labelBytes: number): number =>
   1024 * 1024 + 2 * messageBytes + results * (256 + labelBytes)
-
-const messageLabelOf = (columns: Columns): MessageLabel => ({
-  topic: textOf(columns.get("topic") ?? null),
-  clientId: textOf(columns.get("clientid") ?? null)
-})
 
 /** A rule as the settings have it. */
 export interface RuleDefinition {
@@ -145,13 +140,10 @@ export class RunningRule {
 
   /** The second half of `resultsOf`. It counts the outcome, and applies `on_change` and `every`. */
   accept({ limit, messages, results, scope }: Outcome, now: number): ReadonlyArray<Message> {
-    if (scope.unreadable !== undefined) this.notices.notJson(scope.unreadable, messageLabelOf(scope.columns))
-    if (scope.notSparkplug !== undefined) this.notices.notSparkplug(scope.notSparkplug, messageLabelOf(scope.columns))
-    if (scope.badMetric !== undefined) this.notices.badMetric(scope.badMetric, messageLabelOf(scope.columns))
+    this.notices.report(scope, limit)
     if (limit !== undefined) {
       this.tally.matched++
       this.tally.tooLarge++
-      this.notices.tooLarge(limit, messageLabelOf(scope.columns))
     } else if (results.length === 0) this.tally.withoutResult++
     else if (this.isWanted(scope.columns, results, now)) {
       this.tally.matched += results.length

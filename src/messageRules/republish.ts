@@ -6,6 +6,7 @@ import { originWithOwner } from "../ledger/Owner.ts"
 import { Message } from "../mqtt/Message.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
+import type { Scheduler } from "../otp/Scheduler.ts"
 import { excessOf, type MessageLimits } from "../publish/messageLimits.ts"
 import { type AcknowledgedParts, publishAcknowledged, type PublishQueue } from "../publish/PublishQueue.ts"
 import { InputError } from "../std/InputError.ts"
@@ -21,7 +22,7 @@ export const mostHops = 8
 
 export interface RepublishParts extends AcknowledgedParts {
   readonly queue: PublishQueue
-  readonly now: () => number
+  readonly scheduler: Scheduler
   readonly limits: () => MessageLimits
   /** Remembers how many rules a message has passed, until it was routed. */
   readonly hops: WeakMap<Message, number>
@@ -92,7 +93,7 @@ export const republishing = (
         retain,
         publisher: originWithOwner(`rule:${name}`, result.owner),
         properties: null,
-        now: parts.now()
+        now: parts.scheduler.now
       })
       // No access rule applies here, so a client must not be able to choose a topic of the broker.
       if (isBegunByValue(made.topic, topic)) return new InputError("a value must not begin the topic with $")

@@ -5,7 +5,8 @@ import type { Value } from "./Value.ts"
 /** The arguments of a call as the rule writes them. Undefined: this argument is not a constant. */
 export type Literals = ReadonlyArray<Value | undefined>
 
-interface Signature {
+/** A function throws nothing but RuleLimit. It charges `scope.budget` for lists and maps that it walks or copies. */
+export interface RuleFunction {
   readonly fewest: number
   readonly most: number
   /** Returns a text if the call can never do what its writer meant. The rule starts with a warning. */
@@ -19,17 +20,6 @@ interface Signature {
    * length of each text and of bytes among the arguments, and the length of the result.
    */
   readonly isLookup?: boolean
+  /** A missing value is undefined, in contrast to the null of JSON. */
+  readonly call: (values: ReadonlyArray<Value | undefined>, scope: Scope) => Value | undefined
 }
-
-/** The function gets null for a missing value. If it returns null, its result counts as missing. */
-export interface OrdinaryFunction extends Signature {
-  readonly call: (values: ReadonlyArray<Value>, scope: Scope) => Value
-}
-
-/** The function tells the null of JSON from a missing value, which is undefined. */
-export interface ExactFunction extends Signature {
-  readonly callExactly: (values: ReadonlyArray<Value | undefined>, scope: Scope) => Value | undefined
-}
-
-/** A function throws nothing but RuleLimit. It charges `scope.budget` for lists and maps that it walks or copies. */
-export type RuleFunction = OrdinaryFunction | ExactFunction

@@ -248,9 +248,7 @@ export class Compiler {
     return (scope) => {
       const values = all.map((one) => one(scope))
       if (isCharged) { for (const value of values) scope.budget.spend(sizeOf(value)) }
-      const result = "call" in called
-        ? called.call(values.map((value) => value ?? null), scope) ?? undefined
-        : called.callExactly(values, scope)
+      const result = called.call(values, scope)
       if (isCharged) scope.budget.spend(isList(result) ? lengthOf(result) : sizeOf(result))
       return result
     }

@@ -6,6 +6,7 @@ import { eventOf, isEventSource } from "../sources.ts"
 import { type Fields, fieldsOf, fieldsOfEmqxOnly, isFieldName, keysOfField, type Kind } from "./fields.ts"
 import { isNumeric, numericOf } from "./numbers.ts"
 import {
+  allWithin,
   type Comparison,
   constantOf,
   type Expression,
@@ -55,6 +56,9 @@ const described: { readonly [K in Kind]: string } = {
 
 const testsForMissing = /^(?:is_(?:not_)?null|coalesce)/
 const rootOf = (expression: Expression): Expression => expression.kind === "part" ? rootOf(expression.from) : expression
+
+const uses = (expression: Expression, name: string): boolean =>
+  allWithin(expression).some((one) => one.kind === "name" && one.name === name)
 
 class Checker {
   private readonly statement: Statement
@@ -111,18 +115,12 @@ class Checker {
       if (naming === "bare" && path.length === 1 && expression.kind === "name" && this.fields.has(name)) {
         this.add(expression.at, `${expression.name} gets the name ${name}. Write a comma or AS between them`, false)
       }
-      if (path.length === 1 && given.has(name) && !this.uses(expression, name)) {
+      if (path.length === 1 && given.has(name) && !uses(expression, name)) {
         this.add(expression.at, `the result has ${name} already, and this value replaces it`, false)
       }
       if (path.length === 1 && naming !== "none") given.add(name)
       if (naming !== "none") this.names.set(name, path.length === 1 ? this.kindOf(expression) : "any")
     }
-  }
-
-  private uses(expression: Expression, name: string): boolean {
-    return expression.kind === "name"
-      ? expression.name === name
-      : operandsOf(expression).some((one) => this.uses(one, name))
   }
 
   private condition(expression: Expression | undefined): void {
@@ -318,7 +316,7 @@ class Checker {
 
   /** Checks the words among the operands if one of the others is the reason of an event. */
   private reasons(operands: ReadonlyArray<Expression>): void {
-    if (!operands.some((one) => pathOf(one)?.at(-1) === "reason" || this.uses(one, "reason"))) return
+    if (!operands.some((one) => pathOf(one)?.at(-1) === "reason" || uses(one, "reason"))) return
     for (const operand of operands) {
       const value = constantOf(operand)
       for (const word of isList(value) ? value : [value]) {
@@ -331,7 +329,7 @@ class Checker {
 
 // --- comparisons whose result is the same for every message ----------------------------------------------------------
 
-/** What is known about one side of a comparison without a message. */
+/** One side of a comparison, as far as it is known without a message. */
 interface Side {
   readonly kind: Kind
   readonly field: string | undefined
@@ -341,7 +339,6 @@ interface Side {
 
 const eventsOf = (sources: ReadonlyArray<string>) => sources.filter(isEventSource).map(eventOf)
 
-/** Returns a warning. */
 const comparisonWarning = (
   sign: Comparison,
   left: Side,

@@ -17,7 +17,7 @@ import {
 } from "../exactValues.ts"
 import { Unfit } from "../writeFitting.ts"
 
-export type Parameter = string | Buffer | Instant | LocalTime | JsonParameter
+export type Parameter = string | Buffer | TimestampParameter | JsonParameter
 
 type Write = (value: Value) => Parameter
 
@@ -149,16 +149,10 @@ export const mysqlWriter = (type: string): Write => {
 // No column gets a text with a time zone. Both servers refuse "Z", MariaDB refuses an offset, and MySQL converts it to
 // the zone of the session, even for a DATETIME.
 
-/** A time with a zone, for a TIMESTAMP. Its text depends on the zone of the session. */
-interface Instant {
-  readonly kind: "instant"
-  /** In UTC, without the zone. */
-  readonly value: string
-}
-
-/** A time without a zone, for a TIMESTAMP. It counts in the zone of the server. */
-interface LocalTime {
-  readonly kind: "local"
+interface TimestampParameter {
+  /** An "instant" had a zone, so its text depends on that of the session. A "local" time counts in that of the server. */
+  readonly kind: "instant" | "local"
+  /** An instant is in UTC, without the zone. */
   readonly value: string
 }
 

@@ -27,8 +27,6 @@ const keysOf = (from: ValueMap, budget: Budget): ReadonlyArray<string> => {
   return names.sort()
 }
 
-export const elementAt = (from: ReadonlyArray<Value>, at: number): MaybeValue => partOf(from, at)
-
 /** A text along the path is read as JSON. */
 export const valueBy = (path: ReadonlyArray<string>, from: MaybeValue, scope: Scope): MaybeValue => {
   let found = from
@@ -78,8 +76,8 @@ const putting = (path: Parameter<ReadonlyArray<string>>, target: Parameter<Value
     return copy
   }, lookup)
 
-const nthOfList = define([position, list], ([at, from]) => elementAt(from, at), lookup)
-const listThenNth = define([list, position], ([from, at]) => elementAt(from, at), lookup)
+const nthOfList = define([position, list], ([at, from]) => partOf(from, at), lookup)
+const listThenNth = define([list, position], ([from, at]) => partOf(from, at), lookup)
 
 /** `nth(list, n)` works too. */
 const nthFor = ([a, b]: ReadonlyArray<MaybeValue>) => {
@@ -91,7 +89,7 @@ export const collectionFunctions: Functions = {
   nth: {
     ...nthOfList,
     warning: (literals) => nthFor(literals).warning?.(literals),
-    callExactly: (values, scope) => nthFor(values).callExactly(values, scope)
+    call: (values, scope) => nthFor(values).call(values, scope)
   },
   length: define([list], ([from]) => lengthOf(from), lookup),
   first: define([list], ([from]) => partOf(from, 1), lookup),

@@ -1,6 +1,6 @@
 // Makes a function of message rules from its parameters and its body. A parameter converts its argument when the rule
 // runs, and names a constant that can never work when the rule is read. Pure.
-import type { ExactFunction, Literals } from "../RuleFunction.ts"
+import type { Literals, RuleFunction } from "../RuleFunction.ts"
 import type { Scope } from "../Scope.ts"
 import { textOf, type Value } from "../Value.ts"
 
@@ -25,9 +25,9 @@ export const optional = <T, const D>(parameter: Parameter<T>, value: D): Paramet
 
 type Arguments<P> = { readonly [K in keyof P]: P[K] extends Parameter<infer T> ? T : never }
 
-type Traits = Pick<ExactFunction, "error" | "isLookup" | "isVolatile" | "warning">
+type Traits = Pick<RuleFunction, "error" | "isLookup" | "isVolatile" | "warning">
 
-export type Functions = Readonly<Record<string, ExactFunction>>
+export type Functions = Readonly<Record<string, RuleFunction>>
 
 /** A call with nothing but constants only tries a function, for example to see that a wrong type gives null. */
 export const isConstantCall = (literals: Literals): boolean => !literals.includes(undefined)
@@ -47,12 +47,12 @@ export const define = <const P extends ReadonlyArray<Parameter<unknown>>>(
   parameters: P,
   body: (values: Arguments<P>, scope: Scope) => MaybeValue,
   traits: Traits = {}
-): ExactFunction => ({
+): RuleFunction => ({
   ...traits,
   fewest: parameters.filter(({ otherwise }) => otherwise === undefined).length,
   most: parameters.length,
   warning: (literals) => wrongConstant(parameters, literals) ?? traits.warning?.(literals),
-  callExactly: (values, scope) => {
+  call: (values, scope) => {
     const converted: Array<unknown> = []
     for (let index = 0; index < parameters.length; index++) {
       const { otherwise, read } = parameters[index] as Parameter<unknown>
@@ -65,18 +65,18 @@ export const define = <const P extends ReadonlyArray<Parameter<unknown>>>(
 })
 
 /** For a function whose longer form does not only add arguments at the end. */
-export const overloaded = (short: ExactFunction, long: ExactFunction): ExactFunction => ({
+export const overloaded = (short: RuleFunction, long: RuleFunction): RuleFunction => ({
   ...long,
   fewest: short.fewest,
   warning: (literals) => (literals.length > short.most ? long : short).warning?.(literals),
-  callExactly: (values, scope) => (values.length > short.most ? long : short).callExactly(values, scope)
+  call: (values, scope) => (values.length > short.most ? long : short).call(values, scope)
 })
 
 /** For a function that takes its arguments as they are, also missing ones. */
-export const ofAny = (fewest: number, most: number, callExactly: ExactFunction["callExactly"]): ExactFunction => ({
+export const ofAny = (fewest: number, most: number, call: RuleFunction["call"]): RuleFunction => ({
   fewest,
   most,
-  callExactly
+  call
 })
 
 export const lookup = { isLookup: true } as const

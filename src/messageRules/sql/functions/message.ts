@@ -3,7 +3,8 @@ import { randomUUID } from "node:crypto"
 import { matches, validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { partSteps } from "../Budget.ts"
 import type { Scope } from "../Scope.ts"
-import { dottedPath, elementAt, valueBy } from "./collections.ts"
+import { partOf } from "../Value.ts"
+import { dottedPath, valueBy } from "./collections.ts"
 import { define, type Functions, lookup, type MaybeValue, optional, volatile } from "./define.ts"
 import { splitAt } from "./occurrences.ts"
 import { position, text } from "./parameters.ts"
@@ -31,7 +32,7 @@ export const messageFunctions: Functions = {
   ),
   topic: define([optional(position, null)], ([level], scope) => {
     const topic = fieldOf(scope, "topic")
-    return level === null ? topic : elementAt(levelsOf(topic, scope) ?? [], level)
+    return level === null ? topic : partOf(levelsOf(topic, scope) ?? [], level)
   }),
   levels: define([optional(text, null)], ([topic], scope) => levelsOf(topic ?? fieldOf(scope, "topic"), scope)),
   topic_match: define([text, text], ([topic, filter], { budget }) => {

@@ -1,8 +1,7 @@
 // The kinds of arguments that functions of message rules take. A number counts as its text, and the text of a number as
 // that number. Pure.
 import { bigintOf, doubleOf, type Numeric, numericOf } from "../numbers.ts"
-import type { Scope } from "../Scope.ts"
-import { bytesOf, isList, isMap, numberOf, parseJson, sizeOf, textOf, type Value, type ValueMap } from "../Value.ts"
+import { bytesOf, isList, isMap, numberOf, parseJson, sizeOf, textOf, type Value } from "../Value.ts"
 import { type Binary, jsonText } from "./binary.ts"
 import type { MaybeValue, Parameter } from "./define.ts"
 
@@ -70,28 +69,17 @@ export const bytes: Parameter<Buffer> = {
   }
 }
 
-const structured = (value: MaybeValue, scope: Scope | undefined): MaybeValue => {
-  if (scope !== undefined) return scope.structured(value ?? null)
-  return typeof value === "string" ? parseJson(value) : value
-}
-
 /** A text, such as the payload, is read as JSON. */
-export const list: Parameter<ReadonlyArray<Value>> = {
-  wanted: "a list",
-  read: (value, scope) => {
-    const found = structured(value, scope)
-    return isList(found) ? found : undefined
+const structured = <T extends Value>(wanted: string, fits: (value: MaybeValue) => value is T): Parameter<T> => ({
+  wanted,
+  read: (value = null, scope) => {
+    const found = scope !== undefined ? scope.structured(value) : typeof value === "string" ? parseJson(value) : value
+    return fits(found) ? found : undefined
   }
-}
+})
 
-/** A text, such as the payload, is read as JSON. */
-export const map: Parameter<ValueMap> = {
-  wanted: "a map",
-  read: (value, scope) => {
-    const found = structured(value, scope)
-    return isMap(found) ? found : undefined
-  }
-}
+export const list = structured("a list", isList)
+export const map = structured("a map", isMap)
 
 export const oneOf = <const W extends string>(...words: ReadonlyArray<W>): Parameter<W> => ({
   wanted: words.map((word) => `'${word}'`).join(", ").replace(/, (?=[^,]*$)/, " or "),
