@@ -344,16 +344,13 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private attempt(): void {
     const { run, settings } = this.parts
     this.enter("connecting", this.reason)
-    let isCancelled = false
+    // Without files to read, `run` calls back before it returns. So this has to be set first.
+    const cancel = this.cancelAttempt = (): void => fiber.interruptUnsafe()
     const fiber = run(remoteAccess(settings), (result) => {
-      if (isCancelled) return
+      if (this.cancelAttempt !== cancel) return
       if (result instanceof Error) return this.failed(result.message)
       this.cancelAttempt = this.dial(result)
     })
-    this.cancelAttempt = () => {
-      isCancelled = true
-      fiber.interruptUnsafe()
-    }
   }
 
   private dial(access: RemoteAccess): () => void {
