@@ -27,10 +27,8 @@ import type { BridgeTally } from "./BridgeTally.ts"
 import { BridgeTranslation } from "./BridgeTranslation.ts"
 import { type RemoteAccess, remoteAccess } from "./remoteAccess.ts"
 import { RemoteConnection, type RemoteEnding, type RemoteOwner } from "./RemoteConnection.ts"
-import { RemoteHabits } from "./RemoteHabits.ts"
-import { loginOf, protocolsFor, sendsRetain, statusPayload } from "./remoteLogin.ts"
+import { loginOf, protocolsFor, RemoteHabits, sendsRetain, statusPayload } from "./remoteLogin.ts"
 import type { RemoteFilters } from "./RemoteSubscriptions.ts"
-import { RetryPause } from "./RetryPause.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
 
@@ -89,6 +87,28 @@ const handlers: Omit<TcpHandlers<RemoteConnection>, "open"> = {
   data: (connection, chunk) => connection.onChunk(chunk),
   drain: (connection) => connection.onDrain(),
   close: (connection) => connection.onSocketClosed()
+}
+
+/**
+ * How long a bridge waits before it tries again. The pauses grow from `retry_min` to `retry_max` and have a random
+ * part, so that thousands of bridges do not come back at the same moment.
+ */
+class RetryPause {
+  private last = 0
+
+  /** Returns the next pause in ms. */
+  next(
+    { retryMaxMillis, retryMinMillis }: { readonly retryMinMillis: number; readonly retryMaxMillis: number }
+  ): number {
+    const longest = Math.max(retryMinMillis, this.last * 3)
+    this.last = Math.min(retryMaxMillis, retryMinMillis + Math.random() * (longest - retryMinMillis))
+    return this.last
+  }
+
+  /** A connection has worked for a while. */
+  reset(): void {
+    this.last = 0
+  }
 }
 
 export class BridgeConnection extends Actor implements RemoteOwner, Timed {

@@ -4,8 +4,7 @@
 // connections end when their queues are empty, and new ones begin after the earlier messages are sent.
 import { Effect } from "effect"
 import { bridgeClientId, bridgeZone } from "../config/sessionIds.ts"
-import type { ConsumerParts } from "../consumer/SessionClient.ts"
-import { openSession } from "../consumer/SessionOpener.ts"
+import { type ConsumerParts, openSession } from "../consumer/SessionClient.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { BridgeSession } from "../session/bridges/BridgeSession.ts"

@@ -1,6 +1,5 @@
 // The status of a bridge, for `emqttd ctl bridges`, the HTTP API and the metrics.
 import type { Histogram } from "../metrics/Histogram.ts"
-import type { QueueLimit } from "./QueueAlarm.ts"
 
 /**
  * A "waiting" bridge tries again at `retryAt`. An "idle" one connects when messages wait (`start = "lazy"`). An
@@ -24,6 +23,9 @@ export const bridgeDrops = [
   "duplicate"
 ] as const
 export type BridgeDrop = (typeof bridgeDrops)[number]
+
+export const queueLimits = ["queue_messages", "queue_bytes"] as const
+export type QueueLimit = (typeof queueLimits)[number]
 
 /** One connection of a bridge. Most bridges have one. Times are those of the broker's clock, in ms. */
 export interface ConnectionStatus {

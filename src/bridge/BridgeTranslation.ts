@@ -11,7 +11,7 @@ import type { TopicName, TopicTable } from "../mqtt/TopicTable.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Translation } from "../session/Translation.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
-import { isStub } from "./OversizedPackets.ts"
+import { isStub } from "./RemoteInput.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
 

@@ -16,13 +16,15 @@ import {
 } from "../config/sessionIds.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf, zonedConnectionServices } from "../connection/ConnectionServices.ts"
-import { retired } from "../consumer/SessionClient.ts"
-import { openSession } from "../consumer/SessionOpener.ts"
+import { openSession, retired } from "../consumer/SessionClient.ts"
 import { awaitReads } from "../consumer/WaitingMessages.ts"
 import type { Extension, ExtensionHost } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
+import { Actor } from "../otp/Actor.ts"
+import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
+import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
 import type { HookResult } from "../publish/MessageHooks.ts"
 import { later, type PublishResult } from "../publish/publish.ts"
 import type { Source } from "../publish/Source.ts"
@@ -32,10 +34,30 @@ import type { ConnectionParts, OnState, RunBeside } from "./BridgeConnection.ts"
 import { type Bar, BridgeConnections, logNoSession } from "./BridgeConnections.ts"
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
-import { BridgeWatch } from "./BridgeWatch.ts"
-import { onThisNode, type Placement } from "./Placement.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
 import { TopicMappings } from "./topics/TopicMappings.ts"
+
+/** Says which node of a cluster runs a bridge. Invariant: while all nodes see each other, one node runs each bridge. */
+export interface Placement {
+  /** The node that has to run the bridge. Undefined: no node has the bridge in its settings, or nobody knows yet. */
+  nodeOf(bridge: string): string | undefined
+  runsHere(bridge: string): boolean
+  /** `changed` is called when the results may have changed. */
+  follow(changed: () => void): void
+  /** The settings of this node have these bridges. Finishes when the other functions can be called. */
+  offer(bridges: ReadonlyArray<string>): Effect.Effect<void>
+}
+
+/** For a node without a cluster. */
+const onThisNode = (node: string): Placement => {
+  let offered: ReadonlyArray<string> = []
+  return {
+    nodeOf: (bridge) => offered.includes(bridge) ? node : undefined,
+    runsHere: (bridge) => offered.includes(bridge),
+    follow: () => {},
+    offer: (bridges) => Effect.sync(() => void (offered = bridges))
+  }
+}
 
 interface BridgesParts {
   readonly services: ConnectionServices
@@ -324,5 +346,52 @@ export class Bridges implements Extension {
       run,
       onState
     }
+  }
+}
+
+interface BridgeWatchParts {
+  readonly scheduler: Scheduler
+  readonly wheel: TimerWheel<Timed>
+  readonly bridges: () => Iterable<Bridge>
+  /** Called after each look. */
+  readonly onLook: () => void
+}
+
+const everyMillis = 1_000
+
+/**
+ * Looks at all bridges once a second: it measures how many messages they carry, and warns when their queues fill up.
+ */
+class BridgeWatch extends Actor implements Timed {
+  private readonly parts: BridgeWatchParts
+  private timer: Timer<Timed> | undefined
+
+  constructor(parts: BridgeWatchParts) {
+    super("bridge watch", parts.scheduler)
+    this.parts = parts
+    this.setTimer()
+  }
+
+  onTimer(): void {
+    this.wake()
+  }
+
+  protected receive(): void {
+    if (this.timer?.active === true) return
+    this.setTimer()
+    for (const bridge of this.parts.bridges()) bridge.measure(this.scheduler.now)
+    this.parts.onLook()
+  }
+
+  protected override restarted(): void {
+    this.setTimer()
+  }
+
+  protected override closed(): void {
+    if (this.timer !== undefined) this.parts.wheel.cancel(this.timer)
+  }
+
+  private setTimer(): void {
+    this.timer = this.parts.wheel.schedule(this.scheduler.refresh() + everyMillis, this)
   }
 }

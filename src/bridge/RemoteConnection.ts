@@ -3,6 +3,7 @@
 // the session writes its messages straight to the remote broker's socket, and messages of the remote broker enter the
 // broker as those of clients do.
 // Invariants: the remote broker's messages are acknowledged like those of clients. Packets are handled in their order.
+import type { RemoteLimits } from "../config/remoteLimits.ts"
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"
 import type { OtherResult } from "../connection/RuleAsking.ts"
@@ -10,6 +11,7 @@ import { takeFrames } from "../connection/takeFrames.ts"
 import { type ConsumerParts, type RefusedFilter, SessionClient } from "../consumer/SessionClient.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
 import { decodeConnack, type ReceivedConnack } from "../mqtt/decodeConnack.ts"
+import { disconnectReasons } from "../mqtt/decodeControl.ts"
 import { encodeDisconnect, pingreq } from "../mqtt/encodeClient.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
@@ -24,7 +26,6 @@ import type { BridgeTranslation } from "./BridgeTranslation.ts"
 import { PacedOutlet } from "./PacedOutlet.ts"
 import { type InputParts, RemoteInput } from "./RemoteInput.ts"
 import { connectPacket, statusPacket } from "./remoteLogin.ts"
-import { ackReason, blamingReasons, disconnectReason, passingReasons } from "./remoteReasons.ts"
 import { RemoteSubscriptions, type WantedSubscriptions } from "./RemoteSubscriptions.ts"
 
 export interface RemoteParts extends ConsumerParts, Omit<InputParts, "services">, WantedSubscriptions {
@@ -509,3 +510,39 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     })
   }
 }
+
+// --- reason codes ----------------------------------------------------------------------------------------------------
+// The bridge is a client, and MQTT 5 keeps some codes for servers.
+
+/** A DISCONNECT of the remote broker with one of these reasons may be about a message. */
+const blamingReasons: ReadonlySet<number> = new Set([
+  ReasonCode.UnspecifiedError,
+  ReasonCode.MalformedPacket,
+  ReasonCode.ProtocolError,
+  ReasonCode.ImplementationSpecificError,
+  ReasonCode.NotAuthorized,
+  ReasonCode.TopicNameInvalid,
+  ReasonCode.PacketTooLarge,
+  ReasonCode.PayloadFormatInvalid,
+  ReasonCode.RetainNotSupported,
+  ReasonCode.QoSNotSupported
+])
+
+/** These reasons of the remote broker are temporary, so the message is sent again on a later connection. */
+const passingReasons: ReadonlySet<number> = new Set([
+  ReasonCode.QuotaExceeded,
+  ReasonCode.ServerBusy,
+  ReasonCode.ServerUnavailable,
+  ReasonCode.MessageRateTooHigh
+])
+
+/** [MQTT5-3.14.2-1] Returns a reason that a client may give in DISCONNECT. */
+const disconnectReason = (reasonCode: number): number =>
+  disconnectReasons.includes(reasonCode) ? reasonCode : ReasonCode.ImplementationSpecificError
+
+/**
+ * [MQTT5-3.4.2-1] [MQTT5-3.5.2-1] Returns the reason for PUBACK or PUBREC. Only a server may say that a message had no
+ * subscribers.
+ */
+const ackReason = (reasonCode: number, { takesRefusals }: RemoteLimits): number =>
+  reasonCode < 0x80 || !takesRefusals ? ReasonCode.Success : reasonCode

@@ -1,14 +1,17 @@
 // The receiving side of a connection to a remote broker: it keeps the bytes that have arrived, and cuts them into
 // packets. Plain state of one RemoteConnection. Invariant: no packet above `connection.max_packet_size` is kept in
 // memory.
+import { Buffer } from "node:buffer"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { ChunkMailbox } from "../connection/takeFrames.ts"
-import { FrameReader } from "../mqtt/FrameReader.ts"
+import { FrameReader, headerLength, measure } from "../mqtt/FrameReader.ts"
+import type { Message } from "../mqtt/Message.ts"
+import { PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
+import { ProtocolError } from "../mqtt/ProtocolError.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
-import { OversizedPackets } from "./OversizedPackets.ts"
-import type { RemoteHabits } from "./RemoteHabits.ts"
-import type { RemoteLogin } from "./remoteLogin.ts"
+import type { RemoteHabits, RemoteLogin } from "./remoteLogin.ts"
 
 export interface InputParts {
   readonly services: Pick<ConnectionServices, "counters" | "settings">
@@ -69,5 +72,93 @@ export class RemoteInput {
     if (version !== 5 || habits.ignoresPacketSize) return
     habits.ignoresPacketSize = true
     this.breach = error
+  }
+}
+
+interface OversizedParts {
+  readonly maximumPacketSize: number
+  readonly version: ProtocolVersion
+  /** Returns the next bytes of the remote broker, or undefined if none have arrived. */
+  readonly take: () => Buffer | undefined
+  /** `topic` is the topic at the remote broker. It is "" if the packet has only a topic alias. */
+  readonly onSkipped: (topic: string, bytes: number) => void
+}
+
+const nothing = Buffer.alloc(0)
+const stubs = new WeakSet<Buffer>()
+
+export const isStub = ({ buffer }: Pick<Message, "buffer">): boolean => stubs.has(buffer)
+
+/**
+ * Takes the messages above `connection.max_packet_size` out of the bytes of a remote broker, without keeping them. A
+ * client would be disconnected for such a message, but a remote broker would send it again on each new connection. So a
+ * short PUBLISH with the same packet identifier stands in its place, which the bridge acknowledges in its turn and does
+ * not deliver. Plain state of one RemoteConnection. Invariant: it keeps at most one chunk and the head of one packet.
+ */
+export class OversizedPackets {
+  private readonly parts: OversizedParts
+  private rest: Buffer = nothing
+  /** The bytes of the current packet that have not arrived yet. They are either passed on or skipped. */
+  private passing = 0
+  private skipping = 0
+
+  constructor(parts: OversizedParts) {
+    this.parts = parts
+  }
+
+  /** Returns the next bytes for the FrameReader, or undefined if none have arrived. Throws ProtocolError. */
+  take(): Buffer | undefined {
+    for (;;) {
+      const found = this.rest.length === 0 ? undefined : this.passed() ?? this.replaced()
+      if (found !== undefined) return found
+      const chunk = this.parts.take()
+      if (chunk === undefined) return undefined
+      this.add(chunk)
+    }
+  }
+
+  private add(chunk: Buffer): void {
+    const skipped = Math.min(this.skipping, chunk.length)
+    this.skipping -= skipped
+    // A copy is needed after a skip too, because a small view would keep a large chunk in memory.
+    this.rest = skipped + this.rest.length === 0 ? chunk : Buffer.concat([this.rest, chunk.subarray(skipped)])
+  }
+
+  /** Returns the bytes before the next oversized message or incomplete header, if there are any. */
+  private passed(): Buffer | undefined {
+    const { parts: { maximumPacketSize }, rest } = this
+    let at = this.passing
+    while (at < rest.length) {
+      const size = measure(rest, at, rest.length - at)
+      if (size === 0 || (size > maximumPacketSize && (rest[at] as number) >> 4 === PacketType.Publish)) break
+      at += size
+    }
+    this.passing = Math.max(0, at - rest.length)
+    if (at === 0) return undefined
+    this.rest = at >= rest.length ? nothing : rest.subarray(at)
+    return at >= rest.length ? rest : rest.subarray(0, at)
+  }
+
+  /** Returns the stub for the message at the start of the bytes, or undefined while its head is incomplete. */
+  private replaced(): Buffer | undefined {
+    const { parts: { onSkipped, version }, rest } = this
+    const size = measure(rest, 0, rest.length)
+    const topicStart = headerLength(size) + 2
+    if (size === 0 || rest.length < topicStart) return undefined
+    const header = rest[0] as number
+    const topicEnd = topicStart + rest.readUInt16BE(topicStart - 2)
+    const headEnd = topicEnd + ((header & 6) === 0 ? 0 : 2)
+    if (headEnd > size) {
+      throw new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-4.13.1", "a topic longer than its PUBLISH")
+    }
+    if (rest.length < headEnd) return undefined
+    const body = [0, 1, 0x2d, ...rest.subarray(topicEnd, headEnd), ...(version === 5 ? [0] : [])]
+    const stub = Buffer.from([header, body.length, ...body])
+    stubs.add(stub)
+    this.rest = nothing
+    this.skipping = size
+    this.add(rest)
+    onSkipped(rest.toString("utf8", topicStart, topicEnd), size)
+    return stub
   }
 }

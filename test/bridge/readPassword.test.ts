@@ -6,9 +6,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { afterAll } from "vitest"
-import { onlyIf } from "../support/applicable.ts"
-import { readPassword } from "../../src/bridge/readPassword.ts"
+import { readPassword } from "../../src/bridge/remoteAccess.ts"
 import { bridgeDefaults, type BridgeSettings } from "../../src/config/sections/bridges.ts"
+import { onlyIf } from "../support/applicable.ts"
 
 const folder = mkdtempSync(join(tmpdir(), "emqttd-password-"))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))

@@ -1,7 +1,7 @@
 // The bridges of a node in a cluster: which node runs them, and how another node takes them over when this one stops or
 // leaves.
 import { Effect } from "effect"
-import type { Placement } from "../../bridge/Placement.ts"
+import type { Placement } from "../../bridge/Bridges.ts"
 import { bridgeClientId, mostBridgeConnections } from "../../config/sessionIds.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { until } from "../../otp/until.ts"

@@ -1,8 +1,11 @@
 // Connects to one address of a bridge step by step, as the bridge would, and reports each step that works.
 // Invariant: the running bridge at the same remote broker is not disturbed, unless the caller uses its client id.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect } from "effect"
+import { randomBytes } from "node:crypto"
 import { lookup } from "node:dns"
 import { isIP } from "node:net"
+import { remoteClientId } from "../../config/sessionIds.ts"
 import { remoteLimits } from "../../config/remoteLimits.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
 import { shownPath } from "../../config/shownAddress.ts"
@@ -21,13 +24,40 @@ import type { TcpHandlers } from "../../platform/Tcp.ts"
 import { InputError } from "../../std/InputError.ts"
 import { BrokerClient, type ClientWatch } from "../client/BrokerClient.ts"
 import { BrokerFailed } from "../client/BrokerFailed.ts"
-import type { RemoteAccess } from "../remoteAccess.ts"
-import { RemoteHabits } from "../RemoteHabits.ts"
-import type { LoginParts, RemoteLogin } from "../remoteLogin.ts"
-import { connectPacket, loginOf, protocolsFor } from "../remoteLogin.ts"
+import { type RemoteAccess, remoteAccess } from "../remoteAccess.ts"
+import {
+  connectPacket,
+  loginOf,
+  type LoginParts,
+  protocolsFor,
+  RemoteHabits,
+  type RemoteLogin
+} from "../remoteLogin.ts"
 import { bridgeOptions, unsupportedReason } from "../RemoteSubscriptions.ts"
 import { TopicMappings } from "../topics/TopicMappings.ts"
-import type { Step, StepName } from "./Step.ts"
+
+/** The steps by which `emqttd bridge test` connects to a remote broker, and what each of them found. */
+export type Step =
+  | { readonly step: "name"; readonly host: string; readonly found: ReadonlyArray<string> }
+  | { readonly step: "tcp"; readonly host: string; readonly port: number }
+  | {
+    readonly step: "tls"
+    readonly version: string
+    readonly alpn: string | undefined
+    readonly certificate: SeenCertificate
+  }
+  | { readonly step: "websocket"; readonly path: string }
+  | {
+    readonly step: "connack"
+    readonly clientId: string
+    readonly version: "5" | "3.1.1"
+    readonly connack: ReceivedConnack
+  }
+  | { readonly step: "suback"; readonly topicFilter: string; readonly qos: QoS; readonly granted: number }
+  | { readonly step: "publish"; readonly topic: string; readonly qos: QoS; readonly millis: number }
+
+/** Before the first step, the password and the certificates of the settings are read. */
+export type StepName = "settings" | Step["step"]
 
 export class StepFailed extends Data.TaggedError("StepFailed")<{
   readonly step: StepName
@@ -49,6 +79,24 @@ export interface DryRun extends Pick<LoginParts, "brokerName" | "connection"> {
   readonly publish: string | undefined
   readonly onStep: (step: Step) => void
 }
+
+export type AddressDryRun = Omit<DryRun, "access">
+
+/**
+ * Tries one address of a bridge, from its files to the first message. `emqttd bridge test` and the API use it. Returns
+ * the step that has failed, or undefined if all have worked.
+ */
+export const tryAddress = (dryRun: AddressDryRun): Effect.Effect<StepFailed | undefined> =>
+  remoteAccess(dryRun.settings).pipe(
+    Effect.provide(NodeFileSystem.layer),
+    Effect.mapError(({ message }) => new StepFailed({ step: "settings", code: "", reason: message })),
+    Effect.flatMap((access) => tryRemote({ ...dryRun, access })),
+    Effect.match({ onFailure: (failure) => failure, onSuccess: () => undefined })
+  )
+
+/** A client id that does not disconnect the running bridge. `identity` is our name at remote brokers, if any. */
+export const dryRunClientId = ({ clientId, name }: BridgeSettings, identity: string | undefined): string =>
+  `${clientId || remoteClientId(identity ?? randomBytes(4).toString("hex"), name)}-test`
 
 export const tryRemote = Effect.fnUntraced(function* (dryRun: DryRun) {
   const address = dialAddress(dryRun.address)

@@ -2,11 +2,14 @@
 // Exit code 0 means that the bridge works with all of its addresses.
 import { Console, Effect } from "effect"
 import { savedIdentity } from "../../app/bridgeIdentity.ts"
-import { adviceFor } from "../../bridge/dryRun/advice.ts"
-import type { StepName } from "../../bridge/dryRun/Step.ts"
-import { certificateJson, certificateText, stepJson, stepText } from "../../bridge/dryRun/stepText.ts"
-import { type AddressDryRun, dryRunClientId, tryAddress } from "../../bridge/dryRun/tryAddress.ts"
-import type { StepFailed } from "../../bridge/dryRun/tryRemote.ts"
+import { adviceFor, certificateJson, certificateText, stepJson, stepText } from "../../bridge/dryRun/stepText.ts"
+import {
+  type AddressDryRun,
+  dryRunClientId,
+  type StepFailed,
+  type StepName,
+  tryAddress
+} from "../../bridge/dryRun/tryRemote.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { remoteClientId } from "../../config/sessionIds.ts"
 import type { BridgeSettings, Settings } from "../../config/Settings.ts"

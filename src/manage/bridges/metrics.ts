@@ -1,7 +1,6 @@
 // Makes the metrics of the bridges. A node without bridges has none of them. In a cluster one node runs a bridge, so the
 // sum over all nodes is right.
-import { type BridgeDrop, bridgeDrops, type BridgeStatus } from "../../bridge/BridgeStatus.ts"
-import { queueLimits } from "../../bridge/QueueAlarm.ts"
+import { type BridgeDrop, bridgeDrops, type BridgeStatus, queueLimits } from "../../bridge/BridgeStatus.ts"
 import { histogramFamily } from "../../metrics/counterFamilies.ts"
 import { counter, type Family, gauge, type Labels } from "../../metrics/Family.ts"
 import { sumOf } from "../../std/collections.ts"

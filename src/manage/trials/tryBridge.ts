@@ -1,9 +1,7 @@
 // Tries all addresses of a bridge at the same time, and describes the steps as `emqttd bridge test` does.
 import { Effect } from "effect"
-import { adviceFor } from "../../bridge/dryRun/advice.ts"
-import { certificateText, stepText } from "../../bridge/dryRun/stepText.ts"
-import { type AddressDryRun, dryRunClientId, tryAddress } from "../../bridge/dryRun/tryAddress.ts"
-import type { StepFailed } from "../../bridge/dryRun/tryRemote.ts"
+import { adviceFor, certificateText, stepText } from "../../bridge/dryRun/stepText.ts"
+import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "../../bridge/dryRun/tryRemote.ts"
 import type { BridgeSettings } from "../../config/Settings.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
