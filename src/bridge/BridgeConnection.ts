@@ -22,6 +22,7 @@ import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
 import type { Session } from "../session/Session.ts"
+import { getOrInsert } from "../std/collections.ts"
 import type { BridgeState, ConnectionStatus } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { BridgeTranslation } from "./BridgeTranslation.ts"
@@ -63,9 +64,9 @@ export interface ConnectionParts extends ConsumerParts {
   readonly onState: OnState
 }
 
-/** The pause after this broker has refused the session of a connection, for example because its node is down. */
+/** The back-off after this broker has refused the session of a connection, for example because its node is down. */
 export const sessionRetryMillis = 500
-/** After this time without a failure a connection counts as good, and the next pause is short again. */
+/** After this time without a failure a connection counts as good, and the next back-off is short again. */
 const goodAfterMillis = 10_000
 /** The interval at which a lazy bridge checks for waiting messages. */
 const lookMillis = 1_000
@@ -89,27 +90,9 @@ const handlers: Omit<TcpHandlers<RemoteConnection>, "open"> = {
   close: (connection) => connection.onSocketClosed()
 }
 
-/**
- * How long a bridge waits before it tries again. The pauses grow from `retry_min` to `retry_max` and have a random
- * part, so that thousands of bridges do not come back at the same moment.
- */
-class RetryPause {
-  private last = 0
-
-  /** Returns the next pause in ms. */
-  next(
-    { retryMaxMillis, retryMinMillis }: { readonly retryMinMillis: number; readonly retryMaxMillis: number }
-  ): number {
-    const longest = Math.max(retryMinMillis, this.last * 3)
-    this.last = Math.min(retryMaxMillis, retryMinMillis + Math.random() * (longest - retryMinMillis))
-    return this.last
-  }
-
-  /** A connection has worked for a while. */
-  reset(): void {
-    this.last = 0
-  }
-}
+/** Exponential back-off with decorrelated jitter, so that thousands of bridges do not come back at the same moment. */
+const nextBackoff = ({ retryMaxMillis, retryMinMillis }: BridgeSettings, lastMillis: number): number =>
+  Math.min(retryMaxMillis, retryMinMillis + Math.random() * Math.max(0, lastMillis * 3 - retryMinMillis))
 
 export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private parts: ConnectionParts
@@ -125,10 +108,10 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private failedAt: number | undefined
   private retryAt = 0
   private readonly statusQueue: PublishQueue
-  private readonly pause = new RetryPause()
+  private backoffMillis = 0
   private readonly waiting = new WaitingMessages()
   private address = 0
-  /** Addresses that have failed since the last pause. */
+  /** Addresses that have failed since the last back-off. */
   private tried = 0
   private protocols: ReturnType<typeof protocolsFor>
   private protocolIndex = 0
@@ -271,9 +254,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   private get habits(): RemoteHabits {
-    const habits = this.habitsOfRemotes.get(this.addressInUse) ?? new RemoteHabits()
-    this.habitsOfRemotes.set(this.addressInUse, habits)
-    return habits
+    return getOrInsert(this.habitsOfRemotes, this.addressInUse, () => new RemoteHabits())
   }
 
   private get isLazy(): boolean {
@@ -287,7 +268,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private lookAfter(connection: RemoteConnection, now: number): void {
     const { lazyIdleMillis } = this.parts.settings
     if (connection.isAccepted && now - connection.connectedAt >= goodAfterMillis) {
-      this.pause.reset()
+      this.backoffMillis = 0
       if (connection.isCautious) {
         this.barren = 0
         this.strikes = 0
@@ -393,7 +374,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   private connectionParts(access: RemoteAccess) {
-    const { filters, identity, loops, mappings, remoteClientId, settings, tally, ...consumer } = this.parts
+    const { identity, loops, mappings, remoteClientId, settings, tally, ...consumer } = this.parts
     const { habits, services: { scheduler, settings: { connection }, topics } } = this
     const limits = remoteLimits(settings.peer)
     const login = habits.fitted(
@@ -404,8 +385,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
         connection
       })
     )
-    const atRemote: RemoteFilters = this.filtersAtRemotes.get(this.addressInUse) ?? new Map()
-    this.filtersAtRemotes.set(this.addressInUse, atRemote)
     return {
       ...consumer,
       login,
@@ -423,12 +402,11 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
         loops
       }),
       tally,
-      filters,
       remoteLimits: limits,
       connectTimeoutMillis: settings.connectTimeoutMillis,
       answerTimeoutMillis: settings.answerTimeoutMillis,
       isCautious: this.barren >= barrenAllowed,
-      atRemote
+      atRemote: getOrInsert(this.filtersAtRemotes, this.addressInUse, () => new Map())
     }
   }
 
@@ -505,7 +483,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     if (isOver) {
       this.tried = 0
       if (!settings.roundRobin) this.address = 0
-      this.retryAt = scheduler.refresh() + this.pause.next(settings)
+      this.backoffMillis = nextBackoff(settings, this.backoffMillis)
+      this.retryAt = scheduler.refresh() + this.backoffMillis
     }
     log.warning("bridge not connected", {
       bridge: settings.name,

@@ -22,7 +22,6 @@ import type { Extension, ExtensionHost } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
-import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
 import type { HookResult } from "../publish/MessageHooks.ts"
@@ -130,14 +129,11 @@ export class Bridges implements Extension {
     this.settings = parts.services.settings
     parts.placement.follow(this.placeAgain)
     parts.sessions.bridges.follow(this.placeAgain)
-    const { services: { scheduler, wheel }, supervisor } = parts
-    const start = new BridgeWatch({
-      scheduler,
-      wheel,
-      bridges: () => this.byName.values(),
-      onLook: () => this.retireLate()
+    const start = new BridgeWatch(parts.services, (now) => {
+      for (const bridge of this.byName.values()) bridge.measure(now)
+      this.retireLate()
     })
-    supervisor.startChild({ id: "watch", kind: "worker", restart: "permanent", start })
+    parts.supervisor.startChild({ id: "watch", kind: "worker", restart: "permanent", start })
   }
 
   /** Completes when `list` knows the ages of all messages that wait, or after a second if the store is silent. */
@@ -167,7 +163,8 @@ export class Bridges implements Extension {
       yield* this.parts.placement.offer(names)
       for (const [name, bridge] of this.byName) {
         if (names.includes(name)) continue
-        yield* this.remove(name, bridge)
+        this.byName.delete(name)
+        yield* bridge.connections.end()
         this.removed.add(name)
       }
       for (const name of this.parts.sessions.bridges.named()) if (!names.includes(name)) this.retire(name)
@@ -245,11 +242,6 @@ export class Bridges implements Extension {
       connections.renew()
     }
     if (settings.connections !== next.connections) connections.resize(next.connections)
-  }
-
-  private remove(name: string, { connections }: Bridge): Effect.Effect<void> {
-    this.byName.delete(name)
-    return connections.end()
   }
 
   /**
@@ -349,26 +341,20 @@ export class Bridges implements Extension {
   }
 }
 
-interface BridgeWatchParts {
-  readonly scheduler: Scheduler
-  readonly wheel: TimerWheel<Timed>
-  readonly bridges: () => Iterable<Bridge>
-  /** Called after each look. */
-  readonly onLook: () => void
-}
-
 const everyMillis = 1_000
 
 /**
  * Looks at all bridges once a second: it measures how many messages they carry, and warns when their queues fill up.
  */
 class BridgeWatch extends Actor implements Timed {
-  private readonly parts: BridgeWatchParts
+  private readonly wheel: TimerWheel<Timed>
+  private readonly look: (now: number) => void
   private timer: Timer<Timed> | undefined
 
-  constructor(parts: BridgeWatchParts) {
-    super("bridge watch", parts.scheduler)
-    this.parts = parts
+  constructor({ scheduler, wheel }: ConnectionServices, look: (now: number) => void) {
+    super("bridge watch", scheduler)
+    this.wheel = wheel
+    this.look = look
     this.setTimer()
   }
 
@@ -379,8 +365,7 @@ class BridgeWatch extends Actor implements Timed {
   protected receive(): void {
     if (this.timer?.active === true) return
     this.setTimer()
-    for (const bridge of this.parts.bridges()) bridge.measure(this.scheduler.now)
-    this.parts.onLook()
+    this.look(this.scheduler.now)
   }
 
   protected override restarted(): void {
@@ -388,10 +373,10 @@ class BridgeWatch extends Actor implements Timed {
   }
 
   protected override closed(): void {
-    if (this.timer !== undefined) this.parts.wheel.cancel(this.timer)
+    if (this.timer !== undefined) this.wheel.cancel(this.timer)
   }
 
   private setTimer(): void {
-    this.timer = this.parts.wheel.schedule(this.scheduler.refresh() + everyMillis, this)
+    this.timer = this.wheel.schedule(this.scheduler.refresh() + everyMillis, this)
   }
 }

@@ -41,8 +41,8 @@ export interface RemoteEnding {
   /** For the log and the status. */
   readonly reason: string
   /** The remote broker's reason code, if it gave one. */
-  readonly reasonCode: number | undefined
-  /** True if the remote broker or the network has caused the end. The next attempt then comes after a pause. */
+  readonly reasonCode?: number | undefined
+  /** True if the remote broker or the network has caused the end. The next attempt then comes after a back-off. */
   readonly isByRemote: boolean
   /** True if a message may have caused the end. False after a time-out. */
   readonly mayBlameMessage: boolean
@@ -189,7 +189,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     return this.phase === Phase.Opening || this.phase === Phase.Waiting
   }
 
-  /** True while the bridge reads nothing from the remote broker. */
+  /** Backpressure: true while the bridge reads nothing from the remote broker. */
   private get isHeld(): boolean {
     if (this.outlet.congested && this.paced?.isPaused !== true) return true
     return (!this.isDeferring && this.incoming?.isFull === true) || this.session?.isBehind === true
@@ -288,8 +288,8 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     const reasonCode = packed >>> 16
     if (reasonCode >= 0x80 && type !== PacketType.Pubcomp) {
       const reason = `the remote broker refuses it: ${reasonName(reasonCode)}`
-      if (passingReasons.has(reasonCode)) return this.endedByRemote(reason, reasonCode)
-      this.parts.tally.drop("refused", this.topicOf(packed & 0xffff), reason)
+      if (transientReasons.has(reasonCode)) return this.endedByRemote(reason, reasonCode)
+      this.parts.tally.drop("refused", this.exchangeOf(packed & 0xffff)?.message?.topic ?? "", reason)
     }
     this.acknowledged++
     if (type !== PacketType.Pubcomp && this.parts.tally.measures(this.scheduler.now)) this.measure(packed & 0xffff)
@@ -303,12 +303,8 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     this.parts.tally.ackTimes.record(this.roundTripMillis)
   }
 
-  private topicOf(packetIdentifier: number): string {
-    return this.exchangeOf(packetIdentifier)?.message?.topic ?? ""
-  }
-
   private exchangeOf(packetIdentifier: number): InflightEntry | undefined {
-    return this.parts.sessions.get(this.clientId)?.details.outgoing?.inflight.get(packetIdentifier)
+    return this.present?.details.outgoing?.inflight.get(packetIdentifier)
   }
 
   // --- CONNACK and the session -------------------------------------------------------------------------------------
@@ -327,7 +323,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     this.receiveMaximum = isCautious ? 1 : Math.min(connack.receiveMaximum, remoteLimits.maxUnacknowledged)
     this.maximumPacketSize = Math.min(connack.maximumPacketSize, remoteLimits.maxPacketBytes)
     // [MQTT5-3.2.2-5] A new session uses the packet identifiers of the old one again, and these are not duplicates.
-    if (!connack.sessionPresent) this.parts.sessions.get(this.clientId)?.awaitingPubrel.expire(Infinity)
+    if (!connack.sessionPresent) this.present?.awaitingPubrel.expire(Infinity)
     translation.limitTo(connack)
     this.aliases = OutgoingAliases.within(connack.topicAliasMaximum, this.services.settings.connection)
     this.keepAliveSeconds = connack.serverKeepAlive ?? login.keepAliveSeconds
@@ -350,7 +346,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     this.phase = Phase.Connected
     for (const packet of this.subscriptions.requests(connack)) this.outlet.appendBytes(packet)
     this.warnOf(this.subscriptions.unsupported(connack))
-    const session = this.parts.sessions.get(clientId)
+    const session = this.present
     const isLost = !connack.sessionPresent || this.parts.habits.mayHaveNewSession
     if (session instanceof BridgeSession) session.command({ _tag: "Step", run: () => session.resendRetained(isLost) })
     // A message that may have ended earlier connections is sent only after this connection has proved to work.
@@ -446,7 +442,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
   /** True if a message that this connection sent earlier than `before` is still unacknowledged. */
   private hasUnacknowledged(before: number): boolean {
     if (this.connectedAt > before || this.outlet.congested) return false
-    const inflight = this.parts.sessions.get(this.clientId)?.details.outgoing?.inflight
+    const inflight = this.present?.details.outgoing?.inflight
     if (inflight === undefined || inflight.size === 0) return false
     for (const { sent, sentAt, written } of inflight.unordered()) if (sent && written && sentAt < before) return true
     return false
@@ -456,27 +452,24 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
 
   /** The broker ends the connection. */
   disconnect(reason: string): void {
-    const ending = { reason, reasonCode: undefined, isByRemote: false, mayBlameMessage: false, step: this.step }
-    this.finish(ending, ReasonCode.NormalDisconnection)
+    this.finish({ reason, isByRemote: false, mayBlameMessage: false, step: this.step })
   }
 
   /** The broker ends the connection because the remote broker has broken the protocol. */
   private reject(reason: string, reasonCode: number): void {
-    const ending = { reason, reasonCode: undefined, isByRemote: true, mayBlameMessage: false, step: this.step }
-    this.finish(ending, disconnectReason(reasonCode))
+    this.finish({ reason, isByRemote: true, mayBlameMessage: false, step: this.step }, disconnectReason(reasonCode))
   }
 
   private endedByRemote(reason: string, reasonCode?: number): void {
     const mayBlameMessage = reasonCode === undefined ? this.socketGone : blamingReasons.has(reasonCode)
-    const ending = { reason, reasonCode, isByRemote: true, mayBlameMessage, step: this.step }
-    this.finish(ending, ReasonCode.NormalDisconnection)
+    this.finish({ reason, reasonCode, isByRemote: true, mayBlameMessage, step: this.step })
   }
 
   private get step(): RemoteEnding["step"] {
     return this.accepting ? "connected" : this.phase === Phase.AwaitingConnack ? "connack" : "session"
   }
 
-  private finish(ending: RemoteEnding, reasonCode: number): void {
+  private finish(ending: RemoteEnding, reasonCode: number = ReasonCode.NormalDisconnection): void {
     if (this.isOver) return
     const wasAccepted = this.limits !== undefined
     this.phase = Phase.Closed
@@ -503,7 +496,6 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     if (!crashed) return
     this.owner.connectionEnded(this, {
       reason: "an error in the broker",
-      reasonCode: undefined,
       isByRemote: false,
       mayBlameMessage: false,
       step: "connected"
@@ -529,7 +521,7 @@ const blamingReasons: ReadonlySet<number> = new Set([
 ])
 
 /** These reasons of the remote broker are temporary, so the message is sent again on a later connection. */
-const passingReasons: ReadonlySet<number> = new Set([
+const transientReasons: ReadonlySet<number> = new Set([
   ReasonCode.QuotaExceeded,
   ReasonCode.ServerBusy,
   ReasonCode.ServerUnavailable,

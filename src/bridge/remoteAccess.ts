@@ -2,6 +2,7 @@
 // tokens and certificates expire.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect, type FileSystem, Redacted } from "effect"
+import { isUtf8 } from "node:buffer"
 import { type ChildProcess, spawn } from "node:child_process"
 import { readPem } from "../access/readText.ts"
 import { readSecret, shownCommand } from "../config/Secret.ts"
@@ -9,6 +10,8 @@ import type { BridgeSettings } from "../config/Settings.ts"
 import { hidden } from "../config/shownAddress.ts"
 import type { DialTarget } from "../platform/outbound/dial.ts"
 import { tlsError } from "../platform/outbound/dialTls.ts"
+import { errorCode } from "../std/errors.ts"
+import { GrowingBytes } from "../std/GrowingBytes.ts"
 
 export interface RemoteAccess {
   readonly tls: DialTarget["tls"]
@@ -16,7 +19,7 @@ export interface RemoteAccess {
   readonly password: string | undefined
 }
 
-/** One line with the setting and the file, never the content. */
+/** One line with the setting and the reason, never the content of a file. */
 export class RemoteAccessFailed extends Data.TaggedError("RemoteAccessFailed")<{ readonly message: string }> {}
 
 const pem = (key: string, path: string): Effect.Effect<string | undefined, RemoteAccessFailed, FileSystem.FileSystem> =>
@@ -25,10 +28,7 @@ const pem = (key: string, path: string): Effect.Effect<string | undefined, Remot
 export const remoteAccess = Effect.fn("remoteAccess")(function* (settings: BridgeSettings) {
   const { alpn, name, serverName, username, verifyName } = settings
   const table = `bridges.${name}`
-  const password = yield* Effect.mapError(
-    readPassword(settings),
-    ({ message }) => new RemoteAccessFailed({ message })
-  )
+  const password = yield* readPassword(settings)
   return {
     tls: {
       ca: yield* pem(`${table}.ca`, settings.ca),
@@ -65,37 +65,29 @@ export const checkBridges = (bridges: ReadonlyArray<BridgeSettings>): Effect.Eff
 // error contains the password or the arguments of the program. If the program takes too long, it is ended together with
 // all processes that it has started.
 
-/** One line with the setting and the reason. */
-class PasswordFailed extends Data.TaggedError("PasswordFailed")<{ readonly message: string }> {}
-
 /** The longest password that CONNECT can carry, in bytes. */
 const longestPassword = 65_535
 /** An error shows at most this many characters of the program's own message. */
 const shownCharacters = 200
 
-export const readPassword = (settings: BridgeSettings): Effect.Effect<string | undefined, PasswordFailed> => {
+export const readPassword = (settings: BridgeSettings): Effect.Effect<string | undefined, RemoteAccessFailed> => {
   const { name, password, passwordCommand } = settings
   if (passwordCommand.length > 0) return runCommand(settings)
   return readSecret(`bridges.${name}.password`, password).pipe(
     Effect.map((secret) => Redacted.value(secret) || undefined),
-    Effect.mapError(({ message }) => new PasswordFailed({ message })),
+    Effect.mapError(({ message }) => new RemoteAccessFailed({ message })),
     Effect.provide(NodeFileSystem.layer)
   )
 }
 
 const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSettings) =>
-  Effect.callback<string, PasswordFailed>((resume) => {
+  Effect.callback<string, RemoteAccessFailed>((resume) => {
     const [program = "", ...args] = passwordCommand
-    const failed = (reason: string) =>
-      resume(
-        Effect.fail(
-          new PasswordFailed({
-            message: `bridges.${name}.password_command: ${shownCommand([program]).join("")} ${reason}`
-          })
-        )
-      )
-    const output = new Output(longestPassword + "\r\n".length)
-    const messages = new Output(longestPassword)
+    const subject = `bridges.${name}.password_command: ${shownCommand([program]).join("")}`
+    const failed = (reason: string) => resume(Effect.fail(new RemoteAccessFailed({ message: `${subject} ${reason}` })))
+    const output = new GrowingBytes()
+    const messages = new GrowingBytes()
+    const received = { output: 0, messages: 0 }
     // The program gets its own process group, so processes that it starts end with it.
     const child = spawn(program, args, { stdio: ["ignore", "pipe", "pipe"], detached: process.platform !== "win32" })
     let isClosed = false
@@ -108,12 +100,15 @@ const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSetti
       failed(`did not end within ${connectTimeoutMillis / 1000} s (connect_timeout)`)
     }, connectTimeoutMillis)
     child.stdout.on("data", (chunk: Buffer) => {
-      output.add(chunk)
-      if (!output.isTooLong) return
+      received.output += chunk.length
+      if (received.output <= longestPassword + "\r\n".length) return output.append(chunk)
       kill()
       failed(`printed more than ${longestPassword} bytes`)
     })
-    child.stderr.on("data", (chunk: Buffer) => messages.add(chunk))
+    child.stderr.on("data", (chunk: Buffer) => {
+      received.messages += chunk.length
+      if (received.messages <= longestPassword) messages.append(chunk)
+    })
     child.once("error", (error) => {
       clearTimeout(timer)
       failed(startError(error))
@@ -121,8 +116,8 @@ const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSetti
     child.once("close", (code, signal) => {
       isClosed = true
       clearTimeout(timer)
-      if (code !== 0) return failed(endError(code, signal, messages.text, secretsOf(args, output.text)))
-      const password = output.text?.replace(/\r?\n$/, "")
+      if (code !== 0) return failed(endError(code, signal, textOf(messages), secretsOf(args, textOf(output))))
+      const password = textOf(output)?.replace(/\r?\n$/, "")
       if (password === undefined) failed("printed text that is not UTF-8")
       else if (password === "") failed("printed nothing")
       else resume(Effect.succeed(password))
@@ -130,32 +125,9 @@ const runCommand = ({ connectTimeoutMillis, name, passwordCommand }: BridgeSetti
     return Effect.sync(kill)
   })
 
-class Output {
-  isTooLong = false
-  private readonly limit: number
-  private readonly chunks: Array<Buffer> = []
-  private length = 0
-
-  constructor(limit: number) {
-    this.limit = limit
-  }
-
-  add(chunk: Buffer): void {
-    if (this.length + chunk.length > this.limit) this.isTooLong = true
-    if (this.isTooLong) return
-    this.chunks.push(chunk)
-    this.length += chunk.length
-  }
-
-  /** Undefined if it is not UTF-8. */
-  get text(): string | undefined {
-    try {
-      return new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(this.chunks))
-    } catch {
-      return undefined
-    }
-  }
-}
+/** Undefined if the output is not UTF-8. */
+const textOf = ({ bytes }: GrowingBytes): string | undefined =>
+  isUtf8(bytes) ? new TextDecoder().decode(bytes) : undefined
 
 const startErrors: ReadonlyMap<string, string> = new Map([
   ["ENOENT", "does not exist. Write the whole path of the program"],
@@ -164,7 +136,7 @@ const startErrors: ReadonlyMap<string, string> = new Map([
 
 /** The message of the error would repeat the command. */
 const startError = (error: Error): string => {
-  const code = "code" in error ? String(error.code) : error.name
+  const code = errorCode(error) || error.name
   return startErrors.get(code) ?? `cannot be run: ${code}`
 }
 

@@ -149,7 +149,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
 
   // --- subscriptions -----------------------------------------------------------------------------------------------
 
-  private get present(): Session | undefined {
+  protected get present(): Session | undefined {
     return this.parts.sessions.get(this.clientId)
   }
 

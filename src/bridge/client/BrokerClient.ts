@@ -77,7 +77,7 @@ export class BrokerClient {
   private readonly socket: ClientSocket
   private readonly reader: FrameReader
   private readonly waiting = new Map<number, Waiter>()
-  private pings: Array<Waiter> = []
+  private readonly pings: Array<Waiter> = []
   private readonly released = new Map<number, Delivery>()
   private readonly closed = Promise.withResolvers<void>()
   private readonly writer: PacketWriter
@@ -295,9 +295,8 @@ export class BrokerClient {
     if (this.failure !== undefined) return
     this.failure = error
     clearInterval(this.keepAlive)
-    const all = [...this.waiting.values(), ...this.pings]
+    const all = [...this.waiting.values(), ...this.pings.splice(0)]
     this.waiting.clear()
-    this.pings = []
     this.writer.end()
     this.socket.destroy()
     for (const { reject } of all) reject(error)
@@ -363,9 +362,7 @@ export class BrokerClient {
       }
       case PacketType.Pingresp: {
         this.trace?.("received PINGRESP")
-        const all = this.pings
-        this.pings = []
-        for (const { resolve } of all) resolve(success)
+        for (const { resolve } of this.pings.splice(0)) resolve(success)
         return
       }
       case PacketType.Disconnect: {
@@ -471,7 +468,7 @@ class PacketWriter {
   private written = 0
   private isFlushing = false
   private isOver = false
-  private drains: Array<() => void> = []
+  private readonly drains: Array<() => void> = []
 
   constructor(socket: ClientSocket) {
     this.socket = socket
@@ -519,8 +516,6 @@ class PacketWriter {
 
   onDrain(): void {
     this.isFull = false
-    const all = this.drains
-    this.drains = []
-    for (const go of all) go()
+    for (const go of this.drains.splice(0)) go()
   }
 }

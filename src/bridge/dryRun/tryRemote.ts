@@ -186,14 +186,7 @@ const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAdd
   const filters = new TopicMappings(settings.topics, remoteLimits(settings.peer)).remoteFilters
   for (const [topicFilter, qos] of filters) {
     const unsupported = unsupportedReason(connack, topicFilter)
-    if (unsupported !== undefined) {
-      const code = reasonName(unsupported)
-      return yield* new StepFailed({
-        step: "suback",
-        code,
-        reason: `the remote broker refuses ${topicFilter}: ${code}`
-      })
-    }
+    if (unsupported !== undefined) return yield* refusal("suback", topicFilter, reasonName(unsupported))
     yield* subscribe(attempt, client, topicFilter, qos)
   }
   if (attempt.publish !== undefined) yield* publish(attempt, client, attempt.publish, connack)
@@ -264,15 +257,18 @@ const ask = <A>({ settings }: Attempt, step: StepName, prefix: string, request: 
   })
 }
 
+const refusal = (step: StepName, topic: string, code: string): StepFailed => {
+  const why = code || "the remote broker gives no reason"
+  return new StepFailed({ step, code, reason: `the remote broker refuses ${topic}: ${why}` })
+}
+
 const subscribe = Effect.fnUntraced(function* (attempt: Attempt, client: BrokerClient, topicFilter: string, qos: QoS) {
   // The test does not ask for retained messages, because it would drop them.
   const options = bridgeOptions(topicFilter) | SubscriptionOption.NoRetained
   const request = () => client.subscribe({ topicFilters: [topicFilter], qos, options, properties: [] })
   const [granted = ReasonCode.MalformedPacket] = yield* ask(attempt, "suback", `${topicFilter}: `, request)
   if (granted < 0x80) return attempt.onStep({ step: "suback", topicFilter, qos, granted })
-  const code = attempt.login.version === 5 ? reasonName(granted) : ""
-  const why = code === "" ? "the remote broker gives no reason" : code
-  return yield* new StepFailed({ step: "suback", code, reason: `the remote broker refuses ${topicFilter}: ${why}` })
+  return yield* refusal("suback", topicFilter, attempt.login.version === 5 ? reasonName(granted) : "")
 })
 
 const publish = Effect.fnUntraced(function* (
@@ -294,6 +290,5 @@ const publish = Effect.fnUntraced(function* (
     return ack
   })
   if (code < 0x80) return attempt.onStep({ step: "publish", topic, qos, millis: performance.now() - begun })
-  const name = reasonName(code)
-  return yield* new StepFailed({ step: "publish", code: name, reason: `the remote broker refuses ${topic}: ${name}` })
+  return yield* refusal("publish", topic, reasonName(code))
 })

@@ -25,10 +25,6 @@ interface Mapping {
   readonly filter: string
   readonly from: string
   readonly to: string
-  readonly suffix: string
-  readonly isWhole: boolean
-  readonly qos: QoS
-  readonly maxAgeMillis: number
 }
 
 /** Number of topics whose result is remembered, for each direction. */
@@ -58,8 +54,9 @@ class Direction {
     return mapped ?? undefined
   }
 
-  private mappedBy({ entry, from, isWhole, maxAgeMillis, suffix, to }: Mapping, name: string): Mapped {
-    const topic = isWhole ? to : to + name.slice(from.length) + suffix
+  private mappedBy({ entry, from, to }: Mapping, name: string): Mapped {
+    const { filter, maxAgeMillis, remoteSuffix = "" } = entry
+    const topic = filter === "" ? to : to + name.slice(from.length) + remoteSuffix
     // "a/#" also matches "a". Without its prefix, nothing is left of this topic.
     return { topic, maxAgeMillis, error: topic === "" ? "is empty" : this.errorOf(topic), entry }
   }
@@ -68,7 +65,7 @@ class Direction {
 /** Each filter once, with the highest QoS that a mapping gives it. */
 const filtersOf = (mappings: ReadonlyArray<Mapping>): ReadonlyMap<string, QoS> => {
   const found = new Map<string, QoS>()
-  for (const { qos, topicFilter: filter } of mappings) {
+  for (const { entry: { qos }, topicFilter: filter } of mappings) {
     const known = found.get(filter)
     if (known === undefined || known < qos) found.set(filter, qos)
   }
@@ -83,11 +80,7 @@ const mappingOf = (topic: BridgeTopic, from: string, to: string): Mapping => ({
   topicFilter: from + topic.filter,
   filter: from.replace(sharePrefix, "") + topic.filter,
   from: from.replace(sharePrefix, ""),
-  to,
-  suffix: topic.remoteSuffix ?? "",
-  isWhole: topic.filter === "",
-  qos: topic.qos,
-  maxAgeMillis: topic.maxAgeMillis
+  to
 })
 
 const errorAtRemote = (limits: RemoteLimits, topic: string): string | undefined => {
