@@ -5,13 +5,11 @@ import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
 import { jsonOf } from "../sql/Value.ts"
 import { isJsonTemplate, parseTemplate, type Template } from "../template.ts"
-import { webClassifier } from "./classifyResponse.ts"
-import { eachAlone } from "./eachResult.ts"
 import { plainOrJson } from "./formats/filledRaw.ts"
 import { asOneField, bodyWriter, filledHeader, filledUrl, isForm } from "./formats/httpTemplates.ts"
 import { needsUrl } from "./reach.ts"
-import { headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
-import { writeFitting } from "./writeFitting.ts"
+import { headersOf, type HttpSend, openHttp, probeHttp, webClassifier } from "./sendHttp.ts"
+import { eachAlone, writeFitting } from "./writeFitting.ts"
 
 const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> =>
   Effect.mapError(

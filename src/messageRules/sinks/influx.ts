@@ -5,10 +5,9 @@ import { databaseOf } from "../../config/database/databaseOf.ts"
 import { sumOf } from "../../std/collections.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, SinkFailed } from "../Sink.ts"
-import { classifyInflux } from "./classifyResponse.ts"
 import { lineOf, parseLine, type Point, pointFor, precisionOf } from "./formats/lineProtocol.ts"
 import { needsUrl, reach } from "./reach.ts"
-import { headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
+import { classifyInflux, headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
 import { Unfit, writeFitting } from "./writeFitting.ts"
 
 interface PointOfResult extends Point {

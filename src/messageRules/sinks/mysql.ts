@@ -6,11 +6,10 @@ import { ask, type MysqlConnection, openMysqlSession } from "../../access/backen
 import type { SqlRow } from "../../access/backends/SqlBackend.ts"
 import { sumOf } from "../../std/collections.ts"
 import { type OpenSink, SinkFailed, type Verdict } from "../Sink.ts"
-import { databaseFailure } from "./databaseFailure.ts"
-import { type Placeholder, plainName, type Target } from "./sql/findPlaceholders.ts"
+import { databaseFailure } from "./sinkPool.ts"
 import { addMinutes, anyColumn, convertedTime, isTimestamp, mysqlWriter, type Parameter } from "./sql/mysqlTypes.ts"
 import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
-import type { SqlStatement } from "./sql/sqlStatement.ts"
+import { type Placeholder, plainName, type SqlStatement, type Target } from "./sql/sqlStatement.ts"
 import { Unfit } from "./writeFitting.ts"
 
 interface Session extends MysqlConnection {

@@ -7,11 +7,10 @@ import type { SqlConnection, SqlRow } from "../../access/backends/SqlBackend.ts"
 import { fnv1a } from "../../std/hash.ts"
 import type { OpenSink, Verdict } from "../Sink.ts"
 import type { Value } from "../sql/Value.ts"
-import { databaseFailure } from "./databaseFailure.ts"
-import { type Placeholder, plainName } from "./sql/findPlaceholders.ts"
+import { databaseFailure } from "./sinkPool.ts"
 import { hexBytes, plainText, postgresWriter } from "./sql/postgresTypes.ts"
 import { openSqlSink, type Slot } from "./sql/sqlSink.ts"
-import { sqlFor, type SqlStatement } from "./sql/sqlStatement.ts"
+import { type Placeholder, plainName, sqlFor, type SqlStatement } from "./sql/sqlStatement.ts"
 
 /** An error can quote a whole value. */
 const largestResponse = 512 * 1024 * 1024

@@ -8,12 +8,10 @@ import { templateFields } from "../Envelope.ts"
 import type { OpenSink } from "../Sink.ts"
 import { parseJson } from "../sql/Value.ts"
 import { filledText, invalidTemplate, type Parsed, parseTemplate, type Template } from "../template.ts"
-import { type Classify, databaseFailure } from "./databaseFailure.ts"
-import { eachAlone, together } from "./eachResult.ts"
 import { filledRaw } from "./formats/filledRaw.ts"
 import { needsUrl, reach } from "./reach.ts"
-import { sinkPool } from "./sinkPool.ts"
-import { writeFitting } from "./writeFitting.ts"
+import { type Classify, databaseFailure, sinkPool } from "./sinkPool.ts"
+import { eachAlone, together, writeFitting } from "./writeFitting.ts"
 
 /** The first line that matches the error counts. ERR and NOPERM have no finer codes, and Redis has only one language. */
 const classes: ReadonlyArray<readonly [errors: RegExp, ...ReturnType<Classify>]> = [

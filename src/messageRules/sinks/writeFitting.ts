@@ -1,6 +1,6 @@
 // A sink first brings each result into the form of its target. A value that the target would change is refused there,
 // and the other results of the batch are written.
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { type Refusal, SinkFailed } from "../Sink.ts"
 
 /** Thrown for a value that would not arrive unchanged. The message reaches the log, so it never quotes the value. */
@@ -15,10 +15,10 @@ export const wellFormed = (text: string): string => {
 }
 
 /** `name` is that of the sink. `form` throws Unfit. The positions in the failure of `write` are those of its list. */
-export const writeFitting = <Result, Formed>(
+export const writeFitting = <A, Formed>(
   name: string,
-  results: ReadonlyArray<Result>,
-  form: (result: Result) => Formed,
+  results: ReadonlyArray<A>,
+  form: (result: A) => Formed,
   write: (formed: ReadonlyArray<Formed>) => Effect.Effect<void, SinkFailed>
 ): Effect.Effect<void, SinkFailed> => {
   const formed: Array<Formed> = []
@@ -47,3 +47,41 @@ export const writeFitting = <Result, Formed>(
     }
   })
 }
+
+// --- a request for each result ---------------------------------------------------------------------------------------
+// If the target refuses a result because of bad data, the other results are still sent.
+
+type Write<A> = (result: A) => Effect.Effect<void, SinkFailed>
+
+/**
+ * `failures` are in the order of their results. Results count as done up to the first failure that is not caused by bad
+ * data.
+ */
+const outcome = (failures: ReadonlyArray<readonly [index: number, SinkFailed]>): Effect.Effect<void, SinkFailed> => {
+  const other = failures.findIndex(([, { kind }]) => kind !== "data")
+  const refused = new Map(failures.slice(0, other < 0 ? undefined : other))
+  const [done, failure] = failures[Math.max(0, other)] ?? []
+  if (done === undefined || failure === undefined) return Effect.void
+  const { response, message, retryAfterMillis, kind } = failure
+  return Effect.fail(new SinkFailed({ kind, message, response, refused, done, retryAfterMillis }))
+}
+
+/** Sends the results one after the other. Stops at the first failure that is not caused by bad data. */
+export const eachAlone = <A>(results: ReadonlyArray<A>, write: Write<A>): Effect.Effect<void, SinkFailed> =>
+  Effect.gen(function* () {
+    const failures: Array<readonly [number, SinkFailed]> = []
+    for (const [index, result] of results.entries()) {
+      const done = yield* Effect.result(write(result))
+      if (Result.isSuccess(done)) continue
+      failures.push([index, done.failure])
+      if (done.failure.kind !== "data") break
+    }
+    yield* outcome(failures)
+  })
+
+/** All requests go out at once, in their order. */
+export const together = <A>(results: ReadonlyArray<A>, write: Write<A>): Effect.Effect<void, SinkFailed> =>
+  Effect.flatMap(
+    Effect.forEach(results, (result) => Effect.result(write(result)), { concurrency: "unbounded" }),
+    (all) => outcome(all.flatMap((done, index) => Result.isSuccess(done) ? [] : [[index, done.failure] as const]))
+  )

@@ -1,5 +1,5 @@
 // A message rule as the parser has read it. `compile.ts` makes functions of it, and `findWarnings.ts` checks it.
-import type { RuleFunction } from "./RuleFunction.ts"
+import type { RuleFunction } from "./functions/define.ts"
 import type { Step, Value } from "./Value.ts"
 
 export type Comparison = "=" | "!=" | "<" | "<=" | ">" | ">=" | "=~"

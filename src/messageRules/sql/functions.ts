@@ -4,6 +4,7 @@
 import { bitFunctions } from "./functions/bits.ts"
 import { collectionFunctions } from "./functions/collections.ts"
 import { conversionFunctions } from "./functions/conversions.ts"
+import type { RuleFunction } from "./functions/define.ts"
 import { encodingFunctions } from "./functions/encodings.ts"
 import { mathFunctions } from "./functions/math.ts"
 import { messageFunctions } from "./functions/message.ts"
@@ -12,7 +13,6 @@ import { sparkplugFunctions } from "./functions/sparkplug.ts"
 import { sprintfFunctions } from "./functions/sprintf.ts"
 import { textFunctions } from "./functions/texts.ts"
 import { timeFunctions } from "./functions/times.ts"
-import type { RuleFunction } from "./RuleFunction.ts"
 
 export const functions: ReadonlyMap<string, RuleFunction> = new Map(Object.entries({
   ...mathFunctions,

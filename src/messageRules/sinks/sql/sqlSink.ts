@@ -6,10 +6,9 @@ import type { ReachSettings } from "../../../access/backends/transport.ts"
 import type { SinkSettings } from "../../../config/Settings.ts"
 import { type Sink, SinkFailed } from "../../Sink.ts"
 import type { Value } from "../../sql/Value.ts"
-import { eachAlone } from "../eachResult.ts"
 import { needsUrl, reach } from "../reach.ts"
 import { sinkPool } from "../sinkPool.ts"
-import { Unfit, writeFitting } from "../writeFitting.ts"
+import { eachAlone, Unfit, writeFitting } from "../writeFitting.ts"
 import { parseStatement, resultsAtOnce, sqlFor, type SqlStatement, valuesOf } from "./sqlStatement.ts"
 
 /** The column or expression that the values of one placeholder go to. */

@@ -1,9 +1,16 @@
 // The functions of message rules that take binary frames apart.
 import type { Budget } from "../Budget.ts"
 import { integerValue } from "../numbers.ts"
-import type { Literals } from "../RuleFunction.ts"
 import { textOrBytes } from "../Value.ts"
-import { define, type Functions, type MaybeValue, optional, overloaded, type Parameter } from "./define.ts"
+import {
+  define,
+  type Functions,
+  type Literals,
+  type MaybeValue,
+  optional,
+  overloaded,
+  type Parameter
+} from "./define.ts"
 import { bytes, count, oneOf } from "./parameters.ts"
 
 /** Bits that do not fill their last byte. Zeros stand before them, so they are whole bytes for all other functions. */

@@ -1,11 +1,32 @@
 // Makes a function of message rules from its parameters and its body. A parameter converts its argument when the rule
 // runs, and names a constant that can never work when the rule is read. Pure.
-import type { Literals, RuleFunction } from "../RuleFunction.ts"
 import type { Scope } from "../Scope.ts"
 import { textOf, type Value } from "../Value.ts"
 
 /** Undefined: the value is missing, or a function has no result. */
 export type MaybeValue = Value | undefined
+
+/** The arguments of a call as the rule writes them. Undefined: this argument is not a constant. */
+export type Literals = ReadonlyArray<Value | undefined>
+
+/** A function throws nothing but RuleLimit. It charges `scope.budget` for lists and maps that it walks or copies. */
+export interface RuleFunction {
+  readonly fewest: number
+  readonly most: number
+  /** Returns a text if the call can never do what its writer meant. The rule starts with a warning. */
+  readonly warning?: (literals: Literals) => string | undefined
+  /** Returns a text if the rule must be refused. */
+  readonly error?: (literals: Literals) => string | undefined
+  /** True if equal arguments can give another result. FOREACH calls other functions once if they ignore its element. */
+  readonly isVolatile?: boolean
+  /**
+   * True if the function only picks or tests a value, whatever its size. For other functions, the caller charges the
+   * length of each text and of bytes among the arguments, and the length of the result.
+   */
+  readonly isLookup?: boolean
+  /** A missing value is undefined, in contrast to the null of JSON. */
+  readonly call: (values: ReadonlyArray<Value | undefined>, scope: Scope) => Value | undefined
+}
 
 export interface Parameter<T> {
   /** Completes "… must be", as in "a number". */

@@ -1,14 +1,13 @@
 // The functions of message rules with regular expressions. As in EMQX, they match bytes and follow PCRE.
 import { NamePattern } from "../../../access/rules/NamePattern.ts"
-import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
-import type { Literals } from "../RuleFunction.ts"
-import { bytesOf, textOrBytes } from "../Value.ts"
-import { type Binary, byteString } from "./binary.ts"
-import { define, type Functions, isConstantCall, type MaybeValue } from "./define.ts"
-import { binary } from "./parameters.ts"
 import { compileRegex, longestPattern, mostStates, type Regex } from "../../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../../platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../../platform/regex/RegexSearch.ts"
+import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
+import { bytesOf, textOrBytes } from "../Value.ts"
+import { type Binary, byteString } from "./binary.ts"
+import { define, type Functions, isConstantCall, type Literals, type MaybeValue } from "./define.ts"
+import { binary } from "./parameters.ts"
 
 /** A pattern may come from a payload. The cache starts anew when its patterns take this much memory. */
 const mostCachedBytes = 8 * 1024 * 1024

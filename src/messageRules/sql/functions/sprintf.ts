@@ -2,11 +2,10 @@
 // `~Width.Precision.PadLetter`. The work is done on strings of bytes, as in EMQX.
 import { type Budget, partSteps } from "../Budget.ts"
 import { doubleOf, isNumeric } from "../numbers.ts"
-import type { Literals } from "../RuleFunction.ts"
 import { isList, isMap } from "../Value.ts"
 import { byteString, chargeWhole, fromByteString } from "./binary.ts"
 import { isInteger, stringOf } from "./conversions.ts"
-import { define, type Functions, type MaybeValue, ofAny } from "./define.ts"
+import { define, type Functions, type Literals, type MaybeValue, ofAny } from "./define.ts"
 import { decimalText, exponentText, shortestText } from "./floatText.ts"
 import { binary, double, integer, list, text } from "./parameters.ts"
 

@@ -1,7 +1,6 @@
 // The functions of message rules for times. A time in any unit keeps all its digits.
 import { type Budget, partSteps } from "../Budget.ts"
 import { bigintOf, doubleOf, integerValue, type Numeric } from "../numbers.ts"
-import type { Literals } from "../RuleFunction.ts"
 import { byteString } from "./binary.ts"
 import {
   floorDivided,
@@ -14,7 +13,16 @@ import {
   parseRfc3339,
   second
 } from "./dates.ts"
-import { define, type Functions, type MaybeValue, optional, overloaded, type Parameter, volatile } from "./define.ts"
+import {
+  define,
+  type Functions,
+  type Literals,
+  type MaybeValue,
+  optional,
+  overloaded,
+  type Parameter,
+  volatile
+} from "./define.ts"
 import { numeric, oneOf, text } from "./parameters.ts"
 
 const units = {
