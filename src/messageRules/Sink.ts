@@ -1,6 +1,6 @@
 // A sink writes the results of message rules somewhere: into a database, to a web service, into a file. Each type of
 // sink is a file in `sinks/`. Invariant: `write` never reports success for a result that the target has not taken.
-import { Data, type Effect, type Scope } from "effect"
+import { Data, Effect, type Scope } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
 import type { Envelope } from "./Envelope.ts"
 import type { Parsed } from "./template.ts"
@@ -47,6 +47,8 @@ export const sinkFailed = (
     verdict === "doubtful" ? { ...said, kind: "data", isDoubtful: true } : { ...said, kind: verdict }
   )
 
+export const wrongSetting = (message: string): SinkFailed => new SinkFailed({ kind: "setting", message })
+
 /** A text is a `message` without a response. */
 export type Refusal = string | SinkFailed
 
@@ -65,6 +67,12 @@ export interface Writer {
   readonly adviceIfAllRefused?: string
   /** Lets the target check the template without writing. Returns the finding, or undefined if it cannot check it. */
   readonly check?: Effect.Effect<string | undefined, SinkFailed>
+}
+
+/** For a template that cannot work with the settings of its sink. The results wait. */
+export const failingWriter = (message: string): Writer => {
+  const failure = Effect.fail(wrongSetting(message))
+  return { write: () => failure, check: failure }
 }
 
 export interface Sink {

@@ -87,6 +87,9 @@ export const filled = (
 
 export const isJsonTemplate = ({ texts: [first = ""] }: Template): boolean => /^\s*[[{]/.test(first)
 
+export const inJson = (value: Value, isInString: boolean): string =>
+  isInString ? JSON.stringify(textOf(value)).slice(1, -1) : jsonOf(value)
+
 const quotesIn = (text: string): number => text.match(/\\.|"/g)?.filter((found) => found === `"`).length ?? 0
 
 /**
@@ -98,7 +101,7 @@ export const filledText = (template: Template, result: ValueMap): string => {
   let quotes = 0
   return filled(template, result, (value, index) => {
     quotes += quotesIn(template.texts[index] ?? "")
-    return quotes % 2 === 0 ? jsonOf(value) : JSON.stringify(textOf(value)).slice(1, -1)
+    return inJson(value, quotes % 2 === 1)
   })
 }
 

@@ -7,7 +7,7 @@ import type { SinkSettings } from "../../config/Settings.ts"
 import { sumOf } from "../../std/collections.ts"
 import { errorCode } from "../../std/errors.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
-import { type OpenSink, SinkFailed, type Writer } from "../Sink.ts"
+import { type OpenSink, SinkFailed, type Writer, wrongSetting } from "../Sink.ts"
 import { jsonOf } from "../sql/Value.ts"
 import { isJsonTemplate, parseTemplate, type Template } from "../template.ts"
 import { cellsOf, csvCell, csvLine, looksLikeCsv, parseCsv } from "./formats/csv.ts"
@@ -148,42 +148,41 @@ const checkWritable = async (path: string, isFolder = false): Promise<void> => {
   await access(path, constants.W_OK)
 }
 
-export const openSink: OpenSink = (settings, { dataDir }) =>
-  Effect.gen(function* () {
-    const name = `sinks.${settings.name}`
-    if (settings.path === "") return yield* new SinkFailed({ kind: "setting", message: `${name}.path is missing` })
-    const path = resolve(dataDir, settings.path)
-    const file = new RotatingFile(path, settings)
-    /** One write at a time. */
-    let last: Promise<unknown> = Promise.resolve()
-    // A write that was interrupted still goes on.
-    yield* Effect.addFinalizer(() => Effect.promise(() => last.then(() => file.close())))
-    const inTurn = <A>(work: () => Promise<A>): Effect.Effect<A, SinkFailed> =>
-      Effect.tryPromise({
-        try: () => {
-          const next = last.then(work)
-          last = next.catch(() => {})
-          return next
-        },
-        catch: (error) => new SinkFailed({ kind: "passing", message: `${path}: ${errorCode(error) || String(error)}` })
+export const openSink: OpenSink = Effect.fnUntraced(function* (settings, { dataDir }) {
+  const name = `sinks.${settings.name}`
+  if (settings.path === "") return yield* wrongSetting(`${name}.path is missing`)
+  const path = resolve(dataDir, settings.path)
+  const file = new RotatingFile(path, settings)
+  /** One write at a time. */
+  let last: Promise<unknown> = Promise.resolve()
+  // A write that was interrupted still goes on.
+  yield* Effect.addFinalizer(() => Effect.promise(() => last.then(() => file.close())))
+  const inTurn = <A>(work: () => Promise<A>): Effect.Effect<A, SinkFailed> =>
+    Effect.tryPromise({
+      try: () => {
+        const next = last.then(work)
+        last = next.catch(() => {})
+        return next
+      },
+      catch: (error) => new SinkFailed({ kind: "passing", message: `${path}: ${errorCode(error) || String(error)}` })
+    })
+  const table: Writer["write"] = (results) =>
+    writeFitting(name, results, rowOf, (rows) =>
+      Effect.flatMap(inTurn(() => appendRows(file, rows)), (others) => {
+        const message = `${name}: the first line of the file lacks a field of the result. Move the file away`
+        const refused = new Map(others.map((index) => [index, message]))
+        return refused.size === 0 ? Effect.void : Effect.fail(new SinkFailed({ kind: "data", message, refused }))
+      }))
+  return {
+    probe: Effect.as(inTurn(() => checkWritable(path)), `the broker may write ${path}`),
+    writer: (template) =>
+      Result.map(parseTemplate(template), (parsed) => {
+        if (template === "" && settings.format === "csv") return { write: table }
+        const lineOf = template === "" ? ({ fields }: Envelope) => jsonOf(fields) : lineWriter(settings, parsed)
+        return {
+          write: (results) =>
+            writeFitting(name, results, lineOf, (lines) => inTurn(() => file.append(`${lines.join("\n")}\n`)))
+        }
       })
-    const table: Writer["write"] = (results) =>
-      writeFitting(name, results, rowOf, (rows) =>
-        Effect.flatMap(inTurn(() => appendRows(file, rows)), (others) => {
-          const message = `${name}: the first line of the file lacks a field of the result. Move the file away`
-          const refused = new Map(others.map((index) => [index, message]))
-          return refused.size === 0 ? Effect.void : Effect.fail(new SinkFailed({ kind: "data", message, refused }))
-        }))
-    return {
-      probe: Effect.as(inTurn(() => checkWritable(path)), `the broker may write ${path}`),
-      writer: (template) =>
-        Result.map(parseTemplate(template), (parsed) => {
-          if (template === "" && settings.format === "csv") return { write: table }
-          const lineOf = template === "" ? ({ fields }: Envelope) => jsonOf(fields) : lineWriter(settings, parsed)
-          return {
-            write: (results) =>
-              writeFitting(name, results, lineOf, (lines) => inTurn(() => file.append(`${lines.join("\n")}\n`)))
-          }
-        })
-    }
-  })
+  }
+})

@@ -2,7 +2,7 @@
 // address, in headers and in the body. Invariant: a value cannot break out of its placeholder, whatever it contains.
 import { Effect, Result } from "effect"
 import { type Envelope, templateFields } from "../Envelope.ts"
-import { type OpenSink, SinkFailed } from "../Sink.ts"
+import { type OpenSink, type SinkFailed, wrongSetting } from "../Sink.ts"
 import { jsonOf } from "../sql/Value.ts"
 import { isJsonTemplate, parseTemplate, type Template } from "../template.ts"
 import { plainOrJson } from "./formats/filledRaw.ts"
@@ -12,83 +12,70 @@ import { headersOf, type HttpSend, openHttp, probeHttp, webClassifier } from "./
 import { eachAlone, writeFitting } from "./writeFitting.ts"
 
 const partsOf = (text: string, where: string): Effect.Effect<Template, SinkFailed> =>
-  Effect.mapError(
-    Effect.fromResult(parseTemplate(text)),
-    ({ message }) => new SinkFailed({ kind: "setting", message: `${where}: ${message}` })
-  )
+  Effect.mapError(Effect.fromResult(parseTemplate(text)), ({ message }) => wrongSetting(`${where}: ${message}`))
 
-export const openSink: OpenSink = (settings) =>
-  Effect.gen(function* () {
-    yield* needsUrl(settings)
-    const table = `sinks.${settings.name}`
-    const url = yield* partsOf(settings.url, `${table}.url`)
-    if (url.paths.length > 0 && !/^\w+:\/\/[^/?]+[/?]/.test(url.texts[0] ?? "")) {
-      return yield* new SinkFailed({ kind: "setting", message: `${table}.url: the host cannot have placeholders` })
-    }
-    const headers = yield* Effect.forEach(headersOf(settings), ([name, value]) =>
-      Effect.map(partsOf(value, `${table}.headers`), (parsed) => [name, parsed] as const))
-    const hasPlaceholders = url.paths.length > 0 || headers.some(([, { paths }]) =>
-      paths.length > 0
-    )
-    if (settings.body !== "single" && hasPlaceholders) {
-      const message = `${table}: url and headers can have placeholders only with body = "single"`
-      return yield* new SinkFailed({ kind: "setting", message })
-    }
-    // `${id}` names no device, so it cannot be the reason for a refusal.
-    const isOwn = ({ paths }: Template) => paths.some((path) => path.join(".") !== "id")
-    const send = yield* openHttp(
-      settings,
-      webClassifier({ inUrl: url.paths.length > 0, inHeaders: headers.some(([, value]) => isOwn(value)) })
-    )
-    const contentType = headers.find(([name]) => name.toLowerCase() === "content-type")?.[1].texts.join("")
-    const empty: HttpSend = {
-      url: url.texts.join("test"),
-      headers: headers.map(([name, { texts }]) => [name, texts.join("test")])
-    }
-    return {
-      // A service that takes only POST may refuse HEAD with any other status.
-      probe: probeHttp(settings, empty, (status) => status === 401 && !hasPlaceholders),
-      writer: (template) =>
-        Result.map(parseTemplate(template), (body) => {
-          const isWhole = template === "" || template.trim() === "${.}"
-          const isJson = isWhole || isJsonTemplate(body)
-          const fill = bodyWriter(body, contentType ?? "", settings.body === "lines")
-          const bodyOf = (result: Envelope): string | Buffer => {
-            if (isWhole) return jsonOf(result.fields)
-            if (settings.body !== "list") return fill(templateFields(result))
-            const text = plainOrJson(body, templateFields(result))
-            return isJson ? text : jsonOf(text)
-          }
-          const typeOf = (content: string | Buffer): string => {
-            if (isJson || settings.body === "list") return "application/json"
-            return typeof content === "string" ? "text/plain; charset=utf-8" : "application/octet-stream"
-          }
-          const requestOf = (content: string | Buffer, fields = {}): HttpSend => ({
-            url: filledUrl(url, fields),
-            headers: [
-              ...(contentType === undefined ? [["content-type", typeOf(content)] as const] : []),
-              ...headers.map(([name, value]) => [name, filledHeader(value, fields)] as const)
-            ],
-            body: isJson && isForm(contentType ?? "") ? asOneField(content.toString()) : content
-          })
-          return {
-            adviceIfAllRefused: "check url, headers and template",
-            write: (results) =>
-              settings.body === "single"
-                ? writeFitting(
-                  table,
-                  results,
-                  (result) => requestOf(bodyOf(result), templateFields(result)),
-                  (requests) => eachAlone(requests, send)
-                )
-                : writeFitting(
-                  table,
-                  results,
-                  bodyOf,
-                  (bodies) =>
-                    send(requestOf(settings.body === "list" ? `[${bodies.join(",")}]` : `${bodies.join("\n")}\n`))
-                )
-          }
+export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
+  yield* needsUrl(settings)
+  const table = `sinks.${settings.name}`
+  const url = yield* partsOf(settings.url, `${table}.url`)
+  if (url.paths.length > 0 && !/^\w+:\/\/[^/?]+[/?]/.test(url.texts[0] ?? "")) {
+    return yield* wrongSetting(`${table}.url: the host cannot have placeholders`)
+  }
+  const headers = yield* Effect.forEach(
+    headersOf(settings),
+    ([name, value]) => Effect.map(partsOf(value, `${table}.headers`), (parsed) => [name, parsed] as const)
+  )
+  const hasPlaceholders = url.paths.length > 0 || headers.some(([, { paths }]) => paths.length > 0)
+  if (settings.body !== "single" && hasPlaceholders) {
+    return yield* wrongSetting(`${table}: url and headers can have placeholders only with body = "single"`)
+  }
+  // `${id}` names no device, so it cannot be the reason for a refusal.
+  const isOwn = ({ paths }: Template) => paths.some((path) => path.join(".") !== "id")
+  const send = yield* openHttp(
+    settings,
+    webClassifier({ inUrl: url.paths.length > 0, inHeaders: headers.some(([, value]) => isOwn(value)) })
+  )
+  const contentType = headers.find(([name]) => name.toLowerCase() === "content-type")?.[1].texts.join("")
+  const empty: HttpSend = {
+    url: url.texts.join("test"),
+    headers: headers.map(([name, { texts }]) => [name, texts.join("test")])
+  }
+  return {
+    // A service that takes only POST may refuse HEAD with any other status.
+    probe: probeHttp(settings, empty, (status) => status === 401 && !hasPlaceholders),
+    writer: (template) =>
+      Result.map(parseTemplate(template), (body) => {
+        const isWhole = template === "" || template.trim() === "${.}"
+        const isJson = isWhole || isJsonTemplate(body)
+        const fill = bodyWriter(body, contentType ?? "", settings.body === "lines")
+        const bodyOf = (result: Envelope): string | Buffer => {
+          if (isWhole) return jsonOf(result.fields)
+          if (settings.body !== "list") return fill(templateFields(result))
+          const text = plainOrJson(body, templateFields(result))
+          return isJson ? text : jsonOf(text)
+        }
+        const typeOf = (content: string | Buffer): string => {
+          if (isJson || settings.body === "list") return "application/json"
+          return typeof content === "string" ? "text/plain; charset=utf-8" : "application/octet-stream"
+        }
+        const requestOf = (content: string | Buffer, fields = {}): HttpSend => ({
+          url: filledUrl(url, fields),
+          headers: [
+            ...(contentType === undefined ? [["content-type", typeOf(content)] as const] : []),
+            ...headers.map(([name, value]) => [name, filledHeader(value, fields)] as const)
+          ],
+          body: isJson && isForm(contentType ?? "") ? asOneField(content.toString()) : content
         })
-    }
-  })
+        const ownRequest = (result: Envelope) => requestOf(bodyOf(result), templateFields(result))
+        const joined = (bodies: ReadonlyArray<string | Buffer>) =>
+          settings.body === "list" ? `[${bodies.join(",")}]` : `${bodies.join("\n")}\n`
+        return {
+          adviceIfAllRefused: "check url, headers and template",
+          write: (results) =>
+            settings.body === "single"
+              ? writeFitting(table, results, ownRequest, (requests) => eachAlone(requests, send))
+              : writeFitting(table, results, bodyOf, (bodies) => send(requestOf(joined(bodies))))
+        }
+      })
+  }
+})

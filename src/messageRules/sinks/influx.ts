@@ -4,7 +4,7 @@ import { Effect, Result } from "effect"
 import { databaseOf } from "../../config/database/databaseOf.ts"
 import { sumOf } from "../../std/collections.ts"
 import { type Envelope, templateFields } from "../Envelope.ts"
-import { type OpenSink, SinkFailed } from "../Sink.ts"
+import { failingWriter, type OpenSink, wrongSetting } from "../Sink.ts"
 import { lineOf, parseLine, type Point, pointFor, precisionOf } from "./formats/lineProtocol.ts"
 import { needsUrl, reach } from "./reach.ts"
 import { classifyInflux, headersOf, type HttpSend, openHttp, probeHttp } from "./sendHttp.ts"
@@ -70,61 +70,55 @@ const timestampOf = (result: Envelope): bigint => {
 /** Two results with these times are different readings. With a time of the device, the second may be a correction. */
 const brokerTimes: ReadonlySet<string> = new Set(["timestamp", "publish_received_at"])
 
-export const openSink: OpenSink = (settings) =>
-  Effect.gen(function* () {
-    yield* needsUrl(settings)
-    const name = `sinks.${settings.name}`
-    const send = yield* openHttp(settings, classifyInflux)
-    const headers = headersOf(settings)
-    const hasCredentials = headers.some(([key]) => key.toLowerCase() === "authorization")
-    const validUrl = Effect.mapError(
-      Effect.fromResult(databaseOf("influx", name, settings)),
-      (message) => new SinkFailed({ kind: "setting", message })
-    )
-    const requestOf = (url: string, body: string) =>
-      Effect.map(Effect.andThen(validUrl, reach(settings)), ({ password }): HttpSend => ({
-        url,
-        headers: [
-          ["content-type", "text/plain; charset=utf-8"],
-          ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),
-          ...headers
-        ],
-        body
-      }))
-    return {
-      // The server checks token and bucket first. Then some versions respond with 400, because there is no line.
-      probe: Effect.flatMap(
-        requestOf(settings.url, ""),
-        (empty) => probeHttp(settings, empty, (status) => status > 400)
-      ),
-      writer: (template) =>
-        Result.map(parseLine(template), (line) => {
-          const precision = precisionOf(settings.url, line.time !== undefined)
-          if (precision === undefined) {
-            const message = `${name}: precision in url must be ns, us, ms or s`
-            const failure = Effect.fail(new SinkFailed({ kind: "setting", message }))
-            return { write: () => failure, check: failure }
-          }
-          const clashes = new PointClashes()
-          const remembers = brokerTimes.has(line.time?.paths[0]?.join(".") ?? "")
-          const pointOf = (result: Envelope): PointOfResult => {
-            const point = pointFor(line, templateFields(result), precision)
-            return { ...point, id: result.id, time: point.time ?? timestampOf(result) / precision.nanoseconds }
-          }
-          const post = Effect.fnUntraced(function* (points: ReadonlyArray<PointOfResult>) {
-            yield* send(yield* requestOf(precision.url, points.map(lineOf).join("\n")))
-            if (remembers) clashes.remember(points)
-          })
-          return {
-            adviceIfAllRefused: "check url and template",
-            write: (results) =>
-              writeFitting(
-                name,
-                results,
-                pointOf,
-                (points) => writeFitting(name, points, clashes.checker(points), post)
-              )
-          }
+export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
+  yield* needsUrl(settings)
+  const name = `sinks.${settings.name}`
+  const send = yield* openHttp(settings, classifyInflux)
+  const headers = headersOf(settings)
+  const hasCredentials = headers.some(([key]) => key.toLowerCase() === "authorization")
+  const validUrl = Effect.mapError(Effect.fromResult(databaseOf("influx", name, settings)), wrongSetting)
+  const requestOf = (url: string, body: string) =>
+    Effect.map(Effect.andThen(validUrl, reach(settings)), ({ password }): HttpSend => ({
+      url,
+      headers: [
+        ["content-type", "text/plain; charset=utf-8"],
+        ...(password === "" || hasCredentials ? [] : [["authorization", `Token ${password}`] as const]),
+        ...headers
+      ],
+      body
+    }))
+  return {
+    // The server checks token and bucket first. Then some versions respond with 400, because there is no line.
+    probe: Effect.flatMap(
+      requestOf(settings.url, ""),
+      (empty) => probeHttp(settings, empty, (status) => status > 400)
+    ),
+    writer: (template) =>
+      Result.map(parseLine(template), (line) => {
+        const precision = precisionOf(settings.url, line.time !== undefined)
+        if (precision === undefined) {
+          return failingWriter(`${name}: precision in url must be ns, us, ms or s`)
+        }
+        const clashes = new PointClashes()
+        const remembers = brokerTimes.has(line.time?.paths[0]?.join(".") ?? "")
+        const pointOf = (result: Envelope): PointOfResult => {
+          const point = pointFor(line, templateFields(result), precision)
+          return { ...point, id: result.id, time: point.time ?? timestampOf(result) / precision.nanoseconds }
+        }
+        const post = Effect.fnUntraced(function* (points: ReadonlyArray<PointOfResult>) {
+          yield* send(yield* requestOf(precision.url, points.map(lineOf).join("\n")))
+          if (remembers) clashes.remember(points)
         })
-    }
-  })
+        return {
+          adviceIfAllRefused: "check url and template",
+          write: (results) =>
+            writeFitting(
+              name,
+              results,
+              pointOf,
+              (points) => writeFitting(name, points, clashes.checker(points), post)
+            )
+        }
+      })
+  }
+})

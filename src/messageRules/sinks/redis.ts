@@ -61,51 +61,50 @@ const wordsOf = (template: string): Parsed<ReadonlyArray<Word>> => {
 /** These commands have keys after their first argument. */
 const hasLaterKeys = /^(?:EVAL|FCALL|MSET|JSON\.MSET|TS\.MADD|DEL|UNLINK|RENAME|COPY|[LS]MOVE|XGROUP)/i
 
-export const openSink: OpenSink = (settings) =>
-  Effect.gen(function* () {
-    yield* needsUrl(settings)
-    const name = `sinks.${settings.name}`
-    const connections = yield* sinkPool(
-      settings,
-      Effect.flatMap(
-        reach(settings),
-        (destination) => Effect.mapError(openRedis(name, destination), databaseFailure(name, classifier(true)))
-      )
+export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
+  yield* needsUrl(settings)
+  const name = `sinks.${settings.name}`
+  const connections = yield* sinkPool(
+    settings,
+    Effect.flatMap(
+      reach(settings),
+      (destination) => Effect.mapError(openRedis(name, destination), databaseFailure(name, classifier(true)))
     )
-    const ping = connections.use(({ command }) =>
-      Effect.mapError(command(["PING"]), databaseFailure(name, classifier(true)))
-    )
-    return {
-      probe: Effect.as(ping, "the server accepts the user"),
-      writer: (template) =>
-        Result.map(wordsOf(template), (words) => {
-          const failureOf = databaseFailure(
-            name,
-            classifier(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
-          )
-          // Redis also runs the commands behind one that fails. So after a failure, each command waits for its reply.
-          let isCareful = false
-          const send = (commands: ReadonlyArray<ReadonlyArray<string | Buffer>>) => {
-            const all = isCareful
-              ? eachAlone(
-                commands,
-                (one) => connections.use(({ command }) => Effect.asVoid(Effect.mapError(command(one), failureOf)))
-              )
-              : connections.use(({ command }) =>
-                together(commands, (one) => Effect.asVoid(Effect.mapError(command(one), failureOf)))
-              )
-            return all.pipe(
-              Effect.tap(Effect.sync(() => isCareful = false)),
-              Effect.tapError(({ kind }) => Effect.sync(() => isCareful = kind !== "data"))
+  )
+  const ping = connections.use(({ command }) =>
+    Effect.mapError(command(["PING"]), databaseFailure(name, classifier(true)))
+  )
+  return {
+    probe: Effect.as(ping, "the server accepts the user"),
+    writer: (template) =>
+      Result.map(wordsOf(template), (words) => {
+        const failureOf = databaseFailure(
+          name,
+          classifier(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
+        )
+        // Redis also runs the commands behind one that fails. So after a failure, each command waits for its reply.
+        let isCareful = false
+        const send = (commands: ReadonlyArray<ReadonlyArray<string | Buffer>>) => {
+          const all = isCareful
+            ? eachAlone(
+              commands,
+              (one) => connections.use(({ command }) => Effect.asVoid(Effect.mapError(command(one), failureOf)))
             )
-          }
-          return {
-            write: (results) =>
-              writeFitting(name, results, (result) => {
-                const fields = templateFields(result)
-                return words.map((word) => word.isJson ? filledText(word, fields) : filledRaw(word, fields))
-              }, send)
-          }
-        })
-    }
-  })
+            : connections.use(({ command }) =>
+              together(commands, (one) => Effect.asVoid(Effect.mapError(command(one), failureOf)))
+            )
+          return all.pipe(
+            Effect.tap(Effect.sync(() => isCareful = false)),
+            Effect.tapError(({ kind }) => Effect.sync(() => isCareful = kind !== "data"))
+          )
+        }
+        return {
+          write: (results) =>
+            writeFitting(name, results, (result) => {
+              const fields = templateFields(result)
+              return words.map((word) => word.isJson ? filledText(word, fields) : filledRaw(word, fields))
+            }, send)
+        }
+      })
+  }
+})

@@ -1,7 +1,7 @@
 // Fills the templates of an HTTP request: its address, its headers and its body. Pure. Invariant: a value cannot leave
 // its context, whatever it contains. Each function throws Unfit if that is not possible.
-import { jsonOf, parseJson, textOf, type Value, type ValueMap } from "../../sql/Value.ts"
-import { filled, isJsonTemplate, type Template } from "../../template.ts"
+import { parseJson, type Value, type ValueMap } from "../../sql/Value.ts"
+import { filled, inJson, isJsonTemplate, type Template } from "../../template.ts"
 import { Unfit } from "../writeFitting.ts"
 import { csvLine, parseCsv } from "./csv.ts"
 import { exactText, filledRaw, isOnlyValue, oneLine, plainOrJson } from "./filledRaw.ts"
@@ -54,9 +54,6 @@ export const filledHeader = (header: Template, fields: ValueMap): string => {
 /** Returns for each placeholder the text of the template before it. */
 const textsBefore = ({ paths, texts }: Template): ReadonlyArray<string> =>
   paths.map((_, index) => texts.slice(0, index + 1).join(""))
-
-const inJson = (value: Value, isInString: boolean): string =>
-  isInString ? JSON.stringify(textOf(value)).slice(1, -1) : jsonOf(value)
 
 const endsInString = (json: string): boolean => json.replace(/\\.|[^"]/gs, "").length % 2 === 1
 

@@ -4,7 +4,8 @@ import { Effect, Result, type Scope } from "effect"
 import type { DatabaseConnection } from "../../../access/backends/ConnectionPool.ts"
 import type { ReachSettings } from "../../../access/backends/transport.ts"
 import type { SinkSettings } from "../../../config/Settings.ts"
-import { type Sink, SinkFailed } from "../../Sink.ts"
+import { getOrInsert } from "../../../std/collections.ts"
+import { failingWriter, type Sink, type SinkFailed } from "../../Sink.ts"
 import type { Value } from "../../sql/Value.ts"
 import { needsUrl, reach } from "../reach.ts"
 import { sinkPool } from "../sinkPool.ts"
@@ -73,17 +74,13 @@ export const openSqlSink = <Connection extends DatabaseConnection, Parameter>(
       writer: (template) =>
         Result.map(parseStatement(template), (statement) => {
           if (statement.placeholders.some(({ isQuoted }) => isQuoted)) {
-            const message = `${name}: a placeholder must not stand in quotes, because its value is a parameter`
-            const failure = Effect.fail(new SinkFailed({ kind: "setting", message }))
-            return { write: () => failure, check: failure }
+            return failingWriter(`${name}: a placeholder must not stand in quotes, because its value is a parameter`)
           }
           const atOnce = resultsAtOnce(statement)
           const texts = new Map<number, string>()
           const sqlOf = (rows: number): string => {
             if (texts.size > rememberedTexts) texts.clear()
-            const sql = texts.get(rows) ?? sqlFor(statement, rows, sign)
-            texts.set(rows, sql)
-            return sql
+            return getOrInsert(texts, rows, () => sqlFor(statement, rows, sign))
           }
           const explain = Effect.fnUntraced(function* (connection: Connection) {
             const { run, slots } = yield* plan(connection, statement, [])
