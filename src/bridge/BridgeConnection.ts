@@ -1,6 +1,6 @@
-// Keeps one connection of a bridge open. It chooses the address, the version of MQTT and the time of each attempt. It
-// ends a connection that this node should not have any more. Invariant: at most one attempt or connection exists at a
-// time.
+// Keeps one connection of a bridge open. It chooses the address (failover), the version of MQTT and the back-off of
+// each attempt. It ends a connection that this node should not have any more. Invariant: at most one attempt or
+// connection exists at a time.
 import type { Effect, Fiber, FileSystem } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { remoteLimits } from "../config/remoteLimits.ts"
@@ -23,6 +23,7 @@ import { PublishQueue } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
 import type { Session } from "../session/Session.ts"
 import { getOrInsert } from "../std/collections.ts"
+import { invariant } from "../std/invariant.ts"
 import type { BridgeState, ConnectionStatus } from "./BridgeStatus.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import { BridgeTranslation } from "./BridgeTranslation.ts"
@@ -366,6 +367,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   private open(connection: RemoteConnection): RemoteConnection {
+    invariant(this.connection === null, "a connection of a bridge has one socket at a time")
     this.cancelAttempt = null
     this.connection = connection
     const id = `${this.parts.clientId} ${++this.serial}`

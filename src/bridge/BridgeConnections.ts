@@ -1,7 +1,7 @@
 // The connections of one bridge on this node, each with a session of its own. It opens the sessions when this node has
-// to run the bridge, and changes their number as the settings say.
-// Invariants: no message is lost when the number changes, and the messages of a publisher keep their order. So surplus
-// connections end when their queues are empty, and new ones begin after the earlier messages are sent.
+// to run the bridge, and changes their number as the settings say. No message is lost when the number changes, and the
+// messages of a publisher keep their order. So surplus connections end when their queues are empty, and new ones begin
+// after the earlier messages are sent.
 import { Effect } from "effect"
 import { bridgeClientId, bridgeZone } from "../config/sessionIds.ts"
 import { type ConsumerParts, openSession } from "../consumer/SessionClient.ts"

@@ -39,7 +39,7 @@ export interface ConnectionStatus {
   readonly failedAt: number | undefined
   /** The address that is in use or was tried last. "" before the first attempt. */
   readonly address: string
-  /** When this state began. Attempts and the pauses between them count as one state. */
+  /** When this state began. Attempts and the back-offs between them count as one state. */
   readonly since: number
   /** This is set only in the state "waiting". */
   readonly retryAt: number | undefined

@@ -1,7 +1,6 @@
 // Changes the topics of messages between the broker and the remote broker of one connection, and drops messages that
 // the other side cannot take. The remote broker is not disconnected for a message, because it would send it again on
-// the next connection.
-// Invariant: each dropped message is counted with its reason.
+// the next connection. Each dropped message is counted with its reason.
 import { Buffer } from "node:buffer"
 import { type RemoteLimits, sizeError } from "../config/remoteLimits.ts"
 import type { ReceivedConnack } from "../mqtt/decodeConnack.ts"

@@ -1,5 +1,5 @@
 // All bridges of this node: it makes them from the settings, changes them after a reload, and starts and stops them for
-// an operator. Invariant: the session of each bridge exists before clients can publish, so no message is missed.
+// an operator. The session of each bridge exists before clients can publish, so no message is missed.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, Result } from "effect"
 import { isDeepStrictEqual } from "node:util"
@@ -36,7 +36,7 @@ import { BridgeTally } from "./BridgeTally.ts"
 import { LoopWatch, stoppedMillis } from "./topics/LoopWatch.ts"
 import { TopicMappings } from "./topics/TopicMappings.ts"
 
-/** Says which node of a cluster runs a bridge. Invariant: while all nodes see each other, one node runs each bridge. */
+/** Says which node of a cluster runs a bridge. While all nodes see each other, one node runs each bridge. */
 export interface Placement {
   /** The node that has to run the bridge. Undefined: no node has the bridge in its settings, or nobody knows yet. */
   nodeOf(bridge: string): string | undefined

@@ -1,8 +1,8 @@
 // One connection to the remote broker of a bridge: CONNECT, the subscriptions at the remote broker, and then packets in
 // both directions. The remote broker sees it as a client, and the session of the bridge sees it as its connection. So
 // the session writes its messages straight to the remote broker's socket, and messages of the remote broker enter the
-// broker as those of clients do.
-// Invariants: the remote broker's messages are acknowledged like those of clients. Packets are handled in their order.
+// broker as those of clients do. The remote broker's messages are acknowledged like those of clients. Packets are
+// handled in their order.
 import type { RemoteLimits } from "../config/remoteLimits.ts"
 import { outletFor } from "../connection/ConnectionServices.ts"
 import { Incoming, type Publisher } from "../connection/publish/Incoming.ts"

@@ -1,6 +1,5 @@
 // The receiving side of a connection to a remote broker: it keeps the bytes that have arrived, and cuts them into
-// packets. Plain state of one RemoteConnection. Invariant: no packet above `connection.max_packet_size` is kept in
-// memory.
+// packets. Plain state of one RemoteConnection. No packet above `connection.max_packet_size` is kept in memory.
 import { Buffer } from "node:buffer"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { ChunkMailbox } from "../connection/takeFrames.ts"
@@ -10,6 +9,7 @@ import { PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
+import { invariant } from "../std/invariant.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
 import type { RemoteHabits, RemoteLogin } from "./remoteLogin.ts"
 
@@ -122,6 +122,7 @@ export class OversizedPackets {
     this.skipping -= skipped
     // A copy is needed after a skip too, because a small view would keep a large chunk in memory.
     this.rest = skipped + this.rest.length === 0 ? chunk : Buffer.concat([this.rest, chunk.subarray(skipped)])
+    invariant(this.skipping === 0 || this.rest.length === 0, "no byte of an oversized message is kept")
   }
 
   /** Returns the bytes before the next oversized message or incomplete header, if there are any. */

@@ -1,7 +1,6 @@
 // Makes the SUBSCRIBE and UNSUBSCRIBE packets that give a bridge its subscriptions at the remote broker, and reads the
-// acks. Plain state of one RemoteConnection.
-// Invariants: no packet has more than the remote broker accepts. A subscription counts only if the remote broker has
-// confirmed it, so the next connection repeats a request that was lost or refused.
+// acks. Plain state of one RemoteConnection. No packet has more than the remote broker accepts. A subscription counts
+// only if the remote broker has confirmed it, so the next connection repeats a request that was lost or refused.
 import type { RemoteLimits } from "../config/remoteLimits.ts"
 import type { RefusedFilter } from "../consumer/SessionClient.ts"
 import { ByteReader } from "../mqtt/ByteReader.ts"

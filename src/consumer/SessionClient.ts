@@ -1,7 +1,7 @@
 // A client within the broker: it opens a durable session, keeps its subscriptions as its settings say, and forwards its
 // messages. A bridge, for example, forwards them to another broker. A subclass says what happens when the session is
-// there, and gives the outlet into which the session writes its packets.
-// Invariant: the session has exactly the wanted subscriptions before `ready` is called.
+// there, and gives the outlet into which the session writes its packets. The session has exactly the wanted
+// subscriptions before `ready` is called.
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 import { type ConnectionServices, outletFor } from "../connection/ConnectionServices.ts"
 import { permitted, RuleAsking } from "../connection/RuleAsking.ts"

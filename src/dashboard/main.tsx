@@ -1,6 +1,5 @@
-// Starts the dashboard in the browser. All files of this folder run there, and import only types and a few pure
-// files from the broker.
-// Invariant: text of clients reaches the page only as text nodes, through widgets/Text.tsx.
+// Starts the dashboard in the browser. All files of this folder run there, and import only types and a few pure files
+// from the broker. Text of clients reaches the page only as text nodes, through widgets/Text.tsx.
 import { render } from "preact"
 import { Page } from "./Page.tsx"
 import { loadLogin } from "./state/api.ts"

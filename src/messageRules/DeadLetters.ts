@@ -1,6 +1,6 @@
-// The dead-letter queue: results that a sink refuses permanently, for example because a value does not fit its column.
-// They are kept in the store, so that an operator can look at them, fix the cause and try them again. Invariant: each
-// message rule has a limited number of them; the oldest one goes first.
+// The dead letter queue: results that a sink refuses permanently, for example because a value does not fit its column.
+// They are kept in the store, so that an operator can look at them, fix the cause and try them again. Each message rule
+// has a limited number of them; the oldest one goes first.
 import { Buffer } from "node:buffer"
 import type { MessageRuleSettings } from "../config/Settings.ts"
 import { getOrInsert, increment, sumOf } from "../std/collections.ts"

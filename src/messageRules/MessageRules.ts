@@ -1,6 +1,5 @@
 // Makes the message rules of this node from the settings, changes them after a reload, and brings their results to the
-// sinks. Invariants: the session of each rule exists before clients can publish. An invalid rule does not affect
-// the others.
+// sinks. The session of each rule exists before clients can publish. An invalid rule does not affect the others.
 import { Effect, Exit, Redacted, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
 import { ruleZone } from "../config/sessionIds.ts"

@@ -1,7 +1,8 @@
 // Brings the results of one message rule to its sink, in batches. Results of one client stay in their order, because
-// they go through the same partition. While the target does not respond, one batch is tried now and then, and the
-// others wait. If the target refuses a batch because of its data, the batch is halved until the bad result stands
-// alone. If a refusal may also mean wrong settings, the result is held until the target has taken another one.
+// they go through the same partition. While the target fails, the writer is a circuit breaker with exponential
+// back-off: one batch probes it now and then, and the others wait. If the target refuses a batch because of its data,
+// the batch is halved until the bad result stands alone and becomes a dead letter. If a refusal may also mean wrong
+// settings, the result is held until the target has taken another one.
 // Invariant: each result is reported once, as written, refused or expired.
 import { Effect, type Fiber } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
@@ -98,7 +99,7 @@ class Partition {
     this.timer = undefined
   }
 
-  /** Writes the next batch that is due, unless one is under way or the writer pauses after a failure. */
+  /** Writes the next batch that is due, unless one is under way or the writer backs off after a failure. */
   private goOn(): void {
     while (this.fiber === undefined && this.parent.mayWrite(this)) {
       const isHeld = this.hasDue
@@ -201,7 +202,7 @@ export class ResultWriter {
   /** The number of attempts in which the target has taken a result. */
   writes = 0
   private readonly partitions: ReadonlyArray<Partition>
-  private pauseMillis = 0
+  private backoffMillis = 0
   /** While the target fails, only this partition sends requests. */
   private probing: Partition | undefined
   private retry: ReturnType<typeof setTimeout> | undefined
@@ -299,7 +300,7 @@ export class ResultWriter {
     clearTimeout(this.retry)
     this.retry = undefined
     this.probing = undefined
-    this.pauseMillis = 0
+    this.backoffMillis = 0
     this.hasReleased = false
     if (this.isFailing && this.suspicion === undefined) {
       this.isFailing = false
@@ -313,24 +314,24 @@ export class ResultWriter {
     // Batches that were under way when the outage began fail too. Their partitions wait.
     if (this.probing !== undefined && this.probing !== partition) return
     const { retryMaxMillis, retryMinMillis } = this.settings
-    const next = this.pauseMillis === 0 || hasProgress ? retryMinMillis : this.pauseMillis * (2 + Math.random())
-    this.pauseMillis = failure.kind === "setting" ? retryMaxMillis : Math.min(retryMaxMillis, next)
-    const pause = Math.max(this.pauseMillis, Math.min(failure.retryAfterMillis ?? 0, 3_600_000))
+    const next = this.backoffMillis === 0 || hasProgress ? retryMinMillis : this.backoffMillis * (2 + Math.random())
+    this.backoffMillis = failure.kind === "setting" ? retryMaxMillis : Math.min(retryMaxMillis, next)
+    const delay = Math.max(this.backoffMillis, Math.min(failure.retryAfterMillis ?? 0, 3_600_000))
     this.probing = partition
-    this.failing(failure, pause)
-    this.retry = setTimeout(() => this.endPause(), pause)
+    this.failing(failure, delay)
+    this.retry = setTimeout(() => this.endBackoff(), delay)
   }
 
-  private endPause(): void {
+  private endBackoff(): void {
     clearTimeout(this.retry)
     this.retry = undefined
     this.probing?.go()
   }
 
-  /** Ends the pause after a failure, and tries all held results again. */
+  /** Ends the back-off after a failure, and tries all held results again. */
   tryNow(): void {
     for (const partition of this.partitions) partition.releaseHeld()
-    this.endPause()
+    this.endBackoff()
     if (this.suspicion !== undefined) { for (const partition of this.partitions) partition.go() }
   }
 

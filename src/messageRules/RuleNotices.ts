@@ -1,5 +1,5 @@
 // Tells the operator about messages that a message rule could not handle as they came: in the log, and in the status of
-// the rule. Invariant: no log line has a part of a payload.
+// the rule. No log line has a part of a payload.
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Columns, Scope, Unreadable } from "./sql/Scope.ts"
 import { textOf } from "./sql/Value.ts"

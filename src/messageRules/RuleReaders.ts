@@ -1,6 +1,6 @@
 // Reads the sessions of one message rule. Its own session gets the new results. Other sessions come from a node that
-// has left the cluster, or from a former name of this node. Invariant: every session of the rule that is on this node
-// is read until it is empty.
+// has left the cluster, or from a former name of this node. Every session of the rule that is on this node is read
+// until it is empty.
 import { Effect } from "effect"
 import { ruleClientId } from "../config/sessionIds.ts"
 import type { MessageRuleSettings } from "../config/Settings.ts"

@@ -1,7 +1,6 @@
 // Runs the message rules on the messages that the router brings to their sessions. For a large message this can take
 // long, so `publish` lets the rules do their work beforehand, in slices, while the publisher waits and others are
-// served. Invariant: a result is counted and stored only when the router delivers its message, however early it was
-// made.
+// served. A result is counted and stored only when the router delivers its message, however early it was made.
 import { Effect, Exit } from "effect"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { Message } from "../mqtt/Message.ts"

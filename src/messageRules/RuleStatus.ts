@@ -19,7 +19,7 @@ export interface RuleStatus extends Readonly<Omit<RuleTally, "discarded" | "tooL
   readonly reason: string
   /** The words of the sink about its failure. They may quote payloads. */
   readonly sinkResponse: string | undefined
-  /** The sink is tried again within this time. Undefined unless the rule pauses after a failure. */
+  /** The sink is tried again within this time. Undefined unless the rule backs off after a failure. */
   readonly retryMillis: number | undefined
   /** The warnings about the rule, one line each. */
   readonly warnings: ReadonlyArray<string>
@@ -44,7 +44,7 @@ export interface RuleHealth {
   sinkError?: string | undefined
   /** The words of the sink about its failure. */
   response?: string | undefined
-  /** The end of the pause after a failure, as a time of `performance.now()`. */
+  /** The end of the back-off after a failure, as a time of `performance.now()`. */
   retryAt?: number
   error?: string
 }
@@ -55,7 +55,7 @@ const stateOf = ({ error, rule, sinkError }: RuleHealth): RuleState => {
   return sinkError === undefined ? "running" : "troubled"
 }
 
-/** Collects the status of each message rule from its counters, its sessions and its refused results. */
+/** Collects the status of each message rule from its counters, its sessions and its dead letters. */
 export class RuleStatuses {
   private readonly sessions: RuleSessions
   private readonly deadLetters: DeadLetters

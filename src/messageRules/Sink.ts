@@ -1,5 +1,5 @@
 // A sink writes the results of message rules somewhere: into a database, to a web service, into a file. Each type of
-// sink is a file in `sinks/`. Invariant: `write` never reports success for a result that the target has not taken.
+// sink is a file in `sinks/`. `write` never reports success for a result that the target has not taken.
 import { Data, Effect, type Scope } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
 import type { Envelope } from "./Envelope.ts"
@@ -8,7 +8,7 @@ import type { Parsed } from "./template.ts"
 /**
  * "passing" means that the target is away or busy, so the same results are tried again later. "data" means that the
  * target refuses at least one result permanently. "setting" means that an operator has to change the settings or the
- * target, for example add a missing table. The writer then tries again after its longest pause.
+ * target, for example add a missing table. The writer then tries again after its longest back-off.
  */
 export type FailureKind = "passing" | "data" | "setting"
 
@@ -23,7 +23,7 @@ export class SinkFailed extends Data.TaggedError("SinkFailed")<{
    * and is dead-lettered only if the target refuses it again after it has taken another one.
    */
   readonly isDoubtful?: boolean
-  /** The target has asked for this pause. */
+  /** The target has asked for this back-off. */
   readonly retryAfterMillis?: number | undefined
   /**
    * The reasons for permanently refused results, by their position in the batch. If this is undefined with "data",
@@ -92,7 +92,7 @@ export type OpenSink = (settings: SinkSettings, host: SinkHost) => Effect.Effect
 /**
  * Turns an exception within a sink into a failure that the operator sees. One value may have caused it, or the
  * settings, so the failure is doubtful. The text of an error may quote a value, so the message has only its type and
- * its place.
+ * its location.
  */
 export const failureOfDefect = (defect: unknown): SinkFailed => {
   const { message = String(defect), name = "Error", stack = "" } = defect instanceof Error ? defect : {}

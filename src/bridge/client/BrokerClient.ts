@@ -1,7 +1,6 @@
-// An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it,
-// and `bridge test` does on a socket of its own.
-// Invariant: each request gets exactly one response or fails, at the latest when the broker has been silent for
-// `patienceMillis`.
+// An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it, and
+// `bridge test` does on a socket of its own. Each request gets exactly one response or fails, at the latest when the
+// broker has been silent for `patienceMillis`.
 import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack } from "../../mqtt/decodeConnack.ts"

@@ -1,5 +1,5 @@
-// Connects to one address of a bridge step by step, as the bridge would, and reports each step that works.
-// Invariant: the running bridge at the same remote broker is not disturbed, unless the caller uses its client id.
+// Connects to one address of a bridge step by step, as the bridge would, and reports each step that works. The running
+// bridge at the same remote broker is not disturbed, unless the caller uses its client id.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect } from "effect"
 import { randomBytes } from "node:crypto"

@@ -1,13 +1,14 @@
 // Detects message loops over one bridge that the settings do not show. MQTT 3.1.1 has no marks by which copies are
-// recognised (publish/BridgeMarks.ts). So the watch looks for another bridge that brings back the same topic and payload
-// again and again. Any client can claim to be a bridge, so this claim only ever costs the client its own messages.
-// Invariants: its memory is limited. It drops only messages from or to the publisher that closes a loop, and only if
-// an equal message has just crossed the bridge.
+// recognised (publish/BridgeMarks.ts). So the watch looks for another bridge that brings back the same topic and
+// payload again and again. Any client can claim to be a bridge, so this claim only ever costs the client its own
+// messages. Its memory is limited. It drops only messages from or to the publisher that closes a loop, and only if an
+// equal message has just crossed the bridge.
 import { randomInt } from "node:crypto"
 import type { BridgeTopic } from "../../config/Settings.ts"
 import { hashPayload } from "../../mqtt/hashPayload.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { fnv1a } from "../../std/hash.ts"
+import { invariant } from "../../std/invariant.ts"
 
 /** The messages with one topic and payload since a point in time. */
 interface Content {
@@ -35,7 +36,7 @@ export interface Loop {
 }
 
 export interface LoopWatchParts {
-  /** Whether this publisher is a bridge of this broker, or says that it is one of another broker. */
+  /** True if this publisher is a bridge of this broker, or says that it is one of another broker. */
   readonly isBridge: (publisher: string) => boolean
   readonly onLoop: (loop: Loop) => void
 }
@@ -129,6 +130,7 @@ export class LoopWatch {
       looping.delete(publisher)
     }
     looping.set(loop.publisher, this.looksUntil = now + stoppedMillis)
+    invariant(looping.size <= mostLoops, "the publishers with a loop are limited")
     this.parts.onLoop(loop)
   }
 

@@ -1,6 +1,5 @@
 // The topics of one bridge: which local topics go to the remote broker and under which names, and the reverse. Pure,
-// except for its memory of the last results. Invariant: if several mappings match a topic, the first one in the
-// settings counts.
+// except for its memory of the last results. If several mappings match a topic, the first one in the settings counts.
 import { type RemoteLimits, remoteLimits, topicError } from "../../config/remoteLimits.ts"
 import type { BridgeTopic } from "../../config/Settings.ts"
 import { controlCharacter, hasControl } from "../../mqtt/controlCharacters.ts"

@@ -1,5 +1,5 @@
-// The entries of a form, and the change of the stored settings that they stand for. Pure.
-// Invariant: a change has only the keys whose entries differ from the store. So it never sends a hidden secret back.
+// The entries of a form, and the change of the stored settings that they stand for. Pure. A change has only the keys
+// whose entries differ from the store. So it never sends a hidden secret back.
 import type { Config, FixedSetting, SettingDeclaration, TableDeclaration } from "../../manage/config/api.ts"
 import type { ListedSetting } from "../../manage/support/api.ts"
 import { attempt } from "../format/payload.ts"

@@ -1,5 +1,5 @@
-// Makes a change of the stored settings, and shows its effect on each node before and after.
-// Invariant: a change that closes or removes something needs a confirmation, which names what the dry run has found.
+// Makes a change of the stored settings, and shows its effect on each node before and after. A change that closes or
+// removes something needs a confirmation, which names what the dry run has found.
 import type { ConfigChange, ConfigChanged, NodeOutcome } from "../../manage/config/api.ts"
 import { send } from "../state/api.ts"
 import { change } from "../state/live.ts"

@@ -1,4 +1,4 @@
-// Sends a dry run, which is a request that changes nothing, whenever the user pauses in typing.
+// Sends a dry run, which is a request that changes nothing, whenever the user pauses in typing (debouncing).
 import { useEffect, useState } from "preact/hooks"
 import { send } from "../state/api.ts"
 

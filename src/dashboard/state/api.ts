@@ -1,5 +1,5 @@
-// Sends the requests of the page, and knows who is logged in.
-// Invariant: all addresses are relative, so the page works below any path.
+// Sends the requests of the page, and knows who is logged in. All addresses are relative, so the page works below any
+// path.
 import type { KeyError, Refused } from "../../manage/errors.ts"
 import type { Login } from "../../web/dashboard/login.ts"
 import { toBase64 } from "../format/payload.ts"

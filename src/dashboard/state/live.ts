@@ -1,5 +1,5 @@
-// Keeps the responses on the page up to date. Components name GET requests, and one event stream brings the responses
-// to all of them (web/dashboard/liveResponses.ts).
+// Keeps the responses on the page up to date. Components name GET requests, and one stream of server-sent events brings
+// the responses to all of them (web/dashboard/liveResponses.ts).
 // Invariant: there is at most one stream, and none while the page is hidden.
 import { useLayoutEffect, useState } from "preact/hooks"
 import type { LiveEvent } from "../../web/dashboard/liveResponses.ts"

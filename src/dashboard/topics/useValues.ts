@@ -1,5 +1,5 @@
 // Follows the values of one topic, and keeps the last hundred. For Sparkplug B it asks the broker for the birth.
-// Invariant: responses are taken in their order, and a value keeps the names that it was first read with.
+// Responses are taken in their order, and a value keeps the names that it was first read with.
 import { useMemo, useState } from "preact/hooks"
 import type { KnownBirth, TopicValue, TopicValues } from "../../manage/topicTree/api.ts"
 import { decodeSparkplug, valuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"

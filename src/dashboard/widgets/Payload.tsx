@@ -1,5 +1,5 @@
-// Shows a payload in the format that it seems to have, and says if it is cut.
-// Invariant: JSON becomes elements, and only bytes with the signature of PNG, JPEG or WebP become an image.
+// Shows a payload in the format that it seems to have, and says if it is cut. JSON becomes elements, and only bytes
+// with the signature of PNG, JPEG or WebP become an image.
 import type { ComponentChildren } from "preact"
 import { useMemo, useState } from "preact/hooks"
 import { bytesText } from "../format/numbers.ts"

@@ -1,6 +1,5 @@
-// A table whose rows change in place, and the buttons for its pages.
-// Invariant: rows do not move under the pointer or the focus. They get their new order when pointer and focus have left
-// the table, or with the next action of the user.
+// A table whose rows change in place, and the buttons for its pages. Rows do not move under the pointer or the focus.
+// They get their new order when pointer and focus have left the table, or with the next action of the user.
 import type { ComponentChildren } from "preact"
 import { useRef, useState } from "preact/hooks"
 import type { Missing } from "../../manage/combining.ts"

@@ -1,5 +1,5 @@
-// Writes results into a file: a line of JSON or CSV for each, or a line of the message rule's template. Invariant: a
-// line is on disk before its result leaves the broker.
+// Writes results into a file: a line of JSON or CSV for each, or a line of the message rule's template. A line is on
+// disk before its result leaves the broker.
 import { Effect, Result } from "effect"
 import { access, constants, type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises"
 import { basename, dirname, join, resolve } from "node:path"

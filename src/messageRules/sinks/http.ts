@@ -1,5 +1,5 @@
 // Sends results to a web service: a request for each, or one request with a list of them. Placeholders may stand in the
-// address, in headers and in the body. Invariant: a value cannot break out of its placeholder, whatever it contains.
+// address, in headers and in the body. A value cannot break out of its placeholder, whatever it contains.
 import { Effect, Result } from "effect"
 import { type Envelope, templateFields } from "../Envelope.ts"
 import { type OpenSink, type SinkFailed, wrongSetting } from "../Sink.ts"

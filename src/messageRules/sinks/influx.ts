@@ -29,7 +29,7 @@ const refusal = "another point has the same tags and time, and InfluxDB keeps on
 
 /**
  * InfluxDB keeps one point for each series and time, and reports success for all. This class finds the points that
- * would replace each other. Invariant: it remembers a limited number of series.
+ * would replace each other. It remembers a limited number of series.
  */
 class PointClashes {
   /** The last written point of each series. */

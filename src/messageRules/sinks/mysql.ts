@@ -1,5 +1,5 @@
-// Writes results into MySQL or MariaDB. It needs no other privileges than those of the statement.
-// Invariant: NOW() and times without a zone stay in the time zone of the server.
+// Writes results into MySQL or MariaDB. It needs no other privileges than those of the statement. NOW() and times
+// without a zone stay in the time zone of the server.
 import { Effect } from "effect"
 import { type BackendFailure, backendFailure, type ServerError } from "../../access/backends/Backend.ts"
 import { ask, type MysqlConnection, openMysqlSession } from "../../access/backends/openMysql.ts"

@@ -1,6 +1,5 @@
-// Sends one request of a sink over HTTP and classifies the response. It follows no redirect, and the text of
-// a response is only used for one short line. Invariant: no failure contains a secret of the sink or the path of a
-// request.
+// Sends one request of a sink over HTTP and classifies the response. It follows no redirect, and the text of a response
+// is only used for one short line. No failure contains a secret of the sink or the path of a request.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Effect, Redacted, type Scope } from "effect"
 import { readPem } from "../../access/readText.ts"

@@ -1,5 +1,5 @@
-// Limits the work of one message rule for one message, because all other clients wait meanwhile. Pure. Invariant: the
-// allowed work is proportional to the size of the message.
+// Limits the work of one message rule for one message, because all other clients wait meanwhile. Pure. The allowed work
+// is proportional to the size of the message.
 
 /** A rule has reached a limit. It then has no result for this message, which is counted and logged. */
 export class RuleLimit extends Error {}

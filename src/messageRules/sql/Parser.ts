@@ -1,5 +1,5 @@
-// Reads the SQL of a message rule. Pure. Invariant: for any text it returns a statement or throws a RuleSyntaxError with
-// a location. It never hangs.
+// A recursive descent parser for the SQL of a message rule. Pure. For any text it returns a statement or throws a
+// RuleSyntaxError with a location. It never hangs.
 import { nearest } from "../../config/suggest.ts"
 import { parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isFieldName } from "./fields.ts"

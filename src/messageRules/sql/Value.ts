@@ -1,5 +1,5 @@
-// The values that the SQL of message rules works with: those of JSON with exact numbers, and bytes. Pure. Invariant: no
-// name that a user chooses can change a prototype.
+// The values that the SQL of message rules works with: those of JSON with exact numbers, and bytes. Pure. No name that
+// a user chooses can change a prototype.
 import { isUtf8 } from "node:buffer"
 import { lazyOf } from "../../platform/json/LazyJson.ts"
 import { deepestJson, JsonError, readJson, readLazily } from "../../platform/json/readJson.ts"

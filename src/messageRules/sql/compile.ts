@@ -1,6 +1,5 @@
 // Makes plain functions of the expressions of a message rule, so that a rule is parsed once and runs fast. Undefined
-// stands for a missing value. Pure. Invariant: work that depends on the size of a value is charged to the budget of the
-// scope.
+// stands for a missing value. Pure. Work that depends on the size of a value is charged to the budget of the scope.
 import { matches } from "../../mqtt/Topic.ts"
 import { type Budget, jsonSteps, RuleLimit } from "./Budget.ts"
 import { concatenated } from "./functions/conversions.ts"

@@ -1,5 +1,5 @@
 // Finds the parts of a message rule that are valid SQL, but cannot do what their writer meant: names that do not exist,
-// indexes that find nothing, conditions that never change. Pure. Invariant: it changes nothing about how the rule runs.
+// indexes that find nothing, conditions that never change. Pure. It changes nothing about how the rule runs.
 import { nearest } from "../../config/suggest.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { eventOf, isEventSource } from "../sources.ts"

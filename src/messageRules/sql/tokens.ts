@@ -1,4 +1,4 @@
-// Cuts the SQL of a message rule into tokens. Pure. Invariant: every token knows its location, so each error can name
+// The lexer: cuts the SQL of a message rule into tokens. Pure. Every token knows its location, so each error can name
 // it.
 
 export type TokenKind = "word" | "number" | "text" | "name" | "symbol" | "end"

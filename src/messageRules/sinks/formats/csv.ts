@@ -1,5 +1,4 @@
-// Writes lines of CSV (RFC 4180). Pure. Invariant: a value adds no column and no row, and no spreadsheet runs it as a
-// formula.
+// Writes lines of CSV (RFC 4180). Pure. A value adds no column and no row, and no spreadsheet runs it as a formula.
 import { startsAsFormula, withoutInnerFormulas } from "../../../platform/spreadsheetText.ts"
 import { numericOf } from "../../sql/numbers.ts"
 import type { ValueMap } from "../../sql/Value.ts"

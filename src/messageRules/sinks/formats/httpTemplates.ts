@@ -1,5 +1,5 @@
-// Fills the templates of an HTTP request: its address, its headers and its body. Pure. Invariant: a value cannot leave
-// its context, whatever it contains. Each function throws Unfit if that is not possible.
+// Fills the templates of an HTTP request: its address, its headers and its body. Pure. A value cannot leave its
+// context, whatever it contains. Each function throws Unfit if that is not possible.
 import { parseJson, type Value, type ValueMap } from "../../sql/Value.ts"
 import { filled, inJson, isJsonTemplate, type Template } from "../../template.ts"
 import { Unfit } from "../writeFitting.ts"

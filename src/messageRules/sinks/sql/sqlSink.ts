@@ -1,5 +1,5 @@
 // The common part of the sinks for PostgreSQL and MySQL. Before each batch it asks for the types of the columns, so a
-// changed table needs no reload. Invariant: a value that its column would cut or round is refused, not sent.
+// changed table needs no reload. A value that its column would cut or round is refused, not sent.
 import { Effect, Result, type Scope } from "effect"
 import type { DatabaseConnection } from "../../../access/backends/ConnectionPool.ts"
 import type { ReachSettings } from "../../../access/backends/transport.ts"
