@@ -2,6 +2,7 @@
 // Invariant: an error is one line with the file, the line number if there is one, and the cause.
 import { Data, Effect, FileSystem, type PlatformError, Result } from "effect"
 import { type CharsetError, decodeText } from "../platform/decodeText.ts"
+import { errorCode, unreadableReason } from "../std/errors.ts"
 
 export class TextFileUnreadable extends Data.TaggedError("TextFileUnreadable")<{
   readonly message: string
@@ -17,7 +18,7 @@ export const readTextFile = Effect.fnUntraced(function* (
   const bytes = yield* fs.readFile(file).pipe(
     Effect.mapError((error) =>
       new TextFileUnreadable({
-        message: `${file}: ${reasonOf(error)}`,
+        message: `${file}: ${unreadableReason(codeOf(error), error.reason.message)}`,
         why: error.reason._tag === "NotFound" ? "missing" : "unreadable"
       })
     )
@@ -28,15 +29,5 @@ export const readTextFile = Effect.fnUntraced(function* (
   return yield* new TextFileUnreadable({ message: `${file}:${line}: ${message}`, why: "encoding" })
 })
 
-const reasonOf = ({ reason }: PlatformError.PlatformError): string => {
-  switch (reason._tag) {
-    case "NotFound":
-      return "no such file"
-    case "PermissionDenied":
-      return "permission denied"
-    default: {
-      const code = reason.cause instanceof Error && "code" in reason.cause ? String(reason.cause.code) : undefined
-      return code === "EISDIR" ? "is a directory" : `cannot be read (${code ?? reason.message})`
-    }
-  }
-}
+const codeOf = ({ reason }: PlatformError.PlatformError): string =>
+  reason._tag === "NotFound" ? "ENOENT" : reason._tag === "PermissionDenied" ? "EACCES" : errorCode(reason.cause)

@@ -7,26 +7,15 @@ import { sniEntry } from "../config/sections/listener.ts"
 import type { ListenerSettings } from "../config/Settings.ts"
 import { decodePem } from "../platform/decodeText.ts"
 import type { TlsCertificates } from "../platform/TlsContext.ts"
-import { errorCode } from "../std/errors.ts"
+import { errorCode, unreadableReason } from "../std/errors.ts"
 
 export class FileUnreadable extends Data.TaggedError("FileUnreadable")<{ readonly message: string }> {}
-
-const reasons: ReadonlyMap<string, string> = new Map([
-  ["ENOENT", "no such file"],
-  ["EACCES", "permission denied"],
-  ["EPERM", "permission denied"],
-  ["EISDIR", "is a directory"]
-])
-
-const reasonOf = (error: unknown): string => {
-  const code = errorCode(error)
-  return reasons.get(code) ?? `cannot be read (${code === "" ? String(error) : code})`
-}
 
 const read = Effect.fnUntraced(function* (setting: string, file: string): Effect.fn.Return<string, FileUnreadable> {
   const bytes = yield* Effect.try({
     try: () => readFileSync(file),
-    catch: (error) => new FileUnreadable({ message: `${setting} ${file}: ${reasonOf(error)}` })
+    catch: (error) =>
+      new FileUnreadable({ message: `${setting} ${file}: ${unreadableReason(errorCode(error), String(error))}` })
   })
   return yield* Effect.mapError(
     Effect.fromResult(decodePem(bytes)),

@@ -19,3 +19,14 @@ export const messageWithCauses = (error: unknown): string => {
   const text = texts.length === 0 ? "failed" : texts.join(": ")
   return text.replace(/\s+/g, " ").trim().slice(0, 300)
 }
+
+const fileReasons: ReadonlyMap<string, string> = new Map([
+  ["ENOENT", "no such file"],
+  ["EACCES", "permission denied"],
+  ["EPERM", "permission denied"],
+  ["EISDIR", "is a directory"]
+])
+
+/** Says why a file cannot be read. `detail` stands in for a missing code. */
+export const unreadableReason = (code: string, detail: string): string =>
+  fileReasons.get(code) ?? `cannot be read (${code || detail})`
