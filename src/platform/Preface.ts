@@ -4,6 +4,7 @@
  * Invariant: a connection with a late or invalid preface is closed, and the real handlers never see it.
  */
 import { GrowingBytes } from "../std/GrowingBytes.ts"
+import { InputError } from "../std/InputError.ts"
 import {
   type NamedClient,
   type Preface,
@@ -67,19 +68,16 @@ export class PrefaceReader {
     this.timer = setTimeout(late, preface.timeoutMillis)
   }
 
-  /** Returns the preface, an error message, or undefined if it is incomplete. */
-  push(chunk: Buffer): PrefaceEnd | string | undefined {
+  /** Returns undefined if the preface is incomplete. */
+  push(chunk: Buffer): PrefaceEnd | InputError | undefined {
     const seen = this.collected.length
     this.collected.append(chunk)
     const { bytes } = this.collected
     const read = this.preface.read(bytes, seen)
-    if (read === undefined) {
-      if (bytes.length <= maximumBytes) return undefined
-      this.cancel()
-      return "the PROXY header is too long"
-    }
+    if (read === undefined && bytes.length <= maximumBytes) return undefined
     this.cancel()
-    return typeof read === "string"
+    if (read === undefined) return new InputError("the PROXY header is too long")
+    return read instanceof InputError
       ? read
       : { client: clientOf(read, this.proxyAddress), rest: bytes.subarray(read.length) }
   }
@@ -126,7 +124,7 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
       if (waiting.opened !== undefined) return handlers.data(waiting.opened.state, chunk)
       const read = waiting.reader?.push(chunk)
       if (read === undefined) return
-      if (typeof read === "string") return failed(waiting, read)
+      if (read instanceof InputError) return failed(waiting, read.reason)
       over(waiting)
       const { client, rest } = read
       const { socket } = waiting

@@ -4,6 +4,7 @@
 // nothing after it.
 import { Data, type Effect, type Scope } from "effect"
 import { errorCode, errorMessage } from "../std/errors.ts"
+import type { InputError } from "../std/InputError.ts"
 import { hostPort } from "./hostPort.ts"
 
 export { hostPort, unixPath } from "./hostPort.ts"
@@ -98,9 +99,9 @@ export class WrappedSocket implements TcpSocket {
 export interface Preface {
   /**
    * Gets all bytes so far; the first `seen` bytes were there in the last call. Returns undefined if the header is
-   * incomplete, or an error message.
+   * incomplete.
    */
-  readonly read: (bytes: Buffer, seen: number) => PrefaceRead | string | undefined
+  readonly read: (bytes: Buffer, seen: number) => PrefaceRead | InputError | undefined
   readonly timeoutMillis: number
   /** Limit of connections that wait for their header at the same time. A further connection is closed. */
   readonly maxWaiting: number

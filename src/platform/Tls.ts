@@ -7,6 +7,7 @@ import { X509Certificate } from "node:crypto"
 import type { Socket } from "node:net"
 import { createServer, type Server as TlsServer, type TLSSocket } from "node:tls"
 import { errorMessage } from "../std/errors.ts"
+import { InputError } from "../std/InputError.ts"
 import { type Element, elementsIn, signedFields } from "./der.ts"
 import { latePreface, PrefaceReader, tooManyWait } from "./Preface.ts"
 import { certificateId } from "./revocation.ts"
@@ -298,7 +299,7 @@ const readPreface = (
     if (over) return
     const read = reader.push(chunk)
     if (read === undefined) return
-    if (typeof read === "string") return failed(read)
+    if (read instanceof InputError) return failed(read.reason)
     over = true
     waiters.count--
     socket.off("data", onData)

@@ -2,11 +2,12 @@
 import { assert, describe, it } from "@effect/vitest"
 import { readProxyHeader } from "../../src/listener/proxyHeader.ts"
 import { PrefaceReader } from "../../src/platform/Preface.ts"
+import { InputError } from "../../src/std/InputError.ts"
 
 const clientOf = (header: string, proxyAddress: string): string | undefined => {
   const preface = { read: readProxyHeader, timeoutMillis: 60_000, maxWaiting: 1, onFailed: () => {} }
   const read = new PrefaceReader(preface, proxyAddress, () => {}).push(Buffer.from(header))
-  if (typeof read !== "object") throw new Error(`read as ${read}`)
+  if (read === undefined || read instanceof InputError) throw new Error(`read as ${read?.reason}`)
   return read.client?.address
 }
 

@@ -2,6 +2,7 @@
 import { describe, it } from "@effect/vitest"
 import { readProxyHeader } from "../../src/listener/proxyHeader.ts"
 import type { PrefaceRead } from "../../src/platform/Tcp.ts"
+import { InputError } from "../../src/std/InputError.ts"
 import { randomOf } from "../router/recorder.ts"
 import { growsNoFaster, Steps } from "../support/countedBytes.ts"
 import { assert } from "../support/quickAssert.ts"
@@ -55,7 +56,7 @@ const isHeader = (header: Buffer, follows: Uint8Array, client: PrefaceRead["clie
     assert.isUndefined(readProxyHeader(header.subarray(0, cut), Math.max(0, cut - 1)), `cut at ${cut}`)
   }
   const read = readProxyHeader(Buffer.concat([header, follows]), header.length - 1)
-  if (typeof read !== "object") throw new Error(`read as ${read}`)
+  if (read === undefined || read instanceof InputError) throw new Error(`read as ${read?.reason}`)
   assert.strictEqual(read.length, header.length)
   if (typeof client !== "object" || typeof read.client !== "object") return assert.strictEqual(read.client, client)
   assert.strictEqual(read.client.port, client.port)
@@ -138,7 +139,7 @@ describe("the PROXY header", () => {
     ["too little for IPv6", version2(1, 0x21, Buffer.alloc(35)), "version 2: too short for IPv6"],
     ["too much", version2(1, 0x11, Buffer.alloc(4097)).subarray(0, 16), "version 2: longer than 4,096 bytes"]
   ])("refuses %s", (_, bytes, error) => {
-    assert.strictEqual(readProxyHeader(bytes), error)
+    assert.deepStrictEqual(readProxyHeader(bytes), new InputError(error))
   })
 
   it("any bytes at all: a result, and more is asked for only below its maximum", () => {
@@ -147,9 +148,9 @@ describe("the PROXY header", () => {
       const beginning = [Buffer.alloc(0), signature, Buffer.from("PROXY ")][random(3)] ?? signature
       const bytes = Buffer.concat([beginning, bytesBy(random, 120)])
       const read = readProxyHeader(bytes)
-      if (typeof read === "object") assert.isAtMost(read.length, bytes.length)
+      if (read !== undefined && !(read instanceof InputError)) assert.isAtMost(read.length, bytes.length)
       if (read === undefined) assert.isBelow(bytes.length, 16 + 4096)
     })
-    assert.isString(readProxyHeader(Buffer.from("x")))
+    assert.instanceOf(readProxyHeader(Buffer.from("x")), InputError)
   })
 })
