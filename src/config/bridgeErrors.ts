@@ -5,6 +5,7 @@ import { Redacted } from "effect"
 import { hasWildcard, isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { intersection, overlaps } from "../mqtt/topicRelations.ts"
 import { type DialAddress, dialAddress } from "../platform/outbound/dialAddress.ts"
+import { getOrInsert } from "../std/collections.ts"
 import { InputError } from "../std/InputError.ts"
 import { azureDevice, azureTopics } from "./bridgePresets.ts"
 import type { CrossError } from "./listenerErrors.ts"
@@ -53,7 +54,7 @@ export const bridgeErrors = ({ bridges }: Settings): ReadonlyArray<CrossError> =
       checkNeighbours(bridge, neighbour, found)
       checkNeighbours(neighbour, bridge, found)
     }
-    for (const destination of destinations) neighbours.set(destination, [...neighbours.get(destination) ?? [], bridge])
+    for (const destination of destinations) getOrInsert(neighbours, destination, () => []).push(bridge)
   }
   return found
 }

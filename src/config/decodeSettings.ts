@@ -2,6 +2,7 @@
 // Invariant: no error hides another. Invalid values are removed and the rest is decoded again, including the checks
 // across tables.
 import { Record, Result, Schema, SchemaIssue } from "effect"
+import { ascending } from "../std/collections.ts"
 import { bridgeErrors } from "./bridgeErrors.ts"
 import { withBridgePresets } from "./bridgePresets.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
@@ -235,10 +236,7 @@ const isMisspelt = (path: Path, invalid: ReadonlySet<string>): boolean => {
 }
 
 /** Sorts errors of the file by line. The others follow in the order in which they were found. */
-const byOrigin = (a: SettingError, b: SettingError): number => {
-  const [left, right] = [lineOf(a), lineOf(b)]
-  return left === right ? 0 : left - right
-}
+const byOrigin = (a: SettingError, b: SettingError): number => ascending(lineOf(a), lineOf(b))
 const lineOf = ({ origin }: SettingError): number => Number(/:(\d+)$/.exec(origin ?? "")?.[1] ?? Infinity)
 
 const listenerTypeOf = (text: unknown): ListenerType | undefined => listenerTypes.find((type) => type === text)

@@ -2,6 +2,7 @@
 // Invariant: an error names its line but never repeats its content, which may be a secret.
 import { Predicate, Result } from "effect"
 import * as Yaml from "effect/encoding/Yaml"
+import { errorMessage } from "../std/errors.ts"
 import { adviceForLine, joinPath, type ParseError, SettingsScan } from "./SettingsScan.ts"
 
 export interface ParsedYaml {
@@ -29,10 +30,7 @@ export const parseYaml = (text: string): Result.Result<ParsedYaml, ParseError> =
 }
 
 const tryYaml = (text: string): Result.Result<unknown, string> =>
-  Result.try({
-    try: () => Yaml.parse(text),
-    catch: (error) => error instanceof Error ? error.message : String(error)
-  })
+  Result.try({ try: () => Yaml.parse(text), catch: errorMessage })
 
 /**
  * Some messages of the parser have no line. Such an error is within one value. This function finds the first entry with

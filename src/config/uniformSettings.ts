@@ -4,6 +4,7 @@
 import { Record, Schema } from "effect"
 import { createHash } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"
+import { ascending } from "../std/collections.ts"
 import { sections, type Settings } from "./Settings.ts"
 import { valueAt } from "./SettingsSource.ts"
 import type { Fields, Named } from "./table.ts"
@@ -27,7 +28,7 @@ export const uniformSettings = (settings: Settings): ReadonlyMap<string, string>
     if (hasUniformNames) names.push([table, tables.map(({ name }) => name).sort().join()])
     if (hasUniformTables) names.push([table + eachTable, digestsOf(tables, fields)])
   }
-  return new Map([values, names].flatMap((list) => list.sort(([a], [b]) => a < b ? -1 : 1)))
+  return new Map([values, names].flatMap((list) => list.sort(([a], [b]) => ascending(a, b))))
 }
 
 /** True if the uniform settings of a node show that it has no such table, as `[bridges.cloud]`. */
@@ -37,7 +38,7 @@ export const lacksTable = (uniform: ReadonlyMap<string, string> | undefined, tab
 }
 
 const digestsOf = (tables: ReadonlyArray<Named<object>>, fields: Fields): string => {
-  const sorted = tables.toSorted((one, other) => one.name < other.name ? -1 : 1)
+  const sorted = tables.toSorted((one, other) => ascending(one.name, other.name))
   const digests = sorted.map(({ name, ...table }) =>
     `${encodeURIComponent(name)}=${digestOf(comparable(table, fields))}`
   )

@@ -4,6 +4,7 @@
 // Invariant: a stranger never ends a request of a known principal.
 import { Tally } from "../ledger/Tally.ts"
 import { networkKey } from "../platform/addresses.ts"
+import { getOrInsert } from "../std/collections.ts"
 import type { HttpError, HttpLimits } from "./HttpConnection.ts"
 import { admitsStrangers, admitsWithin, type LimitedPrincipal, type Wanted } from "./principalLimits.ts"
 
@@ -178,7 +179,7 @@ export class Strangers<A> {
   add(one: A, network: string): void {
     if (this.all.has(one)) return
     this.all.set(one, network)
-    this.byNetwork.set(network, (this.byNetwork.get(network) ?? new Set<A>()).add(one))
+    getOrInsert(this.byNetwork, network, () => new Set()).add(one)
   }
 
   delete(one: A): void {

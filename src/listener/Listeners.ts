@@ -9,6 +9,7 @@ import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { type CrashReport, Supervisor } from "../otp/Supervisor.ts"
 import type { Tcp, TcpListener } from "../platform/Tcp.ts"
 import type { Sessions } from "../session/Sessions.ts"
+import { sumOf } from "../std/collections.ts"
 import { bind } from "./bind.ts"
 import type { TableExpiry } from "./expiring.ts"
 import { Listener } from "./Listener.ts"
@@ -220,7 +221,7 @@ export class Listeners {
   }
 
   get connections(): number {
-    return this.open.reduce((count, listener) => count + listener.connections.size, 0)
+    return sumOf(this.open, ({ connections }) => connections.size)
   }
 
   private get configured(): ReadonlyArray<ListenerSettings> {

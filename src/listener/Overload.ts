@@ -7,6 +7,8 @@ import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { networkKey } from "../platform/addresses.ts"
+import { evictOldest } from "../std/BoundedMap.ts"
+import { increment } from "../std/collections.ts"
 import { TokenBucket } from "../std/TokenBucket.ts"
 import type { OpenFileShares } from "./openFiles.ts"
 
@@ -233,7 +235,7 @@ export class AddressRates {
     this.perSecond = perSecond
     this.burst = burst
     this.bound = bound
-    this.shrink()
+    evictOldest(this.buckets, this.bound)
   }
 
   get isOff(): boolean {
@@ -247,15 +249,8 @@ export class AddressRates {
     // The map keeps the networks in the order of their last connection.
     if (known !== undefined) this.buckets.delete(network)
     this.buckets.set(network, bucket)
-    this.shrink()
+    evictOldest(this.buckets, this.bound)
     return bucket.take(1, now)
-  }
-
-  private shrink(): void {
-    for (const oldest of this.buckets.keys()) {
-      if (this.buckets.size <= this.bound) return
-      this.buckets.delete(oldest)
-    }
   }
 }
 
@@ -271,7 +266,7 @@ export class Handshakes {
   /** `network` comes from `networkKey`. "" is not counted by network. */
   begin(connection: object, network: string): void {
     this.networks.set(connection, network)
-    if (network !== "") this.counts.set(network, this.from(network) + 1)
+    if (network !== "") increment(this.counts, network)
   }
 
   /** Call this when the connection was accepted or closed. A second call does nothing. */

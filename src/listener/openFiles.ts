@@ -3,6 +3,7 @@
 // Invariant: a listener may use all slots that the others leave free. Only TLS handshakes and refusals have fixed
 // shares, because they do not count as connections.
 import type { ListenerSettings } from "../config/Settings.ts"
+import { sumOf } from "../std/collections.ts"
 
 /**
  * Number of sockets of one listener that may wait for a refusal at their CONNECT. Further sockets are closed at once.
@@ -35,7 +36,7 @@ export const shareOpenFiles = (limit: number, listeners: ReadonlyArray<ListenerS
   const files = Math.max(4, limit - filesKeptBack)
   const shaking = enabled.filter(hasHandshakes)
   const handshakes = Math.max(1, Math.floor(files / 4 / Math.max(1, shaking.length)))
-  const taken = shaking.reduce((sum, { maxHandshakes }) => sum + Math.min(maxHandshakes, handshakes), 0)
+  const taken = sumOf(shaking, ({ maxHandshakes }) => Math.min(maxHandshakes, handshakes))
   const refusals = Math.max(1, Math.min(refusalsAtATime * enabled.length, Math.floor(files / 8)))
   const connections = Math.max(1, files - taken - refusals)
   return { connections, refusals, handshakes, isLow: connections < fewClients }

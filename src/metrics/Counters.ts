@@ -1,6 +1,7 @@
 // The counters of the broker. The code that causes an event adds to a plain integer, so a counter costs one addition on
 // the packet path. The names are those of the metrics, without the prefix `emqttd_`.
 import { PacketType } from "../mqtt/Packet.ts"
+import { getOrInsert, sum } from "../std/collections.ts"
 import type { EventFollower } from "./EventFollower.ts"
 import { Histogram } from "./Histogram.ts"
 import { PublishTimes } from "./PublishTimes.ts"
@@ -299,11 +300,11 @@ export class Counters {
   }
 
   get packets_received_total(): number {
-    return this.received.reduce((sum, count) => sum + count, 0)
+    return sum(this.received)
   }
 
   get packets_sent_total(): number {
-    return this.sent.reduce((sum, count) => sum + count, this.publishesSent)
+    return this.publishesSent + sum(this.sent)
   }
 
   /** All PUBLISH packets, including those that were sent again. */
@@ -342,8 +343,6 @@ class Times {
   readonly authenticators = new Map<string, Histogram>()
 
   authenticator(name: string): Histogram {
-    let found = this.authenticators.get(name)
-    if (found === undefined) this.authenticators.set(name, found = new Histogram())
-    return found
+    return getOrInsert(this.authenticators, name, () => new Histogram())
   }
 }

@@ -1,6 +1,7 @@
 // A metric family: one metric with all its labels. The node makes families only when somebody asks for its metrics.
 // prometheusText.ts prints them, and combineFamilies.ts adds up those of several workers.
 // Invariant: no label has a client id or a topic, so the number of samples does not grow with the clients.
+import { getOrInsert } from "../std/collections.ts"
 
 export type Labels = Readonly<Record<string, string>>
 
@@ -59,8 +60,7 @@ export const combineFamilies = (workers: ReadonlyArray<WorkerFamilies>): Readonl
   const found = new Map<string, { readonly family: Family; readonly samples: Map<string, Sample> }>()
   for (const { families, worker } of workers) {
     for (const family of families) {
-      let all = found.get(family.name)
-      if (all === undefined) found.set(family.name, all = { family, samples: new Map() })
+      const all = getOrInsert(found, family.name, () => ({ family, samples: new Map() }))
       for (const sample of family.samples) {
         const labels = family.across === "each" ? { ...sample.labels, worker: String(worker) } : sample.labels
         const key = JSON.stringify(labels)

@@ -1,8 +1,9 @@
 // Makes metric families from the counters and histograms of a process. Counters whose names end with a packet type, a
 // quality of service or a reason become one family with labels. Pure.
 // Invariant: a new counter appears without a change here, as `emqttd_` and its name.
+import { getOrInsert } from "../std/collections.ts"
 import type { Counters } from "./Counters.ts"
-import type { Family, Labels, Sample } from "./Family.ts"
+import { counter, type Family, type Labels } from "./Family.ts"
 import type { Histogram } from "./Histogram.ts"
 
 /** The captured parts of a counter's name become the values of these labels, in this order. */
@@ -32,34 +33,23 @@ const labelled: ReadonlyArray<
 const sums: ReadonlySet<string> = new Set(["packets_received_total", "packets_sent_total"])
 
 export const counterFamilies = (snapshot: Readonly<Record<string, number>>): ReadonlyArray<Family> => {
-  const families = new Map<string, { readonly help: string; readonly samples: Array<Sample> }>()
-  const add = (name: string, help: string, labels: Labels, value: number) => {
-    const family = families.get(name) ?? { help, samples: [] }
-    families.set(name, family)
-    family.samples.push({ labels, value })
+  const families = new Map<string, { readonly help: string; readonly samples: Array<[Labels, number]> }>()
+  for (const [key, value] of Object.entries(snapshot)) {
+    if (sums.has(key)) continue
+    const { help, labels, name } = familyOf(key)
+    getOrInsert(families, name, () => ({ help, samples: [] })).samples.push([labels, value])
   }
-  for (const [counter, value] of Object.entries(snapshot)) {
-    if (sums.has(counter)) continue
-    const found = familyOf(counter)
-    add(found.name, found.help, found.labels, value)
-  }
-  return [...families].map(([name, { help, samples }]) => ({
-    name: `emqttd_${name}`,
-    type: "counter",
-    help,
-    across: "sum",
-    samples
-  }))
+  return [...families].map(([name, { help, samples }]) => counter(name, help, samples))
 }
 
-const familyOf = (counter: string): { readonly name: string; readonly help: string; readonly labels: Labels } => {
+const familyOf = (key: string): { readonly name: string; readonly help: string; readonly labels: Labels } => {
   for (const [pattern, name, labels, help] of labelled) {
-    const match = pattern.exec(counter)
+    const match = pattern.exec(key)
     if (match === null) continue
     return { name, help, labels: Object.fromEntries(labels.map((label, index) => [label, match[index + 1] ?? ""])) }
   }
-  const words = counter.replace(/_total$/, "").replaceAll("_", " ")
-  return { name: counter, help: `Since the start: ${words}.`, labels: {} }
+  const words = key.replace(/_total$/, "").replaceAll("_", " ")
+  return { name: key, help: `Since the start: ${words}.`, labels: {} }
 }
 
 /** The histograms of a process. */

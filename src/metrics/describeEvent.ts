@@ -1,5 +1,6 @@
 // Makes the sentence about an event of a client, for people. Plain functions, called when somebody reads the events.
 import { reasonName } from "../mqtt/ReasonCode.ts"
+import { counted } from "../std/text.ts"
 import type { EventInfo } from "./ClientEvents.ts"
 
 const protocols: ReadonlyMap<number, string> = new Map([[3, "MQTT 3.1"], [4, "MQTT 3.1.1"], [5, "MQTT 5"]])
@@ -37,7 +38,7 @@ export const describeEvent = (info: EventInfo, times = 1): string => {
     case "publish_denied":
       return `message to ${topic} denied${decidedBy(info)}`
     case "messages_dropped":
-      return `${times} message${times === 1 ? "" : "s"} ${topic === "" ? "" : `on ${topic} `}` +
+      return `${counted(times, "message")} ${topic === "" ? "" : `on ${topic} `}` +
         `${info.isPublisher === true ? "of" : "for"} the client dropped` + because(info) + decidedBy(info)
     case "session_ended":
       return `session ended${because(info)}${decidedBy(info)}`

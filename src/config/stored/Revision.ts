@@ -5,6 +5,7 @@ import { Option, Schema } from "effect"
 import { randomBytes } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"
 import { readJson } from "../../platform/json/readJson.ts"
+import { ascending } from "../../std/collections.ts"
 
 /** The kind of the records. The key is the id of the revision. */
 export const revisionKind = "settings_revision"
@@ -97,7 +98,7 @@ export const revisionAfter = (parent: Revision, made: Omit<Revision, "id" | "num
 
 /** Sorts the winner first: the revision with the higher number, and among equal numbers the one that was made first. */
 export const winnerFirst = (one: Edit, other: Edit): number =>
-  other.number - one.number || one.time - other.time || (one.id < other.id ? -1 : Number(one.id > other.id))
+  other.number - one.number || one.time - other.time || ascending(one.id, other.id)
 
 /** The values as a list of pairs, for JSON. */
 export const ValuePairs = Schema.Array(Schema.Tuple([Schema.String, Schema.Json]))

@@ -5,6 +5,7 @@ import { Result } from "effect"
 import { X509Certificate } from "node:crypto"
 import { pemBlocks, privateKeyIn } from "../../platform/pem.ts"
 import { readUpload, type Upload } from "../../access/uploads/Upload.ts"
+import { ascending } from "../../std/collections.ts"
 import { type CertifiedKey, isOwnCa, makeCa, makeCertificate } from "./makeCertificate.ts"
 
 const caName = "emqttd-authority"
@@ -14,7 +15,7 @@ export const isCaName = (upload: string): boolean => upload.startsWith(`${caName
 /** Both sides of a split may have made a CA. Then all nodes choose the same one. */
 export const findCa = (uploads: ReadonlyArray<Upload>): CertifiedKey | undefined =>
   uploads.filter(({ name }) => isCaName(name))
-    .toSorted((one, other) => one.name < other.name ? -1 : 1)
+    .toSorted((one, other) => ascending(one.name, other.name))
     .flatMap(({ text }) => {
       const [[certificate], key] = [pemBlocks(text, "CERTIFICATE"), privateKeyIn(text)]
       return certificate === undefined || key === undefined ? [] : [{ certificate: `${certificate}\n`, key }]
