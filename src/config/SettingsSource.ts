@@ -104,3 +104,7 @@ export const assignmentSource = (assignments: ReadonlyArray<Assignment>): Settin
     originOf: (path) => assignments.findLast((one) => begins(one.path, path) || begins(path, one.path))?.origin
   }
 }
+
+/** Later sources take precedence. */
+export const originIn = (sources: ReadonlyArray<SettingsSource>): SettingsSource["originOf"] => (path) =>
+  sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path)

@@ -15,6 +15,7 @@ import { knownKeys, SettingsSchema } from "./SettingsSchema.ts"
 import {
   isTree,
   mergeTrees,
+  originIn,
   type Path,
   type SettingsSource,
   type Tree,
@@ -168,14 +169,7 @@ export const decodeSettings = (
   sources: ReadonlyArray<SettingsSource>,
   { isPart = false, storedKeys = [] }: { readonly isPart?: boolean; readonly storedKeys?: ReadonlyArray<string> } = {}
 ): Result.Result<Settings, ReadonlyArray<SettingError>> => {
-  const lastFirst = sources.toReversed()
-  const originOf = (path: Path): string | undefined => {
-    for (const source of lastFirst) {
-      const origin = source.originOf(path)
-      if (origin !== undefined) return origin
-    }
-    return undefined
-  }
+  const originOf = originIn(sources)
   const nearestOrigin = (path: Path): string | undefined => {
     for (let length = path.length; length > 0; length--) {
       const origin = originOf(path.slice(0, length))

@@ -1,7 +1,7 @@
 // Checks of MQTT and HTTP listeners that need several settings, such as two listeners on one address, an unknown zone,
 // or TLS without a certificate. Pure.
+import { unixPath } from "../platform/hostPort.ts"
 import { givesWay, httpDefaults } from "./sections/http.ts"
-import { unixPathOf } from "./sections/listener.ts"
 import type { HttpListenerSettings, ListenerSettings, Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
 
@@ -74,7 +74,7 @@ export const listenerErrors = (settings: Settings): ReadonlyArray<CrossError> =>
     }
     if (!enabled) continue
     found.push(...errorsOfOne(listener, settings))
-    const isUnix = unixPathOf(address) !== undefined
+    const isUnix = unixPath(address) !== undefined
     if (port === 0 && !isUnix) continue
     const binding = isUnix ? address : `${address}:${port}`
     const other = taken.get(binding)
@@ -101,7 +101,7 @@ interface Binding {
 const everyAddress: ReadonlySet<string> = new Set(["0.0.0.0", "::"])
 
 const collides = (a: Binding, b: Binding): boolean => {
-  if (unixPathOf(a.address) !== undefined || unixPathOf(b.address) !== undefined) return a.address === b.address
+  if (unixPath(a.address) !== undefined || unixPath(b.address) !== undefined) return a.address === b.address
   return a.port !== 0 && a.port === b.port &&
     (a.address === b.address || everyAddress.has(a.address) || everyAddress.has(b.address))
 }
@@ -124,11 +124,11 @@ export const httpErrors = ({ http, http_listeners: others, listeners }: Settings
     if (other?.table[0] === "listeners" && listener === http && givesWay(http)) return
     taken.push(binding)
     if (other === undefined) return
-    const where = unixPathOf(binding.address) === undefined ? `port ${binding.port}` : binding.address
+    const where = unixPath(binding.address) === undefined ? `port ${binding.port}` : binding.address
     found.push({
       paths: [[...table, "port"], [...table, "address"], table, [...other.table, "port"]],
       message: `${where} is in use by ${other.table.join(".")}; give one of them another ${
-        unixPathOf(binding.address) === undefined ? "port" : "path"
+        unixPath(binding.address) === undefined ? "port" : "path"
       }`
     })
   }

@@ -12,7 +12,7 @@ import { parseSettings } from "./parseSettings.ts"
 import { readTextFile } from "./readTextFile.ts"
 import type { Settings } from "./Settings.ts"
 import { knownKeys } from "./SettingsSchema.ts"
-import { type Assignment, assignmentSource, type Path, type SettingsSource } from "./SettingsSource.ts"
+import { type Assignment, assignmentSource, originIn, type Path, type SettingsSource } from "./SettingsSource.ts"
 import { settingsWarnings } from "./settingsWarnings.ts"
 
 export interface LoadedSettings {
@@ -116,9 +116,6 @@ export const loadSettings = Effect.fn("loadSettings")(
     return loaded
   }
 )
-
-export const originIn = (sources: ReadonlyArray<SettingsSource>): LoadedSettings["originOf"] => (path) =>
-  sources.findLast(({ originOf }) => originOf(path) !== undefined)?.originOf(path)
 
 /** Changes the tables that depend on a membership. The others may need the stored settings to be valid. */
 export const withSources = (

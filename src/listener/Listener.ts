@@ -9,7 +9,7 @@ import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { Roster } from "../otp/Roster.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import { collectYoung } from "../platform/collectGarbage.ts"
-import { isWithin, type Networks, networksOf } from "../platform/network.ts"
+import { admitsBy } from "../platform/network.ts"
 import type { TcpHandlers, TcpSocket } from "../platform/Tcp.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import { TokenBucket } from "../std/TokenBucket.ts"
@@ -50,10 +50,8 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
   )
   private onEmpty: ReadonlyArray<() => void> = []
   private services: ConnectionServices
-  private allow: Networks = []
-  private deny: Networks = []
-  /** True if `allow` or `deny` is set. Only then is the address of each socket read. */
-  private guarded = false
+  /** Undefined without `allow` and `deny`. Only with them is the address of each socket read. */
+  private guard: ((address: string) => boolean) | undefined = undefined
   private readonly options: ListenerOptions
   private serial = 0
   private refusing = 0
@@ -71,8 +69,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
   change(settings: ListenerSettings, services: ConnectionServices): void {
     this.settings = settings
     this.services = services
-    this.allow = networksOf(settings.allow)
-    this.deny = networksOf(settings.deny)
+    this.guard = settings.allow.length + settings.deny.length > 0 ? admitsBy(settings) : undefined
     const { maxConnectionBurst, maxConnectionRate } = settings
     const now = services.scheduler.refresh()
     if (maxConnectionRate === 0) this.rate = undefined
@@ -80,7 +77,6 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
       this.rate = new TokenBucket(maxConnectionRate, maxConnectionBurst, now)
     }
     for (const connection of this.connections) connection.limit(this.limits)
-    this.guarded = this.allow.length > 0 || this.deny.length > 0
   }
 
   /** The current settings of the listener's zone. */
@@ -102,7 +98,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
   }
 
   admits(address: string): boolean {
-    return !isWithin(this.deny, address) && (this.allow.length === 0 || isWithin(this.allow, address))
+    return this.guard?.(address) ?? true
   }
 
   onPrefaceFailed(reason: string, peer: string): void {
@@ -133,29 +129,21 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
 
   open(socket: TcpSocket): SocketOwner | null {
     const { services } = this
-    if (this.guarded && !this.admits(socket.remoteAddress)) {
+    if (this.guard?.(socket.remoteAddress) === false) {
       services.counters.connections_denied_total++
-      const { remoteAddress: peer } = socket
-      services.log.warning("connection closed: its address is not allowed", {
-        listener: this.settings.name,
-        peer
-      })
-      services.log.history.turnedAway(peer, "its address is not allowed", this.setting("allow and deny"))
-      socket.destroy()
-      return null
+      return this.turnAway(socket, "its address is not allowed", this.setting("allow and deny"))
     }
-    if (services.bans.keepsOut(socket)) {
-      const { remoteAddress: peer } = socket
-      services.log.warning("connection closed: its address is banned", {
-        listener: this.settings.name,
-        peer
-      })
-      services.log.history.turnedAway(peer, "its address is banned")
-      socket.destroy()
-      return null
-    }
+    if (services.bans.keepsOut(socket)) return this.turnAway(socket, "its address is banned")
     if (this.isFull && !this.refusesNoMore) return this.newcomers.add(socket)
     return this.begin(socket) ?? null
+  }
+
+  private turnAway(socket: TcpSocket, reason: string, by?: string): null {
+    const { log } = this.services
+    log.warning(`connection closed: ${reason}`, { listener: this.settings.name, peer: socket.remoteAddress })
+    log.history.turnedAway(socket.remoteAddress, reason, by)
+    socket.destroy()
+    return null
   }
 
   /** Returns undefined if the socket was closed without a response. */

@@ -83,8 +83,9 @@ export class Listeners {
     )
   }
 
-  private get isShared(): boolean {
-    return this.settings.node.worker > 0
+  /** The workers of a node share their ports. */
+  private bind(transport: Transport, listener: Listener, settings: ListenerSettings) {
+    return bind(transport, listener, settings, this.settings.node.worker > 0, this.options.services.log)
   }
 
   /** Polls the files instead of watching them. A poll also notices replaced links, which containers use. */
@@ -99,7 +100,7 @@ export class Listeners {
 
   /** All listeners of the settings, open or not. */
   list(): ReadonlyArray<ListenerStatus> {
-    return this.configured.map(({ address, maxConnections, name, port, type }) => {
+    return this.settings.listeners.map(({ address, maxConnections, name, port, type }) => {
       const running = this.running.get(name)
       return {
         name,
@@ -177,7 +178,7 @@ export class Listeners {
         this.stopped.add(name)
         return Effect.as(this.end(name), true)
       }
-      return this.configured.some((one) => one.name === name)
+      return this.settings.listeners.some((one) => one.name === name)
         ? Effect.succeed(false)
         : Effect.fail(unknownListener(name))
     }))
@@ -222,10 +223,6 @@ export class Listeners {
 
   get connections(): number {
     return sumOf(this.open, ({ connections }) => connections.size)
-  }
-
-  private get configured(): ReadonlyArray<ListenerSettings> {
-    return this.settings.listeners
   }
 
   /** Distributes the open files that the system allows among all listeners. */
@@ -291,10 +288,9 @@ export class Listeners {
       overload,
       closedBecause
     })
-    const { bound, boundScope } = yield* bind(transport, listener, settings, this.isShared, this.options.services.log)
-      .pipe(
-        Effect.onError(() => Scope.close(scope, Exit.void))
-      )
+    const { bound, boundScope } = yield* this.bind(transport, listener, settings).pipe(
+      Effect.onError(() => Scope.close(scope, Exit.void))
+    )
     root.startChild(supervisor.asChild)
     this.running.set(settings.name, { listener, supervisor, scope, transport, bound, boundScope })
   })
@@ -333,11 +329,11 @@ export class Listeners {
       if (!sameAddress(former, settings)) {
         const transport = yield* this.transportFor(settings)
         yield* Scope.close(running.boundScope, Exit.void)
-        const again = bind(transport, listener, settings, this.isShared, this.options.services.log).pipe(
+        const again = this.bind(transport, listener, settings).pipe(
           Effect.catch((failure) =>
             // Opens the old address again.
             Effect.andThen(
-              Effect.matchEffect(bind(running.transport, listener, former, this.isShared, this.options.services.log), {
+              Effect.matchEffect(this.bind(running.transport, listener, former), {
                 onFailure: () => Effect.sync(() => void this.running.delete(settings.name)),
                 onSuccess: (back) => Effect.sync(() => void Object.assign(running, back))
               }),

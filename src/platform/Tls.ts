@@ -22,15 +22,7 @@ import {
   unixPath
 } from "./Tcp.ts"
 import { accept, createPlainServer, NodeSocket, serve } from "./TcpNode.ts"
-import {
-  clientTrust,
-  type TlsCertificates,
-  type TlsContexts,
-  tlsContexts,
-  type TlsInvalid,
-  type TlsPolicy,
-  versionRange
-} from "./TlsContext.ts"
+import { type TlsCertificates, type TlsContexts, tlsContexts, type TlsInvalid, type TlsPolicy } from "./TlsContext.ts"
 
 export interface TlsOptions extends TlsPolicy {
   readonly handshakeTimeoutMillis: number
@@ -201,18 +193,12 @@ const tlsServer = <S>(
   options: TlsOptions,
   contexts: () => TlsContexts,
   handlers: TcpHandlers<S>,
-  handshakes: Handshakes,
-  named: WeakMap<object, NamedClient>,
-  certificates: TlsCertificates
+  named: WeakMap<object, NamedClient>
 ): TlsServer => {
-  const asks = options.clientCertificate !== "off"
+  const handshakes = new Handshakes((socket) => options.handshakeLimit?.ended(socket))
   const server = createServer({
-    ...versionRange(options.versions),
-    cert: certificates.certificate,
-    key: certificates.key,
-    ...clientTrust(certificates, options),
-    ...(options.ciphers !== "" ? { ciphers: options.ciphers } : {}),
-    requestCert: asks,
+    ...contexts().usual,
+    requestCert: options.clientCertificate !== "off",
     rejectUnauthorized: options.clientCertificate === "required",
     handshakeTimeout: options.handshakeTimeoutMillis,
     noDelay: true,
@@ -314,16 +300,14 @@ export const makeTls = Effect.fnUntraced(function* (
   options: TlsOptions,
   initial: TlsCertificates
 ): Effect.fn.Return<Tls, TlsInvalid> {
-  let certificates = initial
   let contexts = yield* tlsContexts(initial, options)
   const servers = new Set<TlsServer>()
-  const tls: Tls = {
+  return {
     revoked: () => contexts.revoked,
     listen: (listenOptions, handlers) =>
       Effect.gen(function* () {
-        const handshakes = new Handshakes((socket) => options.handshakeLimit?.ended(socket))
         const named = new WeakMap<object, NamedClient>()
-        const server = tlsServer(listenOptions, options, () => contexts, handlers, handshakes, named, certificates)
+        const server = tlsServer(listenOptions, options, () => contexts, handlers, named)
         yield* Effect.acquireRelease(
           Effect.sync(() => servers.add(server)),
           () => Effect.sync(() => servers.delete(server))
@@ -341,21 +325,11 @@ export const makeTls = Effect.fnUntraced(function* (
       }),
     exchange: (next) =>
       Effect.map(tlsContexts(next, options), (made) => {
-        certificates = next
         contexts = made
-        for (const server of servers) {
-          // Needed on Bun for clients that send no server name.
-          server.setSecureContext({
-            cert: next.certificate,
-            key: next.key,
-            ...clientTrust(next, options),
-            ...(options.ciphers !== "" ? { ciphers: options.ciphers } : {}),
-            ...versionRange(options.versions)
-          })
-        }
+        // Needed on Bun for clients that send no server name.
+        for (const server of servers) server.setSecureContext(made.usual)
       })
   }
-  return tls
 })
 
 interface Attribute {

@@ -5,7 +5,7 @@
  */
 import { Data, Effect } from "effect"
 import { createPrivateKey, X509Certificate } from "node:crypto"
-import { createSecureContext, type SecureContext } from "node:tls"
+import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls"
 import { errorMessage } from "../std/errors.ts"
 import { pemBlocks, privateKeyIn } from "./pem.ts"
 import { revokedIn } from "./revocation.ts"
@@ -35,7 +35,8 @@ export interface TlsPolicy {
 export class TlsInvalid extends Data.TaggedError("TlsInvalid")<{ readonly message: string }> {}
 
 export interface TlsContexts {
-  readonly usual: SecureContext
+  /** For clients that send no server name. */
+  readonly usual: SecureContextOptions
   readonly of: (serverName: string) => SecureContext
   /** The ids of revoked client certificates, see revocation.ts. */
   readonly revoked: ReadonlySet<string>
@@ -61,24 +62,19 @@ export const checkedPair = Effect.fnUntraced(function* (name: string, { certific
   if (!fits) return yield* new TlsInvalid({ message: `${name} and its key do not belong together` })
 })
 
-const versionNames = { "1.2": "TLSv1.2", "1.3": "TLSv1.3" } as const
-
-/** The lowest and the highest version, for node:tls. */
-export const versionRange = (versions: ReadonlyArray<string>) => ({
-  minVersion: versionNames[versions.includes("1.2") ? "1.2" : "1.3"],
-  maxVersion: versionNames[versions.includes("1.3") ? "1.3" : "1.2"]
-})
-
-/**
- * The data by which node:tls checks client certificates. The runtimes read only the first block of a PEM text, so each
- * CA and each list is a separate text.
- */
-export const clientTrust = (
+/** The runtimes read only the first block of a PEM text, so each CA and each revocation list is a separate text. */
+const contextOptions = (
+  { certificate, key }: CertificatePair,
   { ca, crl }: TlsCertificates,
-  { clientCertificate }: TlsPolicy
-): { readonly ca?: Array<string>; readonly crl?: Array<string> } => ({
+  { ciphers, clientCertificate, versions }: TlsPolicy
+): SecureContextOptions => ({
+  cert: certificate,
+  key,
+  minVersion: versions.includes("1.2") ? "TLSv1.2" : "TLSv1.3",
+  maxVersion: versions.includes("1.3") ? "TLSv1.3" : "TLSv1.2",
   ...(ca !== undefined && clientCertificate !== "off" ? { ca: [...pemBlocks(ca, "CERTIFICATE")] } : {}),
-  ...(crl !== undefined ? { crl: [...pemBlocks(crl, "X509 CRL")] } : {})
+  ...(crl !== undefined ? { crl: [...pemBlocks(crl, "X509 CRL")] } : {}),
+  ...(ciphers !== "" ? { ciphers } : {})
 })
 
 export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertificates, policy: TlsPolicy) {
@@ -102,14 +98,7 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
 
   const contextOf = Effect.fnUntraced(function* (name: string, pair: CertificatePair) {
     yield* checkedPair(name, pair)
-    return yield* validated(name, () =>
-      createSecureContext({
-        cert: pair.certificate,
-        key: pair.key,
-        ...versionRange(policy.versions),
-        ...clientTrust(certificates, policy),
-        ...(policy.ciphers !== "" ? { ciphers: policy.ciphers } : {})
-      }))
+    return yield* validated(name, () => createSecureContext(contextOptions(pair, certificates, policy)))
   })
 
   const usual = yield* contextOf("certificate", certificates)
@@ -118,7 +107,7 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
     byName.set(one.serverName.toLowerCase(), yield* contextOf(`certificate of ${one.serverName}`, one))
   }
   const contexts: TlsContexts = {
-    usual,
+    usual: contextOptions(certificates, certificates, policy),
     revoked: yield* revokedIn(crl),
     of: (serverName) => {
       if (byName.size === 0) return usual

@@ -2,6 +2,7 @@
 // Accepted sockets inherit the keep alive.
 // Invariant: if this fails, the listener still works without these options.
 import { bunFfi } from "./bunFfi.ts"
+import type { TcpListenOptions } from "./Tcp.ts"
 
 /** SOL_SOCKET and SO_KEEPALIVE, then TCP's idle time, interval and number of probes, for macOS and Linux. */
 const names = process.platform === "darwin"
@@ -16,12 +17,6 @@ const libraries = new Map([
 
 /** Number of probes after the idle time. Together they take as long as the idle time. */
 const probes = 5
-
-export interface ListenerTuning {
-  readonly backlog: number
-  /** The idle time of TCP keep alive in ms; 0 or undefined = none. */
-  readonly keepAliveMillis?: number | undefined
-}
 
 const openLibc = (ffi: typeof import("bun:ffi")) => {
   for (const library of libraries) {
@@ -40,7 +35,7 @@ const openLibc = (ffi: typeof import("bun:ffi")) => {
 /** `listener` is Bun's listener with its descriptor. Returns false if the options could not be set. */
 export const tuneListener = (
   listener: object | undefined,
-  { backlog, keepAliveMillis = 0 }: ListenerTuning
+  { backlog, keepAliveMillis = 0 }: Pick<TcpListenOptions, "backlog" | "keepAliveMillis">
 ): boolean => {
   const ffi = bunFfi()
   if (listener === undefined || !("fd" in listener) || typeof listener.fd !== "number" || ffi === undefined) {

@@ -7,10 +7,10 @@ import { networkInterfaces } from "node:os"
 import { basename, dirname, resolve } from "node:path"
 import { emqxReleaseOf, otherBroker } from "../../config/otherBrokers.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
-import { unixPathOf } from "../../config/sections/listener.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { accessErrors, certificateErrors } from "../../manage/config/stored/fileErrors.ts"
 import { checkRules, lintRules } from "../../messageRules/checkRules.ts"
+import { unixPath } from "../../platform/hostPort.ts"
 import { isWithin, networksOf } from "../../platform/network.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
@@ -129,7 +129,7 @@ const checkAddresses = Effect.fnUntraced(function* (to: Conversion, { listeners 
   for (const { address, name, port } of listeners.filter(({ enabled }) => enabled)) {
     const path = `listeners.${name}.address`
     const close = (why: string) => to.close(`listeners.${name}`, to.lineOf(path), why)
-    const socket = unixPathOf(address)
+    const socket = unixPath(address)
     if (socket !== undefined) {
       if (!existsSync(dirname(socket))) close(`create the directory ${dirname(socket)}`)
       continue

@@ -4,8 +4,8 @@
 // with a stored address has `dialLimits`, and no secret of the file.
 import { Record, Redacted, Result } from "effect"
 import * as path from "node:path"
+import { unixPath } from "../../platform/hostPort.ts"
 import { namesFile } from "../Secret.ts"
-import { unixPathOf } from "../sections/listener.ts"
 import { sections, type Settings, settingsBy } from "../Settings.ts"
 import { hidden } from "../shownAddress.ts"
 import { isFileOnly, type Section } from "../table.ts"
@@ -43,7 +43,7 @@ const valueError = (entry: Entry, folder: string): string | undefined => {
   if (isSecret && texts.some((text) => text.includes(hidden))) return `${hidden} hides a secret. Write the whole value`
   // A server for many sites would pass the other secrets of the table on to this one.
   if (entry.setting.key === "headers" && texts.some((text) => /^\s*host\s*:/i.test(text))) return `Host: ${fileOnly}`
-  if (use?.kind === "listen" && texts.some((text) => unixPathOf(text) !== undefined)) return `unix: ${fileOnly}`
+  if (use?.kind === "listen" && texts.some((text) => unixPath(text) !== undefined)) return `unix: ${fileOnly}`
   if (use === undefined || !("mapPaths" in use)) return undefined
   return pathsOf(entry).map((given) => pathError(folder, given, use.kind)).find((error) => error !== undefined)
 }

@@ -24,10 +24,6 @@ export const usualPorts: { readonly [Type in ListenerType]: number } = { tcp: 18
 
 export const certificateNames = ["none", "user_name_cn", "user_name_dn", "client_id_cn", "client_id_dn"] as const
 
-/** The path in `unix:/run/emqttd.sock`, or undefined if the address is not a Unix socket. */
-export const unixPathOf = (address: string): string | undefined =>
-  address.startsWith("unix:") ? address.slice("unix:".length) : undefined
-
 const isMountpoint = (value: string): boolean =>
   value === "" || (!/[+#\0]/.test(value) && !value.startsWith("$") && Buffer.byteLength(value) <= 1024)
 

@@ -5,7 +5,7 @@
 import { comesFromElsewhere, forwardedFor } from "../../http/forwardedClient.ts"
 import { type HttpRequest, parseRequest } from "../../http/parseRequest.ts"
 import { isLoopback } from "../../platform/addresses.ts"
-import { acceptanceOf, listOf } from "../../platform/httpHead.ts"
+import { acceptanceOf, hasToken, listOf } from "../../platform/httpHead.ts"
 import { unknownAddress } from "../../platform/Tcp.ts"
 
 export interface UpgradeRules {
@@ -103,9 +103,6 @@ export const notHttp = (firstByte: number, paths: ReadonlyArray<string>): Refuse
     ? undefined
     : refused(400, spokenInstead.get(firstByte) ?? "not an HTTP request", whatThisIs(paths))
 
-const has = (value: string | undefined, token: string): boolean =>
-  listOf(value).some((one) => one.toLowerCase() === token)
-
 /** `head` is a request up to its empty line. */
 export const checkUpgrade = (head: Buffer, rules: UpgradeRules, client: UpgradeClient): UpgradeResult => {
   const request = parseRequest(head)
@@ -139,7 +136,7 @@ export const checkUpgrade = (head: Buffer, rules: UpgradeRules, client: UpgradeC
 
 const notWebSocket = (request: HttpRequest, key: string, { paths }: UpgradeRules): Refused | undefined => {
   const { method, target } = request
-  if (!has(request.header("upgrade"), "websocket") || !has(request.header("connection"), "upgrade")) {
+  if (!hasToken(request.header("upgrade"), "websocket") || !hasToken(request.header("connection"), "upgrade")) {
     return refused(426, "plain HTTP", whatThisIs(paths), ["Connection: Upgrade, close", "Upgrade: websocket"])
   }
   if (method !== "GET") {

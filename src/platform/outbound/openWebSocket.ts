@@ -4,7 +4,7 @@
 import { randomBytes } from "node:crypto"
 import { copyBytes } from "../../mqtt/copyBytes.ts"
 import { GrowingBytes } from "../../std/GrowingBytes.ts"
-import { acceptanceOf, endOfHead, type HttpHeaders, listOf, parseHeaders } from "../httpHead.ts"
+import { acceptanceOf, endOfHead, hasToken, type HttpHeaders, parseHeaders } from "../httpHead.ts"
 import { type TcpHandlers, type TcpSocket, WrappedSocket } from "../Tcp.ts"
 import { closeFrame, pongFrame } from "../websocket/encodeFrame.ts"
 import { CloseCode, FrameDecoder, type StreamEnd } from "../websocket/FrameDecoder.ts"
@@ -246,7 +246,7 @@ const readUpgradeResponse = (head: Buffer, key: string): UpgradeError | undefine
 
 const wrongHeader = (headers: HttpHeaders, key: string): string | undefined => {
   const header = (name: string): string | undefined => headers.get(name)?.join(", ")
-  const has = (name: string, token: string) => listOf(header(name)).some((one) => one.toLowerCase() === token)
+  const has = (name: string, token: string) => hasToken(header(name), token)
   if (!has("upgrade", "websocket") || !has("connection", "upgrade")) return "it lacks the header Upgrade or Connection"
   if (header("sec-websocket-accept") !== acceptanceOf(key)) return "Sec-WebSocket-Accept is wrong"
   if (header("sec-websocket-extensions") !== undefined) return "it has an extension that was not offered"

@@ -5,8 +5,8 @@ import { enabledHttpListeners, httpTable } from "../../../config/httpListeners.t
 import { clusterListensOn } from "../../../config/nodeAddresses.ts"
 import { isClustered } from "../../../config/sections/cluster.ts"
 import { httpDefaults } from "../../../config/sections/http.ts"
-import { unixPathOf } from "../../../config/sections/listener.ts"
 import { defaultWebSocketListener, type ListenerSettings, type Settings } from "../../../config/Settings.ts"
+import { unixPath } from "../../../platform/hostPort.ts"
 import { tcp } from "../../../platform/runtimeTcp.ts"
 import { hostPort, type TcpHandlers } from "../../../platform/Tcp.ts"
 import { accessErrors, certificateErrors, messageRuleErrors } from "./fileErrors.ts"
@@ -78,7 +78,7 @@ const tryPort = (
   open: ReadonlyArray<number>,
   reusePort: boolean
 ): Effect.Effect<unknown, KeyError, Scope.Scope> => {
-  if (unixPathOf(address) !== undefined) return Effect.void
+  if (unixPath(address) !== undefined) return Effect.void
   if (port === 0 && reusePort) {
     return Effect.fail({ key: `${table}.port`, message: "0 does not work with several workers; choose a port" })
   }
