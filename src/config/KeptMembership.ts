@@ -1,5 +1,5 @@
 // The membership that a node keeps in its data directory after an invitation, and the settings that follow from it.
-// Invariant: the file, the environment and the flags win over it.
+// The file, the environment and the flags win over it.
 import { Result, Schema } from "effect"
 import { existsSync } from "node:fs"
 import * as path from "node:path"

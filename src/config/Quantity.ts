@@ -1,6 +1,5 @@
 // Converts durations and sizes between text ("1m30s", "64KiB", "never") and numbers (milliseconds, bytes). Pure.
-// Invariant: `parseDuration` and `parseSize` read the texts of `formatDuration` and `formatSize` back to the same
-// number.
+// `parseDuration` and `parseSize` read the texts of `formatDuration` and `formatSize` back to the same number.
 
 const MILLIS: ReadonlyMap<string, number> = new Map(
   ([

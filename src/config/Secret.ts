@@ -1,6 +1,6 @@
 // A secret setting: a password, a key or a token. The settings contain the secret or name a file with it. They name the
 // file as `file://PATH`, or in a second setting that ends in `_file`.
-// Invariant: output never shows the secret, only ******** or the name of its file.
+// Output never shows the secret, only ******** or the name of its file.
 import { Data, Effect, Redacted } from "effect"
 import { readTextFile } from "./readTextFile.ts"
 import { hidden } from "./shownAddress.ts"

@@ -1,6 +1,6 @@
 // The common part of parseToml.ts and parseYaml.ts: a cursor that knows its line, the lines of the keys found so far,
 // and advice for syntax errors. Pure.
-// Invariant: `steps` grows linearly with the length of the text. Tests check this.
+// `steps` grows linearly with the length of the text. Tests check this.
 
 /** Limit of nested tables and lists. The deepest setting has four levels. */
 export const maxDepth = 32

@@ -1,5 +1,5 @@
 // A topic or a filter of the settings with placeholders, for `[rewrite]` and `[auto_subscribe]`. Pure.
-// Invariant: a name stays within its level of the topic, so no client can choose the topics of another one.
+// A name stays within its level of the topic, so no client can choose the topics of another one.
 
 export interface ClientNames {
   readonly clientId: string

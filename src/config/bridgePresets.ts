@@ -1,6 +1,6 @@
 // Completes the tables of bridges before they are decoded: reads topics that are a text, recognises cloud services by
 // their host names, and adds what these services need. Pure.
-// Invariant: it adds only keys that the user did not write.
+// It adds only keys that the user did not write.
 import { dialAddress } from "../platform/outbound/dialAddress.ts"
 import { InputError } from "../std/InputError.ts"
 import { remoteLimits } from "./remoteLimits.ts"

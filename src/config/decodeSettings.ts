@@ -1,6 +1,5 @@
 // Decodes the sources into `Settings`, or into a list of all errors with their locations. Pure.
-// Invariant: no error hides another. Invalid values are removed and the rest is decoded again, including the checks
-// across tables.
+// No error hides another. Invalid values are removed and the rest is decoded again, including the checks across tables.
 import { Record, Result, Schema, SchemaIssue } from "effect"
 import { ascending } from "../std/collections.ts"
 import { bridgeErrors } from "./bridgeErrors.ts"

@@ -1,5 +1,5 @@
 // Turns environment variables into settings: EMQTTD_LISTENERS__TCP__PORT=1884 is listeners.tcp.port.
-// Invariant: a name without `__`, such as EMQTTD_CONFIG, is not a setting.
+// A name without `__`, such as EMQTTD_CONFIG, is not a setting.
 import { type Assignment, assignmentSource, type SettingsSource } from "./SettingsSource.ts"
 
 export type Environment = { readonly [name: string]: string | undefined }

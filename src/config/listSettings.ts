@@ -1,5 +1,5 @@
 // Lists the settings in force and where each is set, for `emqttd ctl settings`. Pure.
-// Invariant: no value is a secret, as in `emqttd config dump`.
+// No value is a secret, as in `emqttd config dump`.
 import { Schema } from "effect"
 import type { LoadedSettings } from "./loadSettings.ts"
 import { settingsTree } from "./renderSettings.ts"

@@ -1,6 +1,6 @@
 // Finds the configuration file, applies environment and flags, and returns the settings or all errors. Used by cli/.
-// Invariant: flags take precedence over the environment, the environment over the file, and the file over the defaults,
-// for each key separately.
+// Flags take precedence over the environment, the environment over the file, and the file over the defaults, for each
+// key separately.
 import { Data, Effect, FileSystem, Result } from "effect"
 import { isWindows } from "../platform/windows/isWindows.ts"
 import { decodeSettings, formatError } from "./decodeSettings.ts"

@@ -1,6 +1,6 @@
 // The addresses of a cluster node: where it listens, which address it gives to other nodes, and the name derived from
 // that address.
-// Invariant: without a secret the node only listens on addresses that other machines cannot reach.
+// Without a secret the node only listens on addresses that other machines cannot reach.
 import { machineInterfaces } from "../platform/network.ts"
 import { clusterPort, isClustered, type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import { nodeDefaults } from "./sections/node.ts"

@@ -1,6 +1,6 @@
 // Parses a settings text: YAML if the file name says so, otherwise TOML. Pure.
-// Invariants: a syntax error is reported once, with its line. A text that would take the parser too long is rejected
-// before parsing.
+// A syntax error is reported once, with its line. A text that would take the parser too long is rejected before
+// parsing.
 import { Result } from "effect"
 import type { SettingError } from "./decodeSettings.ts"
 import { parseToml } from "./parseToml.ts"

@@ -1,5 +1,5 @@
 // Parses a TOML text into a tree with the line of each key. Used for settings and access rules. Pure.
-// Invariant: an error names its line but never repeats its content, which may be a secret.
+// An error names its line but never repeats its content, which may be a secret.
 import { Result } from "effect"
 import * as Toml from "effect/encoding/Toml"
 import { adviceForLine, backslashAdvice, joinPath, type ParseError, SettingsScan } from "./SettingsScan.ts"

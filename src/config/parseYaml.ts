@@ -1,5 +1,5 @@
 // Parses a YAML text into a value with the line of each key. Pure.
-// Invariant: an error names its line but never repeats its content, which may be a secret.
+// An error names its line but never repeats its content, which may be a secret.
 import { Predicate, Result } from "effect"
 import * as Yaml from "effect/encoding/Yaml"
 import { errorMessage } from "../std/errors.ts"

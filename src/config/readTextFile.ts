@@ -1,5 +1,5 @@
 // Reads a text file that a person wrote: settings, access rules, lists of users and clients.
-// Invariant: an error is one line with the file, the line number if there is one, and the cause.
+// An error is one line with the file, the line number if there is one, and the cause.
 import { Data, Effect, FileSystem, type PlatformError, Result } from "effect"
 import { type CharsetError, decodeText } from "../platform/decodeText.ts"
 import { errorCode, unreadableReason } from "../std/errors.ts"

@@ -1,6 +1,6 @@
 // The documented limits of the cloud services to which bridges connect. The broker refuses settings that can never work
 // with a service. The connection of a bridge respects all other limits. Plain data without I/O.
-// Invariant: if a remote MQTT 5 broker names a lower limit in CONNACK, the bridge follows that one.
+// If a remote MQTT 5 broker names a lower limit in CONNACK, the bridge follows that one.
 import type { Message } from "../mqtt/Message.ts"
 import { levelsOf } from "../mqtt/Topic.ts"
 import type { BridgePreset } from "./sections/bridges.ts"

@@ -1,8 +1,8 @@
-// Makes the ids of sessions, and tells their kinds apart. The registry, the cluster's directory, the event history and the
-// `publisher` of a message all use these ids. Pure.
+// Makes the ids of sessions, and tells their kinds apart. The registry, the cluster's directory, the event history and
+// the `publisher` of a message all use these ids. Pure.
 //
-//   bridge   "bridge:cloud"          bridgeNames.ts
-//   rule     "rule:history:NODE"     ruleNames.ts; its messages have the publisher "rule:history"
+//   bridge   "bridge:cloud"
+//   rule     "rule:history:NODE". Its messages have the publisher "rule:history"
 //   client   its client id. If that begins with "bridge:" or "rule:", U+001F stands in place of this colon.
 //
 // Invariant: a client id from outside passes `sessionIdOf`, so it never names a session of another kind.

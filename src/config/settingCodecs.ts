@@ -1,6 +1,6 @@
 // The types of setting values. Each codec reads a value or its text from TOML, YAML, the environment or flags, and
 // writes it as in a file. Used by the tables in `sections/`.
-// Invariant: the error of a codec names the expected value with its range, and the actual value unless it is a secret.
+// The error of a codec names the expected value with its range, and the actual value unless it is a secret.
 import { Effect, Predicate, Redacted, Schema, SchemaIssue, SchemaTransformation } from "effect"
 import { networkOf } from "../platform/network.ts"
 import { formatDuration, formatSize, parseDuration, parseSize } from "./Quantity.ts"

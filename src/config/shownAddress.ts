@@ -1,5 +1,5 @@
 // The form in which an address may be shown: in the settings, in responses and in the log. Pure.
-// Invariant: a part of an address is hidden unless it is known to be no secret.
+// A part of an address is hidden unless it is known to be no secret.
 
 export const hidden = "********"
 

@@ -1,6 +1,6 @@
 // Finds the known key that the user probably meant by an unknown one, for "did you mean …". Pure.
 
-/** The number of edits between two words: insert, delete, replace, or swap two neighbours. */
+/** The edit distance of two words: insert, delete, replace, or swap two neighbours. */
 const distance = (a: string, b: string): number => {
   let before: Array<number> = []
   let last = Array.from({ length: b.length + 1 }, (_, i) => i)

@@ -23,7 +23,7 @@ export interface Setting<A = unknown> {
   readonly codec: SettingCodec<A>
   readonly default: A
   readonly marks: ReadonlyArray<Mark>
-  /** The text as it stands in the source. Read it with `paragraphsOf` (explanation.ts). */
+  /** The text as it stands in the source. Read it with `paragraphsOf`. */
   readonly explanation: string
   /** For a list of tables: the settings of each table. */
   readonly fields?: Fields

@@ -1,6 +1,6 @@
 // The settings that should be the same on all nodes of a cluster. If they differ, a client gets other rights, limits or
 // messages when it connects to another node. Pure.
-// Invariant: secrets, paths and the addresses of nodes are not among them.
+// Secrets, paths and the addresses of nodes are not among them.
 import { Record, Schema } from "effect"
 import { createHash } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"

@@ -1,7 +1,7 @@
 // Derives the settings of one worker process from those of the node. Each worker has its own name, data directory and
 // cluster address. Plain functions.
-// Invariants: the first worker uses the data directory itself, so a node keeps its data when it gets workers. Each
-// worker can compute the addresses of the others.
+// The first worker uses the data directory itself, so a node keeps its data when it gets workers. Each worker can
+// compute the addresses of the others.
 import * as path from "node:path"
 import { isWindows } from "../platform/windows/isWindows.ts"
 import { withPatience } from "./crowding.ts"

@@ -1,7 +1,7 @@
 // One HTTP/1 connection: reads requests, one after the other, and writes their responses. HttpServer.ts makes one for
 // each socket.
 // Invariant: the next request is not read before the response to the present one is written. So a client that does not
-// read its responses fills only the kernel's buffers.
+// read its responses fills only the kernel's buffers (backpressure).
 import { STATUS_CODES } from "node:http"
 import { endOfHead } from "../platform/httpHead.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"

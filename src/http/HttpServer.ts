@@ -1,7 +1,7 @@
 // Serves HTTP/1 on the sockets of platform/Tcp.ts, with web standard requests and responses. So TLS, the PROXY protocol
 // and Unix sockets work as for MQTT clients, and the limits are the same on both runtimes.
-// Invariant: there are limits for connections, for concurrent requests and for the size of a request. Slots.ts divides
-// them among the principals.
+// There are limits for connections, for concurrent requests and for the size of a request. Slots.ts divides them among
+// the principals.
 import { isLoopback } from "../platform/addresses.ts"
 import { type TcpHandlers, type TcpSocket, unknownAddress } from "../platform/Tcp.ts"
 import { comesFromElsewhere, forwardedFor } from "./forwardedClient.ts"

@@ -1,5 +1,5 @@
 // Parses the head of an HTTP request, for HttpConnection.ts and for the WebSocket listeners. Pure.
-// Invariant: the cost depends only on the number of bytes.
+// The cost depends only on the number of bytes.
 import { type HttpHeaders, parseHeaders } from "../platform/httpHead.ts"
 
 export interface HttpRequest {

@@ -1,5 +1,5 @@
 // Applies the rule of the ledger (Tally.admits) to the limits that all principals of the HTTP API have in common. Pure.
-// Invariant: administrators have a further reserve, so they get in even if many principals have used everything up.
+// Administrators have a further reserve, so they get in even if many principals have used everything up.
 import { reserveOf, type Tally } from "../ledger/Tally.ts"
 
 export interface LimitedPrincipal {

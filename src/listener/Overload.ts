@@ -1,7 +1,6 @@
-// Decides whether the node can accept another client, and which limit prevents it. The listeners ask it for each new
-// socket. The clock reports the time and the delay of the event loop. Connected clients are not affected.
-// Invariant: the log gets one line when a limit is reached and one when the overload ends, however many clients are
-// refused.
+// Admission control: decides whether the node can accept another client. The listeners ask it for each new socket. The
+// clock reports the time and the delay of the event loop. This load shedding does not affect connected clients.
+// The log gets one line when a limit is reached and one when the overload ends, however many clients are refused.
 import type { LimitsSettings, Settings } from "../config/Settings.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"

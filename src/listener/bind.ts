@@ -1,5 +1,5 @@
 // Opens the sockets on which a listener accepts clients. Used by Listeners.ts and by the HTTP listeners.
-// Invariant: on success the listener's address is open. On failure nothing is open.
+// On success the listener's address is open. On failure nothing is open.
 import { Effect, Exit, Scope } from "effect"
 import type { ListenerSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"

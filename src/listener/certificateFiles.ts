@@ -1,6 +1,5 @@
 // Reads the files of a TLS listener.
-// Invariant: if a file cannot be read, the error names its setting and the reason. No byte of a key appears in a logged
-// text.
+// If a file cannot be read, the error names its setting and the reason. No byte of a key appears in a logged text.
 import { Data, Effect } from "effect"
 import { readFileSync, statSync } from "node:fs"
 import { sniEntry } from "../config/sections/listener.ts"

@@ -1,7 +1,7 @@
 // Distributes the files that this process may open among the sockets of all listeners. Pure. Without free files a
 // runtime uses all its CPU time or accepts no more connections, so the sockets must stay below the system's limit.
-// Invariant: a listener may use all slots that the others leave free. Only TLS handshakes and refusals have fixed
-// shares, because they do not count as connections.
+// A listener may use all slots that the others leave free. Only TLS handshakes and refusals have fixed shares, because
+// they do not count as connections.
 import type { ListenerSettings } from "../config/Settings.ts"
 import { sumOf } from "../std/collections.ts"
 

@@ -1,5 +1,5 @@
-// Reads PROXY headers of version 1 (text) and 2 (binary), in which a proxy names its client. Pure.
-// Invariant: bytes that cannot become a header are rejected at once, and no header may exceed its maximum length.
+// Reads headers of the PROXY protocol, version 1 (text) and 2 (binary), in which a proxy names its client. Pure.
+// Bytes that cannot become a header are rejected at once, and no header may exceed its maximum length.
 import { isIPv4, isIPv6 } from "node:net"
 import type { PrefaceRead } from "../platform/Tcp.ts"
 import { InputError } from "../std/InputError.ts"

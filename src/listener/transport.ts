@@ -1,6 +1,6 @@
 // Selects the transport of a listener: TCP or TLS, with or without WebSocket. All have the interface of
 // platform/Tcp.ts.
-// Invariant: each listener type of the settings has its transport here.
+// Each listener type of the settings has its transport here.
 import { Clock, Data, Effect } from "effect"
 import type { AccessSettings, ListenerSettings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"

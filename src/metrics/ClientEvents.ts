@@ -101,8 +101,8 @@ interface Events {
 }
 
 /**
- * The events of clients or of addresses. The order is a linked list. In a Map, each removed key would slow down the
- * search for the oldest key.
+ * The events of clients or of addresses. It is an LRU cache with a linked list. In a Map, each removed key would slow
+ * down the search for the oldest key.
  */
 class Subjects {
   private readonly subjects = new Map<string, Events>()

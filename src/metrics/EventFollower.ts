@@ -1,5 +1,5 @@
 // Message rules can be about events, such as a client that connects. The code that causes an event tells the follower,
-// if there is one. Without such a rule this costs one comparison. Invariant: a follower never throws and never waits.
+// if there is one. Without such a rule this costs one comparison. A follower never throws and never waits.
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 

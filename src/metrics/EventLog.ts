@@ -1,7 +1,6 @@
 // The log for plain code: one line for each event, with fields. The number of lines for each kind of event is limited,
 // so that no client can fill a disk. The app provides the sink (Effect's logger); nothing here waits.
-// Invariant: no field is much longer than `longestField`. So a long client id cannot make a line that a journal would
-// split.
+// No field is much longer than `longestField`. So a long client id cannot make a line that a journal would split.
 import { historyDefaults } from "../config/sections/history.ts"
 import { shownId } from "../config/sessionIds.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"
@@ -191,6 +190,7 @@ interface KeptLine {
 
 const mostLastLines = 200
 
+/** For `emqttd ctl diagnostics`. */
 export class LastLines {
   private readonly lines: Array<KeptLine> = []
 

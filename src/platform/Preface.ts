@@ -1,7 +1,7 @@
 /**
  * Reads the preface of a connection, such as a PROXY header, before the real handlers see the connection. They then get
  * the client address from the preface and the bytes after it.
- * Invariant: a connection with a late or invalid preface is closed, and the real handlers never see it.
+ * A connection with a late or invalid preface is closed, and the real handlers never see it.
  */
 import { GrowingBytes } from "../std/GrowingBytes.ts"
 import { InputError } from "../std/InputError.ts"

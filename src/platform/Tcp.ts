@@ -47,7 +47,7 @@ export interface TcpSocket {
   hangUp?(): void
   /** Closes at once. Waiting bytes are lost. */
   destroy(): void
-  /** Stops reading. The kernel's buffer fills up, and then the remote end has to wait. */
+  /** Backpressure: stops reading. The kernel's buffer fills up, and then the remote end has to wait. */
   pause(): void
   resume(): void
   /** Undefined if the client sent no certificate or the connection does not use TLS. */

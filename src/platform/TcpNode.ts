@@ -1,7 +1,7 @@
 /**
  * TCP with node:net, for Deno; the contract tests also run it on Bun. The stream keeps bytes that the kernel does not
  * accept yet.
- * Invariant: whatever the remote end does, the connection ends with `close` and never with an exception.
+ * Whatever the remote end does, the connection ends with `close` and never with an exception.
  */
 import { Effect } from "effect"
 import { createServer, type Server, type Socket } from "node:net"

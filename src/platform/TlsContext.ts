@@ -1,7 +1,7 @@
 /**
  * Checks certificates and keys and turns them into contexts for node:tls. Both runtimes report some errors only during
  * a handshake, so this file looks for them first.
- * Invariant: certificates that were accepted here work for every handshake.
+ * Certificates that were accepted here work for every handshake.
  */
 import { Data, Effect } from "effect"
 import { createPrivateKey, X509Certificate } from "node:crypto"

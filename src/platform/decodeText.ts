@@ -1,6 +1,6 @@
 // Decodes the bytes of a text file: UTF-8 with or without a byte-order mark, or UTF-16 with one, with any line ends.
 // Pure.
-// Invariant: a text is decoded correctly or not at all. A misread name in a deny rule would admit its client.
+// A text is decoded correctly or not at all. A misread name in a deny rule would admit its client.
 import { Result } from "effect"
 
 export interface CharsetError {

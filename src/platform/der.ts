@@ -1,6 +1,6 @@
 // Reads DER, the binary form of certificates and revocation lists, without copying it. Used by revocation.ts and
 // Tls.ts.
-// Invariant: no element ends after the bytes that contain it.
+// No element ends after the bytes that contain it.
 
 export interface Element {
   readonly tag: number

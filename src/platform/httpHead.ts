@@ -1,6 +1,6 @@
 // Reads the head of HTTP requests and responses: the HTTP server and both sides of WebSocket use it. Pure.
-// Invariant: the cost depends only on the number of bytes. So no expression may read the same bytes repeatedly, and
-// blanks around a value are skipped by hand.
+// The cost depends only on the number of bytes. So no expression may read the same bytes repeatedly, and blanks around
+// a value are skipped by hand.
 import { createHash } from "node:crypto"
 
 /** The values of each header, by its name in lower case. */

@@ -1,6 +1,6 @@
 // Sends datagrams to a Unix socket, for notifications to the service manager. Neither runtime supports this in
 // node:dgram, so it calls libc. Used by cli/systemd.ts.
-// Invariant: it never waits and never throws. It returns `false` if a datagram cannot be sent.
+// It never waits and never throws. It returns `false` if a datagram cannot be sent.
 
 /** Linux values of AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, and MSG_DONTWAIT | MSG_NOSIGNAL. */
 const AF_UNIX = 1

@@ -1,6 +1,6 @@
 // Finds revoked client certificates in the lists (CRLs, RFC 5280 section 5) of a PEM file. The runtime checks
 // certificates only during a handshake; this file finds clients that are already connected.
-// Invariant: issuer and serial number together identify a certificate, both as the bytes in the certificate.
+// Issuer and serial number together identify a certificate, both as the bytes in the certificate.
 import { Effect } from "effect"
 import { createHash } from "node:crypto"
 import { type Element, elementAt, elementsIn, signedFields } from "./der.ts"

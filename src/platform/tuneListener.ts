@@ -1,6 +1,6 @@
 // Calls libc to set two options of a listening socket that Bun does not offer: a backlog above 512, and TCP keep alive.
 // Accepted sockets inherit the keep alive.
-// Invariant: if this fails, the listener still works without these options.
+// If this fails, the listener still works without these options.
 import { bunFfi } from "./bunFfi.ts"
 import type { TcpListenOptions } from "./Tcp.ts"
 

@@ -1,7 +1,7 @@
 /**
  * Manages the file of a Unix socket. A killed process leaves its file behind, and no process can listen there until the
  * file is removed. On Windows, a file that names a pipe stands in for a private socket (windows/pipeFile.ts).
- * Invariant: it only removes a socket on which no process listens, never another kind of file.
+ * It only removes a socket on which no process listens, never another kind of file.
  */
 import { Data, Effect, type Scope } from "effect"
 import { chmodSync, lstatSync, rmSync, unlinkSync } from "node:fs"

@@ -1,6 +1,6 @@
 // Reads the parameters of a database URL. The names for TLS are the same for all databases, in the spellings of their
 // usual clients. Pure.
-// Invariants: a parameter that asks for protection, or looks like one, is honoured or refused. No text quotes a value.
+// A parameter that asks for protection, or looks like one, is honoured or refused. No text quotes a value.
 import { Result } from "effect"
 import type { Database, TlsFile } from "../../platform/outbound/Database.ts"
 import { nearest } from "../suggest.ts"

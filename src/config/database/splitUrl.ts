@@ -1,6 +1,6 @@
 // Splits the URL of a database into its parts, and finds its servers. `URL` cannot do that, because PostgreSQL allows
 // several hosts, and a user without a host. Pure.
-// Invariant: an error quotes no part of the URL.
+// An error quotes no part of the URL.
 import { Record, Result } from "effect"
 import type { Server } from "../../platform/outbound/Database.ts"
 

@@ -1,6 +1,6 @@
 // Checks the new addresses of a change that came over the network. The node that takes the change calls it.
-// Invariant: a secret goes only to an address that was set with it, or before it. The same holds for the settings that
-// decide which server the broker trusts at this address.
+// A secret goes only to an address that was set with it, or before it. The same holds for the settings that decide
+// which server the broker trusts at this address.
 import { Array as Arrays } from "effect"
 import { destinationOf, type DialLimits, refusalOf } from "../../platform/outbound/addressGuard.ts"
 import { databaseErrors } from "../database/databasesIn.ts"

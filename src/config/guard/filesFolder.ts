@@ -1,5 +1,5 @@
 // The folder `files` in the data directory. All paths of stored settings begin there, and uploads are written to it.
-// Invariant: a path that passes `pathError` stays in the folder, also after its links are resolved.
+// A path that passes `pathError` stays in the folder, also after its links are resolved (no path traversal).
 import { lstatSync, realpathSync } from "node:fs"
 import * as path from "node:path"
 import { isWindows } from "../../platform/windows/isWindows.ts"

@@ -1,5 +1,5 @@
 // `[zones.<name>]`: other limits for the clients of listeners that use this zone.
-// Invariant: a missing key takes its value from the node's table of the same name.
+// A missing key takes its value from the node's table of the same name.
 import { Schema } from "effect"
 import { namedSection, partialTableSchema } from "../table.ts"
 import { connection } from "./connection.ts"

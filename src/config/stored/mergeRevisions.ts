@@ -1,6 +1,6 @@
-// Merges two revisions of which neither includes the other, as after a split. Each key is a last-writer-wins register
-// with the revision number as its Lamport clock, so a merge needs no common ancestor.
-// Invariant: nodes that agree on which values are valid make the same record, with the same id.
+// Merges two revisions of which neither includes the other, as after a split brain. Each key is a last-writer-wins
+// register with the revision number as its Lamport clock, so a merge needs no common ancestor.
+// Nodes that agree on which values are valid make the same record, with the same id.
 import { Effect } from "effect"
 import { createHash } from "node:crypto"
 import { tableOf } from "./keys.ts"

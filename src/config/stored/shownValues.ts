@@ -1,5 +1,5 @@
 // The form in which stored values leave the broker: in responses, in the history and in an export. Pure.
-// Invariant: a secret is hidden. So is each value whose key or form this release does not know.
+// A secret is hidden. So is each value whose key or form this release does not know.
 import { Option, Schema } from "effect"
 import { withoutPasswords } from "../renderSettings.ts"
 import { hidden } from "../shownAddress.ts"

@@ -1,5 +1,5 @@
 // Puts stored values beneath the file, the environment and the flags, and checks them together like a file.
-// Invariant: a key of the file, the environment or a flag always wins over a stored one.
+// A key of the file, the environment or a flag always wins over a stored one.
 import { Result } from "effect"
 import { decodeSettings, namesListeners } from "../decodeSettings.ts"
 import { confineStored } from "../guard/confineStored.ts"

@@ -1,6 +1,6 @@
 // Makes the certificate of a listener as uploads, which the store keeps and all nodes get. The API and `emqttd init` use
 // it. The CA is one more upload, with its certificate and its key.
-// Invariant: an existing CA signs all later certificates, so clients do not have to trust another one.
+// An existing CA signs all later certificates, so clients do not have to trust another one.
 import { Result } from "effect"
 import { X509Certificate } from "node:crypto"
 import { pemBlocks, privateKeyIn } from "../../platform/pem.ts"

@@ -1,6 +1,6 @@
 // Makes a CA, and certificates for servers that it signs (RFC 5280). `emqttd init` and the API use it. The
 // runtime makes the keys and signatures: ECDSA on the curve P-256, which small devices support too.
-// Invariant: the certificates have all extensions that strict clients demand, such as Python from 3.13 on.
+// The certificates have all extensions that strict clients demand, such as Python from 3.13 on.
 import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto"
 import { isIP } from "node:net"
 import { signedFields } from "../../platform/der.ts"

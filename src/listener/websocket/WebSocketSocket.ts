@@ -1,7 +1,7 @@
 // Makes a WebSocket connection look like a TcpSocket, so that listeners and connections need not know the difference.
 // It is between the handlers of the platform and those of the listener. Before the upgrade it collects the request.
 // Afterwards it decodes frames and puts each write into one frame.
-// Invariant: the inner handlers get only MQTT bytes, in the way that platform/Tcp.ts promises.
+// The inner handlers get only MQTT bytes, in the way that platform/Tcp.ts promises.
 import { endOfHead } from "../../platform/httpHead.ts"
 import {
   type PeerCertificate,

@@ -1,7 +1,7 @@
 // Checks and responds to the HTTP request that opens a WebSocket (RFC 6455 section 4). Pure: it turns the head of a
 // request into the bytes of a response. A rejected client gets a text that explains the port, and the operator gets one
 // line in the log.
-// Invariant: a response contains nothing that the client sent, except the subprotocol, which must be a known one.
+// A response contains nothing that the client sent, except the subprotocol, which must be a known one.
 import { comesFromElsewhere, forwardedFor } from "../../http/forwardedClient.ts"
 import { type HttpRequest, parseRequest } from "../../http/parseRequest.ts"
 import { isLoopback } from "../../platform/addresses.ts"

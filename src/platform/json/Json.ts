@@ -1,4 +1,4 @@
-// The values of JSON with exact numbers. Pure. Invariant: a number that is read and written again has the same value.
+// The values of JSON with exact numbers. Pure. A number that is read and written again has the same value.
 
 /**
  * A number that neither a double nor a bigint holds, such as 0.12345678901234567890123 or 1e400. It keeps its text, so

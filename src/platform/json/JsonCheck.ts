@@ -1,5 +1,5 @@
-// Checks that a text is JSON, without making its values. Pure. Invariants: it accepts the same texts as JSON.parse, up
-// to the given depth, and reads each character once.
+// Checks that a text is JSON, without making its values. Pure. It accepts the same texts as JSON.parse, up to the given
+// depth, and reads each character once.
 import { exactNumber, safeDigits } from "./Json.ts"
 
 export class JsonError {

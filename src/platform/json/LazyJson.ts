@@ -1,6 +1,6 @@
 // A list or an object of a large JSON text whose parts are read when they are needed. To make all values of one megabyte
 // can take more than 100 ms, but most readers pick a few parts, or write them again as they are. Pure.
-// Invariant: to code that only reads it, the value behaves like the list or object that `readJson` returns.
+// To code that only reads it, the value behaves like the list or object that `readJson` returns.
 import type { Json } from "./Json.ts"
 import { Code } from "./JsonCheck.ts"
 import { JsonCursor, setKey } from "./JsonCursor.ts"

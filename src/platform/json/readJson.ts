@@ -1,5 +1,5 @@
-// Reads all JSON that comes from outside: payloads, bodies of requests, responses of services. Pure. Invariants: it
-// never throws, its cost is proportional to the length of the text, and only `readRoundedJson` rounds numbers.
+// Reads all JSON that comes from outside: payloads, bodies of requests, responses of services. Pure. It never throws,
+// its cost is proportional to the length of the text, and only `readRoundedJson` rounds numbers.
 import type { Json } from "./Json.ts"
 import { JsonCheck, JsonError } from "./JsonCheck.ts"
 import { JsonCursor } from "./JsonCursor.ts"

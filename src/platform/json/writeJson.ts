@@ -1,4 +1,4 @@
-// Writes JSON with all digits of its numbers. Pure. Invariant: `readJson` reads the same values back, except for bytes.
+// Writes JSON with all digits of its numbers. Pure. `readJson` reads the same values back, except for bytes.
 import { isUtf8 } from "node:buffer"
 import { Decimal } from "./Json.ts"
 import { lazyOf } from "./LazyJson.ts"

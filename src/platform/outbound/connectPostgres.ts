@@ -1,6 +1,6 @@
 // Logs in to one PostgreSQL server as psql does, for the store, authentication and sinks. The driver gets a ready socket,
 // because it lacks most modes of TLS, `require_auth` and SASLprep.
-// Invariant: the password is sent only with a method that the URL allows.
+// The password is sent only with a method that the URL allows.
 import * as PgConnection from "@effect/sql-pg/PgConnection"
 import { encodeSslRequest, makeParser } from "@effect/sql-pg/PgProtocol"
 import { Effect, Predicate, Redacted, Result, type Scope } from "effect"

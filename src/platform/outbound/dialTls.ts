@@ -1,6 +1,6 @@
 /**
  * The TLS client of a bridge. It sends its certificate, checks that of the remote broker, and explains a rejection.
- * Invariant: no byte of MQTT is sent before `untrusted` has accepted the remote broker.
+ * No byte of MQTT is sent before `untrusted` has accepted the remote broker.
  */
 import { Effect, Result } from "effect"
 import type { X509Certificate } from "node:crypto"

@@ -1,8 +1,8 @@
 // Stands in for a socket file on Windows: an ordinary file that names a pipe and the user who serves it. All users share
 // the names of pipes and can list them. So each pipe gets a random name, which nobody can take first. After a kill the
 // file stays, and anybody can take the name in it. So a client checks the owner of the pipe.
-// Invariants: only the server's user and administrators can read the file and open the pipe. A client sends nothing to
-// the pipe of another user.
+// Only the server's user and administrators can read the file and open the pipe. A client sends nothing to the pipe of
+// another user.
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
 import { existsSync, readFileSync, rmSync, statSync } from "node:fs"
