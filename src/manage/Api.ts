@@ -1,7 +1,7 @@
 // The management API: the list of all resources. server/webHandler.ts serves it, and `emqttd ctl` sends its requests.
 // Names are snake_case as in the settings. Times are milliseconds since 1970.
-// Invariants: only a server loads the handlers, so `emqttd ctl` stays small. The request limits the length of the
-// response, however many clients the node has.
+// Only a server loads the handlers, so `emqttd ctl` stays small. The request limits the length of the response, however
+// many clients the node has.
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { RulesApi } from "./accessRules/api.ts"

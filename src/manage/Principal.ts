@@ -1,6 +1,6 @@
 // Describes the principals of the management API and the rights of each role. The admin socket and the HTTP listener
 // say who the principal is; the API checks its role before each endpoint.
-// Invariant: an endpoint that changes something is for administrators, unless the endpoint names other roles.
+// An endpoint that changes something is for administrators, unless the endpoint names other roles.
 import { Context, Schema } from "effect"
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
 

@@ -1,6 +1,6 @@
 // Says how several nodes, or the workers of one node, serve a request together. Each endpoint declares one of these
 // forms. server/jointResponse.ts carries them out for the HTTP API, and `emqttd ctl` for the workers of a local node.
-// Invariant: a change that the cluster copies to all nodes is made on one node.
+// A change that the cluster copies to all nodes is made on one node.
 import { Schema } from "effect"
 import { sumOf } from "../std/collections.ts"
 

@@ -1,5 +1,5 @@
 // Declares the endpoints of the management API. The file api.ts of each resource uses `group` and `endpoint`.
-// Invariant: a group takes only declared endpoints, so each of them says how the responses of several nodes combine.
+// A group takes only declared endpoints, so each of them says how the responses of several nodes combine.
 import { Context, Schema } from "effect"
 import type { NonEmptyReadonlyArray } from "effect/Array"
 import { type HttpApiEndpoint, HttpApiGroup, HttpApiSchema, OpenApi } from "effect/http-api"

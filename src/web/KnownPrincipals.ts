@@ -1,7 +1,7 @@
 // Recognises principals at once, by the head of a request. A known principal has its own share of each limit, and wrong
 // passwords of others at its address do not pause it. Being known gives no rights: identifyPrincipal.ts decides these.
-// Invariant: recognition is no way to try passwords. A secret that can be guessed counts only until there were too many
-// wrong ones for its name from that address.
+// Recognition is no way to try passwords. A secret that can be guessed counts only until there were too many wrong ones
+// for its name from that address.
 import { createHmac, randomBytes } from "node:crypto"
 import { FailureGuard } from "../access/authentication/FailureGuard.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"

@@ -1,7 +1,7 @@
 // Makes tokens for programs that log in with an API key and then send `Authorization: Bearer`. A token contains the
 // name of the key and its expiry, with a signature, so the broker keeps no list of tokens.
-// Invariant: a token is valid only as long as its key. It becomes invalid if the key is removed, replaced or expired.
-// After a restart of the broker no former token is valid.
+// A token is valid only as long as its key. It becomes invalid if the key is removed, replaced or expired. After a
+// restart of the broker no former token is valid.
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"

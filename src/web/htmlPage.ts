@@ -1,5 +1,5 @@
 // Makes the HTML pages of the broker: a text builder that escapes every value, and the frame that all pages share.
-// Invariant: a value becomes text in the page, never HTML, unless it was made by `html`. Pages run no scripts.
+// A value becomes text in the page, never HTML, unless it was made by `html`. Pages run no scripts.
 import { createHash } from "node:crypto"
 
 /** HTML that is safe to send. */

@@ -1,6 +1,6 @@
 // Finds out who sends an HTTP request: an API key or an MQTT user, both by Basic authentication. Every request needs
 // one of them, also on this machine, because behind a proxy every visitor looks local.
-// Invariant: no response says whether the name or the secret was wrong.
+// No response says whether the name or the secret was wrong.
 import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
 import {

@@ -1,6 +1,6 @@
 // Makes the OpenAPI document of the management API from its one definition in manage/Api.ts. /openapi.json sends it,
 // and docsPage.ts shows it to people.
-// Invariant: nothing in the document is secret or belongs to this node, because it needs no credentials.
+// Nothing in the document is secret or belongs to this node, because it needs no credentials.
 import packageJson from "../../package.json" with { type: "json" }
 import { Context, Option, SchemaAST } from "effect"
 import { HttpApi, type HttpApiEndpoint, OpenApi } from "effect/http-api"

@@ -1,6 +1,6 @@
 // Makes requests that fit the schemas of the OpenAPI document: for the examples in /docs, and for the tests that try
 // every operation.
-// Invariant: the values name nothing that exists, so a request with them disturbs no client.
+// The values name nothing that exists, so a request with them disturbs no client.
 import type { JsonSchema, Operation } from "./openApi.ts"
 
 export type Schemas = Readonly<Record<string, JsonSchema>>

@@ -1,7 +1,7 @@
 // Responds to the requests to the HTTP listener. Each part of the site responds to the paths that it knows. This file
 // is loaded at the first request, so a broker without requests spends no memory on it.
-// Invariant: only three things need no credentials: the description of the API, the files of the dashboard, and the
-// metrics if `http.open_metrics` allows it. Health checks do not come here.
+// Only three things need no credentials: the description of the API, the files of the dashboard, and the metrics if
+// `http.open_metrics` allows it. Health checks do not come here.
 import type { HttpHandler } from "../http/HttpServer.ts"
 import { upgradeOf } from "../http/Upgrade.ts"
 import type { ApiHandler, Principal } from "../manage/Principal.ts"

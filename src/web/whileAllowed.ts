@@ -1,7 +1,6 @@
 // Ends a streamed response when its principal has lost the right to it: the key was deleted or has expired, the
 // password has changed, or the principal is banned.
-// Invariant: a stream goes on only if a check confirms its principal. While a check is pending, nothing
-// is sent.
+// A stream goes on only if a check confirms its principal. While a check is pending, nothing is sent.
 
 /** The interval between two checks of the credentials, in ms. The manual promises an end within 5 s. */
 export const checkMillis = 4_000

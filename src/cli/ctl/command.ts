@@ -1,6 +1,6 @@
 // Defines the command `emqttd ctl`: the flags that name the node, and the list of its subcommands.
-// Invariant: exit code 0 if the node carried out the command or is healthy, 1 if it refused or reports a problem, 69 if
-// it cannot be reached.
+// Exit code 0 if the node carried out the command or is healthy, 1 if it refused or reports a problem, 69 if it cannot
+// be reached.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"

@@ -1,5 +1,5 @@
 // The endpoints that say how the users and the access rules of the store take effect, and who gets in then.
-// Invariant: they change nothing. The HTTP client confirms by sending the change to the stored settings.
+// They change nothing. The HTTP client confirms by sending the change to the stored settings.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"

@@ -1,5 +1,5 @@
 // The subcommands `emqttd ctl users enable` and `emqttd ctl acl enable`, and the question that follows `add`.
-// Invariant: settings change only after a "yes" in a terminal, or with a flag that says so.
+// Settings change only after a "yes" in a terminal, or with a flag that says so.
 import { Console, Effect, Option } from "effect"
 import { Command } from "effect/cli"
 import { sumOf } from "../../std/collections.ts"

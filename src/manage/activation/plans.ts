@@ -1,6 +1,6 @@
 // Finds the change of settings that makes the broker use the users or the access rules of its store, and says who gets
 // in after it. Pure. The page, `emqttd ctl` and `emqttd init` show these sentences.
-// Invariant: a plan removes no authenticator and no source of access rules.
+// A plan removes no authenticator and no source of access rules.
 import { isLoopback } from "../../platform/addresses.ts"
 import { checksUserNames } from "../../access/authentication/makeAuthenticators.ts"
 import { readSources, writeSource } from "../../config/sections/authorization.ts"

@@ -1,6 +1,6 @@
 // The endpoints that make certificates for TLS listeners. All nodes of a cluster share one CA, so a client that
 // trusts it also trusts later certificates.
-// Invariant: no response contains a private key.
+// No response contains a private key.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, merged, missing } from "../combining.ts"

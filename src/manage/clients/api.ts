@@ -1,5 +1,5 @@
 // The endpoints for connected clients, and for what the node knows about one client id.
-// Invariant: no response contains the payload of a message.
+// No response contains the payload of a message.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { holder, mergedPages } from "../combining.ts"

@@ -1,5 +1,5 @@
 // Lists, shows and disconnects clients. It reads plain values of the sessions and their connections.
-// Invariant: reading changes nothing. It does not even create the parts of a session that are made on first use.
+// Reading changes nothing. It does not even create the parts of a session that are made on first use.
 import { Effect } from "effect"
 import { AddressRange } from "../../access/rules/AddressRange.ts"
 import { shownId } from "../../config/sessionIds.ts"

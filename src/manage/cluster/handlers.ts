@@ -1,5 +1,5 @@
 // Shows the members of the cluster, and makes this node join or leave. A node without a cluster refuses the requests.
-// Invariant: a change runs in the turn of the cluster's actor.
+// A change runs in the turn of the cluster's actor.
 import { ascending } from "../../std/collections.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { Effect, Fiber } from "effect"

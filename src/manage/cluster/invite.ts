@@ -1,5 +1,5 @@
 // Makes an invitation. A node without a cluster port first keeps a new membership and restarts its broker.
-// Invariant: the node checks all that it can before the restart. After a refusal it serves as before.
+// The node checks all that it can before the restart. After a refusal it serves as before.
 import { Effect, Schema } from "effect"
 import { isIPv6 } from "node:net"
 import { Invitations, mostOpenInvitations } from "../../cluster/invitations/Invitations.ts"

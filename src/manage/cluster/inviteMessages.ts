@@ -1,5 +1,5 @@
 // The request and the response of `emqttd ctl cluster invite`.
-// Invariant: they are no part of manage/Api.ts. So neither HTTP nor another node has a route to them, only the socket.
+// They are no part of manage/Api.ts. So neither HTTP nor another node has a route to them, only the socket.
 import { Schema } from "effect"
 
 export const InviteRequest = Schema.fromJsonString(Schema.Struct({

@@ -1,6 +1,6 @@
 // The endpoints for the stored settings, which the store keeps and all nodes share. Keys and values are those of the
 // settings file, such as "listeners.tls.port" and "30s". A list of tables, such as "bridges.cloud.topics", is one value.
-// Invariant: no response contains a secret. It has ******** in its place.
+// No response contains a secret. It has ******** in its place.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, missing } from "../combining.ts"

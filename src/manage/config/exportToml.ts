@@ -1,6 +1,6 @@
 // Writes the stored settings as a settings file. Pure.
-// Invariant: a broker with this file and the same store has the same settings. So a line with a secret is a comment,
-// which leaves the stored secret in force.
+// A broker with this file and the same store has the same settings. So a line with a secret is a comment, which leaves
+// the stored secret in force.
 import { Result } from "effect"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { settingsTree, treeToToml } from "../../config/renderSettings.ts"

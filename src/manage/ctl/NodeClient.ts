@@ -1,6 +1,6 @@
 // The typed client of the management API for one node: a local one on the sockets of its workers, or that of --url,
 // which responds for its whole cluster. The subcommands of `emqttd ctl` use it through subcommand.ts.
-// Invariant: a request that fails prints its reason and ends the command, with 69 if the node cannot be reached.
+// A request that fails prints its reason and ends the command, with 69 if the node cannot be reached.
 import { Array, Console, Context, Effect } from "effect"
 import { HttpClient, HttpClientError, HttpClientResponse } from "effect/http"
 import { HttpApiClient } from "effect/http-api"

@@ -1,7 +1,7 @@
 // Sends one request of `emqttd ctl` to the workers of a local node, and makes one response of theirs. The endpoint
 // declares how, and the code that combines the nodes of a cluster does it. A node without workers counts as one worker.
 // The last worker passes a change on to the other nodes of the cluster.
-// Invariant: each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
+// Each worker is asked on its own socket, so ctl also works while the workers have no link to each other.
 import { Data, Effect } from "effect"
 import { requestHttpSocket } from "../../http/requestHttpSocket.ts"
 import { atOnce } from "../../otp/inSlices.ts"

@@ -1,6 +1,6 @@
 // Carries out `emqttd ctl cluster backup`: begins a backup, and fetches the store of each member through the node that
 // `ctl` talks to. The stores of one node and its workers go into one file, which `emqttd store restore` takes.
-// Invariant: the directory appears only when it is complete.
+// The directory appears only when it is complete.
 import { Array, Console, Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"

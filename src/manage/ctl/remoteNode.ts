@@ -1,6 +1,6 @@
 // Finds the node that `emqttd ctl --url` asks, and sends requests to its HTTP API. The flags come first, then the
 // variables EMQTTD_CTL_….
-// Invariant: no message contains the secret of the key.
+// No message contains the secret of the key.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Console, Data, Effect, Predicate } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, HttpClientRequest, type HttpClientResponse } from "effect/http"

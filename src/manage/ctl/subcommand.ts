@@ -1,7 +1,7 @@
 // The steps of a subcommand of `emqttd ctl`: ask the node, and print the response as text or JSON. The subcommands
 // stand beside their endpoints, in manage/<resource>/ctl.ts.
-// Invariant: every start of the program loads the subcommands. So they import only types from api.ts, and get the HTTP
-// client through this file when they run.
+// Every start of the program loads the subcommands. So they import only types from api.ts, and get the HTTP client
+// through this file when they run.
 import { Console, Context, Effect } from "effect"
 import { type ExitWith, JsonErrors } from "../../terminal/Exit.ts"
 import { aligned, plain } from "../../terminal/render.ts"

@@ -1,5 +1,5 @@
 // The endpoint for people with a browser.
-// Invariant: only administrators can make a link, because a link logs the browser in as an administrator.
+// Only administrators can make a link, because a link logs the browser in as an administrator.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"

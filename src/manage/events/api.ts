@@ -1,5 +1,5 @@
 // The endpoints for the latest events of clients. They say why a client was disconnected or refused.
-// Invariant: the response has a limit, because the settings [history] limit the events of each client.
+// The response has a limit, because the settings [history] limit the events of each client.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { eventNames } from "../../metrics/ClientEvents.ts"

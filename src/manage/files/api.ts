@@ -1,5 +1,5 @@
 // The endpoints for uploaded certificates, keys and revocation lists. All nodes of a cluster have the same ones.
-// Invariant: no response contains a private key.
+// No response contains a private key.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"

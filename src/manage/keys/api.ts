@@ -1,5 +1,5 @@
 // The endpoints for the keys of the HTTP API. All nodes of a cluster have the same ones.
-// Invariant: only the response to `add` contains a secret.
+// Only the response to `add` contains a secret.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { keyRoles } from "../../access/keys/ApiKey.ts"

@@ -1,6 +1,6 @@
 // Limits how fast principals publish over HTTP. An MQTT user has the rates of `[limits]`. All its requests together
 // count as one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have no limit.
-// Invariant: the number of principals whose rate is remembered is limited.
+// The number of principals whose rate is remembered is limited.
 import type { Settings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"

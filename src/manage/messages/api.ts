@@ -1,6 +1,6 @@
 // The endpoints that publish and receive messages. handlers.ts reads the requests and writes the responses itself,
 // because the general code would cost more than the publishing.
-// Invariant: a message over HTTP means the same as a PUBLISH of an MQTT client.
+// A message over HTTP means the same as a PUBLISH of an MQTT client.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone } from "../combining.ts"

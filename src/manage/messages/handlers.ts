@@ -1,5 +1,5 @@
 // Publishes one message or a list, and responds with a stream of the messages of a subscription.
-// Invariant: the status of a publish is 200 only if every message was accepted. If one is not valid, none is published.
+// The status of a publish is 200 only if every message was accepted. If one is not valid, none is published.
 import { Effect } from "effect"
 import { HttpServerRequest, HttpServerResponse } from "effect/http"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"

@@ -1,5 +1,5 @@
 // Gives the payload and the properties of a message the form that they have in responses of the HTTP API. Pure.
-// Invariant: a payload that is not valid UTF-8 is in base64, so no byte changes.
+// A payload that is not valid UTF-8 is in base64, so no byte changes.
 import { Buffer } from "node:buffer"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"

@@ -1,7 +1,7 @@
 // Opens the event streams of the HTTP API. A stream has a subscription with QoS 0 in the router, with the rights of its
 // principal and the limits of the principal's zone. Access rules and plugins check its filters like those of a
 // SUBSCRIBE.
-// Invariant: after each change of the access rules, the stream checks them again before it sends another message.
+// After each change of the access rules, the stream checks them again before it sends another message.
 import { setImmediate } from "node:timers"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"

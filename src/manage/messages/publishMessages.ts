@@ -1,6 +1,6 @@
 // Publishes the messages of the management API. Each message is written as an MQTT 5 packet and read by the decoder
 // that reads the packets of clients, so the same checks and limits hold.
-// Invariant: a principal waits only for its own messages: a slow access rule holds up one request.
+// A principal waits only for its own messages: a slow access rule holds up one request.
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"

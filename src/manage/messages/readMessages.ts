@@ -1,6 +1,6 @@
 // Reads the messages of a request from JSON. It uses no schema, because a schema would block the event loop for a list
 // of thousands of messages. The schema NewMessage in api.ts describes the same form.
-// Invariant: an error names the field and the values that it accepts.
+// An error names the field and the values that it accepts.
 import { Buffer } from "node:buffer"
 import type { PublishProperties, QoS, UserProperties } from "../../mqtt/Packet.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"

@@ -1,5 +1,5 @@
 // Collects the metrics of this process: the counters and histograms, and what the parts of the broker hold at present.
-// Invariant: the cost does not depend on the number of clients, because every value is a number that some part keeps.
+// The cost does not depend on the number of clients, because every value is a number that some part keeps.
 import { Effect } from "effect"
 import packageJson from "../../../package.json" with { type: "json" }
 import type { TableExpiry } from "../../listener/expiring.ts"

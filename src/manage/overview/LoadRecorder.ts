@@ -1,5 +1,5 @@
 // Reads the counters once a second, and keeps the load of the last hour and the reasons of dropped messages.
-// Invariant: time and memory do not depend on the number of clients or messages.
+// Time and memory do not depend on the number of clients or messages.
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { CurrentLoad, Load, LoadHistory } from "./api.ts"

@@ -1,5 +1,5 @@
 // Finds what needs the attention of an operator on this node, and says it in sentences.
-// Invariant: the response has at most five concerns of each kind.
+// The response has at most five concerns of each kind.
 import { Effect } from "effect"
 import { rejectionEffect } from "../../cluster/PeerClocks.ts"
 import { shownId } from "../../config/sessionIds.ts"

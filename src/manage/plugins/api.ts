@@ -1,5 +1,5 @@
 // The endpoints for plugins.
-// Invariant: a request can name a plugin, but never contains plugin code.
+// A request can name a plugin, but never contains plugin code.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, everyone, joinByName, merged, missing, sumByName } from "../combining.ts"

@@ -1,5 +1,5 @@
 // Lists, loads and unloads plugins.
-// Invariant: only principals who may read payloads see the error of a plugin. It often quotes the message.
+// Only principals who may read payloads see the error of a plugin. It often quotes the message.
 import { Effect } from "effect"
 import { asRefused } from "../errors.ts"
 import { changedOrNotFound, type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"

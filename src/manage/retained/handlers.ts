@@ -1,6 +1,6 @@
 // Lists, shows and deletes retained messages. To delete one, it publishes an empty retained message. So the store and
 // the other nodes learn of the deletion in the usual way.
-// Invariant: a request never deletes a message that arrived after the request.
+// A request never deletes a message that arrived after the request.
 import { Effect } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"

@@ -1,5 +1,5 @@
 // The type of the file handlers.ts of each resource, and the steps that many handlers take.
-// Invariant: each change has its own line in the log, which names its author. Its response comes when it is on disk.
+// Each change has its own line in the log, which names its author. Its response comes when it is on disk.
 import { Effect, type Scope } from "effect"
 import type { HttpServerRequest } from "effect/http"
 import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"

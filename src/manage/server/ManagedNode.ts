@@ -1,6 +1,6 @@
 // The parts of a running node, as the handlers of all resources get them. app/Broker.ts has these fields. The list
 // stands here because the broker starts the management API, so the handlers cannot import the broker.
-// Invariant: a request that only reads takes plain values and never waits for an actor. A change is a message.
+// A request that only reads takes plain values and never waits for an actor. A change is a message.
 import type { Effect } from "effect"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { LoginLinks } from "../../access/keys/LoginLinks.ts"

@@ -1,7 +1,7 @@
 // Lets one node serve the HTTP API for the whole cluster. It passes a request on to the nodes concerned, and combines
 // their responses as the endpoint declares. `?node=NAME` asks one node.
-// Invariant: a request never leaves the node if its principal is an MQTT user or has the role publisher. Other nodes
-// only know the role of a principal, and not its access rules.
+// A request never leaves the node if its principal is an MQTT user or has the role publisher. Other nodes only know the
+// role of a principal, and not its access rules.
 import { Effect } from "effect"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"

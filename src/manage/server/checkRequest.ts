@@ -1,6 +1,6 @@
 // Checks the role of the principal, and path, query and body of its request, before the endpoint runs. The response
 // names the field and the value. If an error response of Effect has no message, this file adds one.
-// Invariant: every error of the management API has the form {_tag, message}, and an invalid request changes nothing.
+// Every error of the management API has the form {_tag, message}, and an invalid request changes nothing.
 import { Effect, Layer, Schema, SchemaIssue } from "effect"
 import { Headers, HttpRouter, HttpServerRequest, HttpServerResponse } from "effect/http"
 import type { HttpApiEndpoint } from "effect/http-api"

@@ -1,5 +1,5 @@
 // Asks several nodes and makes one response of theirs, in the form that the endpoint declares (../combining.ts).
-// Invariant: the time limit of OtherNodes applies to every request. The response names each missing node.
+// The time limit of OtherNodes applies to every request. The response names each missing node.
 import { Buffer } from "node:buffer"
 import type { ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Work } from "../../otp/inSlices.ts"

@@ -1,6 +1,6 @@
 // Makes one page of a long list: it reads all entries once and keeps the first ones after the cursor. It runs in slices
 // (otp/inSlices.ts), so entries may come and go in between.
-// Invariant: no name appears twice on a page. An entry that exists during the whole read is counted once.
+// No name appears twice on a page. An entry that exists during the whole read is counted once.
 import { Effect } from "effect"
 import type { Work } from "../../otp/inSlices.ts"
 import { fnv1a } from "../../std/hash.ts"

@@ -1,5 +1,5 @@
 // Makes one event stream from those of several nodes.
-// Invariant: an event is never cut, even if it arrives in several parts.
+// An event is never cut, even if it arrives in several parts.
 import { Buffer } from "node:buffer"
 import { errorMessage } from "../../std/errors.ts"
 import type { Missing } from "../combining.ts"

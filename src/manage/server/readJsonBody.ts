@@ -1,5 +1,5 @@
 // Reads the body of a request as JSON. All endpoints use it, so they have the same limits and the same messages.
-// Invariant: the body is read as it was sent or not at all. `request.text()` would replace bytes that are not UTF-8.
+// The body is read as it was sent or not at all. `request.text()` would replace bytes that are not UTF-8.
 import { Buffer, isUtf8 } from "node:buffer"
 import { Decimal, type Json } from "../../platform/json/Json.ts"
 import { deepestJson, JsonError, readJson } from "../../platform/json/readJson.ts"

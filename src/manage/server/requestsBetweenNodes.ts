@@ -1,6 +1,6 @@
 // Lets the management API ask the other nodes of the cluster. It also responds to their requests, in the same way as
 // requests over HTTP.
-// Invariant: a response to another node concerns this node alone, so requests cannot loop.
+// A response to another node concerns this node alone, so requests cannot loop.
 import { nobodyKnown } from "../../access/rules/Rule.ts"
 import { type ApiRequests, mostForPeer, mostResponseBytes } from "../../cluster/requests/ApiRequests.ts"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"

@@ -1,7 +1,7 @@
 // Serves the management API on a socket file in the data directory, for `emqttd ctl`. Only the owner of the file and
 // root can open it. The broker claims the socket before it opens a listener, so two brokers never use one data
 // directory.
-// Invariant: a socket file that another process listens on is never removed.
+// A socket file that another process listens on is never removed.
 import { Data, Deferred, Effect, Exit, type Scope } from "effect"
 import * as path from "node:path"
 import type { Settings } from "../../config/Settings.ts"

@@ -1,6 +1,6 @@
 // Passes the event streams of the management API between nodes, such as that of `emqttd ctl trace`. The node that wants
 // a stream asks for one part after the other, so a slow reader never fills the link.
-// Invariant: a stream ends if the other node does not ask for a part within `idleMillis`.
+// A stream ends if the other node does not ask for a part within `idleMillis`.
 import { randomUUID } from "node:crypto"
 import { type JointNodeResponse, type OtherNodes, requestOf } from "./OtherNodes.ts"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"

@@ -1,5 +1,5 @@
 // Reduces values to the minimum, mean and maximum of each interval of a range, for the chart of a stream. Pure.
-// Invariant: the memory depends on the number of intervals, and not on the number of values.
+// The memory depends on the number of intervals, and not on the number of values.
 import type { Chart, ChartPoint } from "./api.ts"
 
 type Point = { -readonly [Field in keyof ChartPoint]: ChartPoint[Field] }

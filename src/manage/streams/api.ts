@@ -1,5 +1,5 @@
 // The endpoints for streams: their state, a range of their messages, its export, and the reduction for a chart.
-// Invariant: the node that gets a request for messages reads them from all nodes itself, and names those that are absent.
+// The node that gets a request for messages reads them from all nodes itself, and names those that are absent.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"

@@ -1,5 +1,5 @@
 // `emqttd ctl streams`.
-// Invariant: a response that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
+// A response that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
 import { Console, Effect, Stream } from "effect"
 import { Command } from "effect/cli"
 import { readRoundedJson } from "../../platform/json/readJson.ts"

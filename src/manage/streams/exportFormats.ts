@@ -1,5 +1,5 @@
 // The formats in which the messages of a stream are exported: JSON lines and CSV [RFC4180]. Pure.
-// Invariants: a reader can restore every payload byte for byte. No cell of the CSV is a formula for a spreadsheet.
+// A reader can restore every payload byte for byte. No cell of the CSV is a formula for a spreadsheet.
 import { startsAsFormula, withoutInnerFormulas } from "../../platform/spreadsheetText.ts"
 import type { ExportQuery, KeptMessage } from "./api.ts"
 

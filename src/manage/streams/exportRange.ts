@@ -1,6 +1,6 @@
 // Returns all messages of a range as a file. The next messages are read when the client has taken the former ones.
-// Invariant: an incomplete export never looks complete. A header names the nodes that are absent at its start. After
-// any other gap the response has all readable messages, but breaks off at its end, and the log says why.
+// An incomplete export never looks complete. A header names the nodes that are absent at its start. After any other gap
+// the response has all readable messages, but breaks off at its end, and the log says why.
 import { Effect, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { lossText } from "../../stream/reading/LogSource.ts"

@@ -1,6 +1,5 @@
 // Lists and clears streams, and responds with their messages.
-// Invariant: long responses are written here, because the schemas of the API would encode them at once and hold the
-// event loop.
+// Long responses are written here, because the schemas of the API would encode them at once and hold the event loop.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"

@@ -1,5 +1,5 @@
 // Reduces a field of one topic over a range, for a chart.
-// Invariant: the work runs in slices, and only one batch of messages is in memory, however long the range is.
+// The work runs in slices, and only one batch of messages is in memory, however long the range is.
 import { Effect } from "effect"
 import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"

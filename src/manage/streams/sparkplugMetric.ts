@@ -1,5 +1,5 @@
 // Reads one metric of Sparkplug B in the messages of a topic, for a chart.
-// Invariant: a message is read with the last birth before it, because each birth may give the aliases other meanings.
+// A message is read with the last birth before it, because each birth may give the aliases other meanings.
 import { Effect } from "effect"
 import { decodeSparkplug, valueAt, valuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"

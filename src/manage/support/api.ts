@@ -1,5 +1,5 @@
 // The endpoints for troubleshooting: the log, the settings in force, and the diagnostics for bug reports.
-// Invariant: no response contains a secret.
+// No response contains a secret.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { logLevels } from "../../config/sections/log.ts"

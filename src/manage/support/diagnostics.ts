@@ -1,6 +1,6 @@
 // Collects what a bug report needs about one node, for `emqttd ctl diagnostics`.
-// Invariants: the report has no secrets, and no names unless the administrator asks for them. The report says what it
-// contains and what was left out.
+// The report has no secrets, and no names unless the administrator asks for them. The report says what it contains and
+// what was left out.
 import { Schema } from "effect"
 import { arch, cpus, freemem, loadavg, platform, release, totalmem } from "node:os"
 import { memoryLimit } from "../../platform/memoryLimit.ts"

@@ -1,6 +1,6 @@
 // Hides texts that may name somebody, for diagnostics that people publish: client ids, users, addresses, hosts, topics.
 // Plain functions.
-// Invariant: a text is hidden unless its field is known to have no names. So fields that others add later are hidden.
+// A text is hidden unless its field is known to have no names. So fields that others add later are hidden.
 import type { Schema } from "effect"
 import { authenticatorTypes } from "../../config/sections/authentication.ts"
 import { isChoice } from "../../config/settingCodecs.ts"

@@ -1,5 +1,5 @@
 // The last messages of a topic that somebody has opened.
-// Invariant: it copies at most ten payloads a second, and the latest message is always among the samples.
+// It copies at most ten payloads a second, and the latest message is always among the samples.
 import type { Message } from "../../mqtt/Message.ts"
 
 export interface Sample {

@@ -1,6 +1,6 @@
 // Lets Traffic count messages only while somebody asks for the topic tree or the rates of clients.
-// Invariant: counting stops two minutes after the last request. A message then costs only one comparison. After an hour
-// the memory is free.
+// Counting stops two minutes after the last request. A message then costs only one comparison. After an hour the memory
+// is free.
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { oncePerNode } from "../server/ManagedNode.ts"

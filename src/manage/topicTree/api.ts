@@ -1,6 +1,6 @@
 // The endpoints for the topics on which messages are published. Each node counts the messages of its own publishers,
 // and all have the same retained messages.
-// Invariant: the size of a response is limited, however many topics and messages there are.
+// The size of a response is limited, however many topics and messages there are.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { ascending, sumOf } from "../../std/collections.ts"

@@ -1,5 +1,5 @@
 // `emqttd ctl trace`. It prints the lines of an event stream as they come.
-// Invariant: text from clients cannot control the terminal.
+// Text from clients cannot control the terminal.
 import { Console, Effect, Stream } from "effect"
 import { Command, Flag } from "effect/cli"
 import { namedArgument, numberFlag } from "../../terminal/flags.ts"

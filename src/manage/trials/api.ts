@@ -1,6 +1,6 @@
 // The endpoints that try a bridge, a message rule or a sink before it is stored. Each takes a draft: the name of the
 // table, and a change as for PATCH /api/v1/config. Without a change they try the table as it is.
-// Invariant: a dry run stores nothing, and has the same limits as a stored change.
+// A dry run stores nothing, and has the same limits as a stored change.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, merged } from "../combining.ts"

@@ -1,5 +1,5 @@
 // Tries drafts of bridges, sinks and message rules.
-// Invariant: each connection of a dry run has the limits of `[outbound]`, even if its address is in the settings file.
+// Each connection of a dry run has the limits of `[outbound]`, even if its address is in the settings file.
 import { Effect } from "effect"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
 import type { Settings } from "../../config/Settings.ts"

@@ -1,5 +1,5 @@
 // Finds recent messages of some topic filters on this node: in streams, in the topic tree, and among the retained ones.
-// Invariant: the search has a limit, however many topics the node has.
+// The search has a limit, however many topics the node has.
 import { Effect } from "effect"
 import { Message } from "../../mqtt/Message.ts"
 import { matches } from "../../mqtt/Topic.ts"

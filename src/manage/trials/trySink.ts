@@ -1,5 +1,5 @@
 // Tries a sink step by step: its settings, the way to its target, and the template of a message rule.
-// Invariant: no result is written.
+// No result is written.
 import { Effect } from "effect"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { openSink } from "../../messageRules/openSink.ts"

@@ -1,6 +1,6 @@
 // The endpoints for the users in the node's store. All nodes of a cluster have the same users, but each of them has to
 // disconnect its own clients of a user.
-// Invariant: no response contains a password or its hash.
+// No response contains a password or its hash.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone, anyone } from "../combining.ts"

@@ -1,5 +1,5 @@
 // `emqttd ctl users`: the users in the node's store.
-// Invariant: a password is never printed.
+// A password is never printed.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { isDotName } from "../../platform/isDotName.ts"

@@ -1,6 +1,6 @@
 // The one event stream of a dashboard. The page names the GET requests whose responses it shows. The stream repeats
 // them with the rights of the principal, and sends each response that has changed.
-// Invariant: a request is repeated only after the page has read its response. Expensive ones are repeated less often.
+// A request is repeated only after the page has read its response. Expensive ones are repeated less often.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
 import { admitsPrincipal } from "../../http/principalLimits.ts"

@@ -1,5 +1,5 @@
 // The HTML that loads the dashboard. Without JavaScript it shows the state of the node to those who are logged in.
-// Invariant: the browser runs and loads only files of this origin, and no script can turn text into HTML.
+// The browser runs and loads only files of this origin, and no script can turn text into HTML.
 import type { Status } from "../../manage/node/api.ts"
 import { html } from "../htmlPage.ts"
 

@@ -1,6 +1,6 @@
 // Passes the WebSocket of the dashboard's test client on to an MQTT listener. So the page needs no second port, and
 // works behind the same proxy.
-// Invariant: the listener sees the address of the browser, and the connection ends with the login.
+// The listener sees the address of the browser, and the connection ends with the login.
 import { Buffer } from "node:buffer"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpRemote } from "../../http/HttpServer.ts"

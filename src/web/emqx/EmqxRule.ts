@@ -1,5 +1,5 @@
 // Translates access rules between EMQX's JSON and the tables of the built-in rules. Pure.
-// Invariant: a rule that would have another effect here is refused, never changed.
+// A rule that would have another effect here is refused, never changed.
 import { Schema } from "effect"
 import type { RuleTable } from "../../access/rules/RuleDatabase.ts"
 import { InputError } from "../../std/InputError.ts"

@@ -1,5 +1,5 @@
 // Applies the filters of `GET /api/v5/banned`. The filters `like_…` are regular expressions, as in EMQX.
-// Invariant: an expression takes time in proportion to the names, and the broker serves its clients meanwhile.
+// An expression takes time in proportion to the names, and the broker serves its clients meanwhile.
 import { Effect } from "effect"
 import { Buffer } from "node:buffer"
 import { banValue } from "../../access/bans/Ban.ts"

@@ -1,6 +1,6 @@
 // Reads the users of an import from CSV. Pure.
-// Invariant: a file is read as it was meant, or it is refused with line and cause. No message quotes a field, because a
-// password may have slipped into any column.
+// A file is read as it was meant, or it is refused with line and cause. No message quotes a field, because a password
+// may have slipped into any column.
 import { userError } from "../../access/users/makeUser.ts"
 import { type CsvError, type CsvField, type CsvRow, readCsv } from "./readCsv.ts"
 

@@ -1,6 +1,6 @@
 // The endpoints below /api/v5 that existing tools call, with the requests and responses of EMQX. They have no logic of
 // their own: each asks ManagedNode or /api/v1. docs/compatible-api.md lists them.
-// Invariant: the same roles apply as in /api/v1. Viewers read, and only administrators change something.
+// The same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect } from "effect"
 import { Author, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"

@@ -1,5 +1,5 @@
 // Makes a numbered page of EMQX out of a list of /api/v1, which has cursors.
-// Invariant: a request looks at a limited number of entries. /api/v1 has no such limit.
+// A request looks at a limited number of entries. /api/v1 has no such limit.
 import { Effect } from "effect"
 import type { Principal } from "../../manage/Principal.ts"
 import type { AskApi } from "./askApi.ts"

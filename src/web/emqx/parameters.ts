@@ -1,6 +1,6 @@
 // Reads the query parameters of the endpoints below /api/v5.
-// Invariant: a parameter that EMQX documents is applied or refused. If a filter were ignored, a script would act on more
-// entries than it has asked for.
+// A parameter that EMQX documents is applied or refused. If a filter were ignored, a script would act on more entries
+// than it has asked for.
 import { Effect } from "effect"
 import { latestTime } from "../../access/latestTime.ts"
 import { EmqxError } from "./EmqxError.ts"

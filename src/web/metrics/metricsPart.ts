@@ -1,6 +1,6 @@
 // Responds to Prometheus. `/metrics` uses the metric names of this broker. The paths below `/api/v5/prometheus` use the
 // names of EMQX.
-// Invariant: only the HTTP clients that `http.open_metrics` names may read metrics without credentials.
+// Only the HTTP clients that `http.open_metrics` names may read metrics without credentials.
 import { Effect } from "effect"
 import type { HttpSettings, Settings } from "../../config/Settings.ts"
 import { comesFromElsewhere } from "../../http/forwardedClient.ts"

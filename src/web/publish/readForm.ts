@@ -1,5 +1,5 @@
 // Reads a form (application/x-www-form-urlencoded). Pure.
-// Invariant: a value keeps its bytes. URLSearchParams would replace those that are not UTF-8.
+// A value keeps its bytes. URLSearchParams would replace those that are not UTF-8.
 import { Buffer } from "node:buffer"
 
 const [percent, plus, space] = [0x25, 0x2b, 0x20]
