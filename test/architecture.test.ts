@@ -79,7 +79,7 @@ const readsOwnJson = [
   "store/workers/storedMember.ts",
   // Responses of the management API.
   "manage/server/OtherNodes.ts",
-  "manage/server/mergePages.ts",
+  "manage/server/jointResponse.ts",
   "manage/support/diagnostics.ts",
   "manage/ctl/remoteNode.ts",
   "manage/trace/ctl.ts",

@@ -85,7 +85,7 @@ export const resources = [
   resource(SupportApi, () => import("./support/handlers.ts"))
 ] as const
 
-/** Checks path, query and body before each endpoint. server/checkRequest.ts implements it. */
+/** Checks path, query and body before each endpoint. server/webHandler.ts implements it. */
 export class RequestCheck extends HttpApiMiddleware.Service<RequestCheck>()(
   "emqttd/manage/RequestCheck",
   { error: Invalid }

@@ -1,6 +1,7 @@
-// The format of all long lists in the management API, and the query parameters that they share. A response has the
-// entries of one page, the number of all entries that match, and `next`: the value of `after` for the next page.
-// An entry that exists during all requests is on exactly one page, even if other entries come and go between requests.
+// The format of all long lists in the management API, and the query parameters that they share. They use keyset
+// pagination. A response has the entries of one page, the number of all entries that match, and `next`: the value of
+// `after` for the next page. An entry that exists during all requests is on exactly one page, even if other entries
+// come and go between requests.
 import { Schema } from "effect"
 import { readRoundedJson } from "../platform/json/readJson.ts"
 import { ascending } from "../std/collections.ts"

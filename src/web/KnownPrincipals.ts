@@ -2,6 +2,7 @@
 // passwords of others at its address do not pause it. Being known gives no rights: identifyPrincipal.ts decides these.
 // Recognition is no way to try passwords. A secret that can be guessed counts only until there were too many wrong ones
 // for its name from that address.
+import { Buffer } from "node:buffer"
 import { createHmac, randomBytes } from "node:crypto"
 import { FailureGuard } from "../access/authentication/FailureGuard.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
@@ -12,7 +13,6 @@ import type { HttpRequest } from "../http/parseRequest.ts"
 import type { LimitedPrincipal } from "../http/principalLimits.ts"
 import { networkKey } from "../platform/addresses.ts"
 import { BoundedMap } from "../std/BoundedMap.ts"
-import { basicCredentials, bearerToken, type NameAndSecret } from "./authorizationHeader.ts"
 import { secretInCookies } from "./loginLinksCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
 
@@ -100,4 +100,20 @@ export class KnownPrincipals {
   private digest(text: string): string {
     return createHmac("sha256", this.secret).update(text).digest("base64")
   }
+}
+
+interface NameAndSecret {
+  readonly name: string
+  readonly secret: string
+}
+
+/** This function and the next one read the header Authorization. */
+export const bearerToken = (header: string): string | undefined => /^bearer +(\S+) *$/i.exec(header)?.[1]
+
+export const basicCredentials = (header: string): NameAndSecret | undefined => {
+  const encoded = /^basic +([\w+/-]+=*) *$/i.exec(header)?.[1]
+  if (encoded === undefined) return undefined
+  const text = Buffer.from(encoded, "base64").toString()
+  const colon = text.indexOf(":")
+  return colon < 1 ? undefined : { name: text.slice(0, colon), secret: text.slice(colon + 1) }
 }

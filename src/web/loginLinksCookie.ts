@@ -1,6 +1,6 @@
-// The cookie of a browser that is logged in, and the token that belongs to it.
-// A cookie alone changes nothing, because browsers add it to the requests of other pages too. A change needs the Origin
-// of the broker, and the token. Only the broker's own pages can read the token.
+// The cookie of a browser that is logged in, and the CSRF token that belongs to it. A cookie alone changes nothing,
+// because browsers add it to the requests of other pages too. A change needs the Origin of the broker, and the token.
+// Only the broker's own pages can read the token.
 import { createHmac } from "node:crypto"
 import { hashOf, type LoginLinks, sessionHours } from "../access/keys/LoginLinks.ts"
 import { isOwnPage } from "./pageGuard.ts"

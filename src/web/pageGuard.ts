@@ -1,6 +1,7 @@
-// Protects the HTTP listener from web pages of other sites. A page can make a browser send requests to this machine,
-// with passwords that the browser remembers. Browsers say which page sends a request (Origin); other programs do not.
-// A page of another site changes and reads nothing, unless `http.origins` names its site.
+// Protects the HTTP listener from web pages of other sites: CORS, and a guard against CSRF and DNS rebinding. A page
+// can make a browser send requests to this machine, with passwords that the browser remembers. Browsers say which page
+// sends a request (Origin); other programs do not. A page of another site changes and reads nothing, unless
+// `http.origins` names its site.
 import { isIP } from "node:net"
 import type { Settings } from "../config/Settings.ts"
 import { errorResponse } from "./responses.ts"

@@ -1,9 +1,9 @@
 // A client of any node gets each `$SYS` message of all nodes once.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { removeMember } from "../../src/manage/cluster/handlers.ts"
 import type { TestClient } from "../support/TestClient.ts"
 import { BrokerCluster, type ClusteredBroker, until } from "./BrokerCluster.ts"
-import { removeMember } from "../../src/manage/cluster/removeMembers.ts"
 
 let cluster: BrokerCluster
 beforeEach(() => {

@@ -4,7 +4,7 @@ import { Result } from "effect"
 import { parseToml } from "../../src/config/parseToml.ts"
 import { commandOf, tomlOf, tomlValue } from "../../src/dashboard/forms/changeText.ts"
 import { changeOf, fieldOf, valueOf } from "../../src/dashboard/forms/draft.ts"
-import { describeSettings } from "../../src/manage/config/describeSettings.ts"
+import { describeSettings } from "../../src/manage/config/handlers.ts"
 
 const tables = describeSettings()
 const draftOf = (kind: string, entries = {}) => ({

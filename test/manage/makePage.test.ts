@@ -2,9 +2,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { type Page, type PageRequest, readCursor, writeCursor } from "../../src/manage/pages.ts"
+import { atMost, makePage } from "../../src/manage/server/pageResponse.ts"
 import { inSlices, stepsPerSlice } from "../../src/otp/inSlices.ts"
 import type { Task } from "../../src/otp/Scheduler.ts"
-import { atMost, makePage } from "../../src/manage/server/makePage.ts"
 
 interface Entry {
   readonly name: string

@@ -1,8 +1,8 @@
 // Pages of several nodes become pages of one list: whatever the nodes have, the cursor leads through all of it once.
 import { assert, describe, it } from "@effect/vitest"
-import { mergePages } from "../../src/manage/server/mergePages.ts"
 import { type Position, writeCursor } from "../../src/manage/pages.ts"
-import { makePage } from "../../src/manage/server/makePage.ts"
+import { mergePages } from "../../src/manage/server/jointResponse.ts"
+import { makePage } from "../../src/manage/server/pageResponse.ts"
 import type { Work } from "../../src/otp/inSlices.ts"
 
 const run = <A>(work: Work<A>): A => {

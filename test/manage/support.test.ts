@@ -2,10 +2,10 @@
 import { Effect } from "effect"
 import { join } from "node:path"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
-import { settingWithoutNames } from "../../src/manage/support/withoutNames.ts"
 import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
-import { publishBytes } from "../support/packets.ts"
+import { settingWithoutNames } from "../../src/manage/support/diagnostics.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
+import { publishBytes } from "../support/packets.ts"
 
 let broker: InnerBroker
 beforeEach(async () => {

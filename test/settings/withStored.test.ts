@@ -6,9 +6,8 @@ import { defaultWebSocketListener } from "../../src/config/Settings.ts"
 import { changeValues } from "../../src/config/stored/changeValues.ts"
 import { noRevision, recordOf, type Revision, revisionAfter } from "../../src/config/stored/Revision.ts"
 import { withStored } from "../../src/config/stored/withStored.ts"
-import { describeSettings } from "../../src/manage/config/describeSettings.ts"
-import { exportToml } from "../../src/manage/config/exportToml.ts"
-import { lockOutErrors } from "../../src/manage/config/lockOut.ts"
+import { lockOutErrors } from "../../src/manage/config/changeSettings.ts"
+import { describeSettings, exportToml } from "../../src/manage/config/handlers.ts"
 import { mostRevisions, Revisions } from "../../src/manage/config/stored/Revisions.ts"
 
 const baseOf = (toml: string) =>

@@ -8,9 +8,8 @@ import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { InputError } from "../../std/InputError.ts"
 import { asRefused, Invalid, refuse } from "../errors.ts"
-import { awaitDisk, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { awaitDisk, type Handlers, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { requireWritable } from "../server/requireWritable.ts"
 import type { AccessQuestion, KeptRule, NewRule, RulesApi } from "./api.ts"
 
 const rulesPerPage = 100

@@ -4,11 +4,9 @@ import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import { refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
-import { awaitDisk, changedOrNotFound, type Handlers } from "../server/Handlers.ts"
-import { atMost } from "../server/makePage.ts"
+import { awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { pageResponse } from "../server/pageResponse.ts"
-import { requireWritable } from "../server/requireWritable.ts"
+import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
 
 export const handlers: Handlers<typeof BansApi> = (node) => ({

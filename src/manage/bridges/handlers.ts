@@ -11,9 +11,8 @@ import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { hasWildcard } from "../../mqtt/Topic.ts"
 import { sumOf } from "../../std/collections.ts"
 import { NotFound, refuse } from "../errors.ts"
-import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
+import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
-import { requireWritable } from "../server/requireWritable.ts"
 import type { BridgeConnection, BridgesApi, ListedBridge, NewBridge } from "./api.ts"
 
 export const handlers: Handlers<typeof BridgesApi> = (node) => ({

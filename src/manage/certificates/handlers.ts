@@ -4,8 +4,7 @@ import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
 import { findCa, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
 import { InputError } from "../../std/InputError.ts"
 import { Invalid, refuse } from "../errors.ts"
-import { commitChange, type Handlers } from "../server/Handlers.ts"
-import { requireWritable } from "../server/requireWritable.ts"
+import { commitChange, type Handlers, requireWritable } from "../server/Handlers.ts"
 import type { CertificatesApi } from "./api.ts"
 
 export const handlers: Handlers<typeof CertificatesApi> = (node) => {

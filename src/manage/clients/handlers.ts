@@ -16,11 +16,9 @@ import type { Session } from "../../session/Session.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { Invalid, NotFound } from "../errors.ts"
 import { clientEvents } from "../events/handlers.ts"
-import { FirstRows } from "../server/FirstRows.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
-import { atMost, makePage } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { pageResponse } from "../server/pageResponse.ts"
+import { atMost, FirstRows, makePage, pageResponse } from "../server/pageResponse.ts"
 import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
 import type {
   Client,

@@ -1,18 +1,23 @@
-// Shows and changes the stored settings.
-import { Effect } from "effect"
+// Shows, describes, exports and changes the stored settings.
+import { Effect, Record, Result, Schema } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { listSettings } from "../../config/listSettings.ts"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { settingsTree, treeToToml } from "../../config/renderSettings.ts"
+import { sections } from "../../config/Settings.ts"
+import { assignmentSource, mergeTrees, type Tree, valueAt } from "../../config/SettingsSource.ts"
+import { hidden } from "../../config/shownAddress.ts"
+import { settingAt, settingsOf } from "../../config/stored/keys.ts"
+import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
 import { differenceOf, shownValue } from "../../config/stored/shownValues.ts"
-import { fixedAt } from "../../config/stored/withStored.ts"
+import { fixedAt, keepsWebSocket, storedSource, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+import { isFileOnly, isLive, paragraphsOf, type Section, type Setting } from "../../config/table.ts"
 import { ascending } from "../../std/collections.ts"
-import type { Handlers } from "../server/Handlers.ts"
+import { type Handlers, notWritableBecause } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { notWritableBecause } from "../server/requireWritable.ts"
-import type { Config, ConfigApi, RevisionEntry } from "./api.ts"
+import type { Config, ConfigApi, RevisionEntry, SettingDeclaration, TableDeclaration } from "./api.ts"
 import { changeSettings, revisionNamed } from "./changeSettings.ts"
-import { describeSettings } from "./describeSettings.ts"
 import { readOnlyBecause } from "./draftChange.ts"
-import { exportToml } from "./exportToml.ts"
 import { mostRevisions } from "./stored/Revisions.ts"
 
 export const handlers: Handlers<typeof ConfigApi> = (node) => {
@@ -63,4 +68,67 @@ const historyOf = ({ nodeSettings: { revisions } }: ManagedNode): ReadonlyArray<
     state: one === latest ? "current" : lost.includes(one) ? "lost" : "earlier",
     difference: differenceOf(revisions.get(one.parent)?.values ?? new Map(), one.values)
   }))
+}
+
+const isJson = Schema.is(Schema.Json)
+
+const describeSetting = (section: Section, setting: Setting): SettingDeclaration => {
+  const { codec, explanation, fields, key, marks } = setting
+  const written = Schema.encodeUnknownSync(codec.schema())(setting.default)
+  return {
+    key,
+    ...codec.shape,
+    use: codec.use?.kind,
+    explanation: paragraphsOf(explanation, codec.shape),
+    default: isJson(written) ? written : null,
+    required: marks.includes("required"),
+    secret: codec.isSecret,
+    file_only: isFileOnly(section, setting),
+    live: isLive(section, setting),
+    fields: fields && Object.values(fields).map((one) => describeSetting(section, one))
+  }
+}
+
+/**
+ * Turns the declarations of the settings into the response from which the page makes its forms. Without `names` it
+ * describes all tables.
+ */
+export const describeSettings = (names: ReadonlyArray<string> | undefined): ReadonlyArray<TableDeclaration> =>
+  Record.toEntries(sections).filter(([name]) => names?.includes(name) ?? true).map(([name, section]) => ({
+    name,
+    named: section.example !== undefined,
+    example: section.example,
+    explanation: section.explanation === undefined ? [] : paragraphsOf(section.explanation),
+    settings: settingsOf(section).map((one) => describeSetting(section, one))
+  }))
+
+/**
+ * Writes the stored settings as a settings file. A broker with this file and the same store has the same settings. So a
+ * line with a secret is a comment, which leaves the stored secret in force.
+ */
+export const exportToml = (base: LoadedSettings, { number, values }: Revision): string => {
+  const shown = new Map([...values].map(([key, value]) => [key, shownValue(key, value)]))
+  const withWebSocket: StoredValues = keepsWebSocket(base, values) && !values.has("listeners.ws.enabled")
+    ? new Map([...shown, ["listeners.ws.enabled", true]])
+    : shown
+  const { tree } = storedSource(withWebSocket)
+  const lines = treeToToml(mergeTrees(tree, wholePaths(base, values))).trimEnd().split("\n")
+  const hasSecret = (line: string) => line.includes(hidden)
+  return [
+    `# The stored settings of revision ${number}.`,
+    ...(lines.some(hasSecret) ? ["# Lines with a secret are comments. Fill them in, or leave these keys stored."] : []),
+    "",
+    ...lines.map((line) => hasSecret(line) ? `# ${line}` : line)
+  ].join("\n").trimEnd() + "\n"
+}
+
+/** A stored path begins in the folder `files` of the data directory. A path in a settings file does not. */
+const wholePaths = (base: LoadedSettings, values: StoredValues): Tree => {
+  const loaded = withStored(base, values)
+  if (Result.isFailure(loaded)) return {}
+  const tree = settingsTree(loaded.success.settings)
+  return assignmentSource([...valuesInEffect(base, values).keys()].flatMap((key) => {
+    const [use, path] = [settingAt(key)?.codec.use, key.split(".")]
+    return use !== undefined && "mapPaths" in use ? [{ path, value: valueAt(tree, path), origin: "" }] : []
+  })).tree
 }

@@ -6,11 +6,10 @@ import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { DelayedMessage } from "../../publish/delayed/DelayedMessage.ts"
 import { asRefused, Invalid, refuse } from "../errors.ts"
-import { shownPayload } from "../retained/shownPayload.ts"
+import { shownPayload } from "../messages/messageFields.ts"
 import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
-import { atMost } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { pageResponse } from "../server/pageResponse.ts"
+import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
 
 export const handlers: Handlers<typeof DelayedApi> = (node) => {

@@ -9,9 +9,8 @@ import { hasPrivateKey } from "../../platform/pem.ts"
 import { ascending } from "../../std/collections.ts"
 import { InputError } from "../../std/InputError.ts"
 import { Invalid, refuse } from "../errors.ts"
-import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
+import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { requireWritable } from "../server/requireWritable.ts"
 import type { FilesApi, ListedFile } from "./api.ts"
 
 export const handlers: Handlers<typeof FilesApi> = (node) => {

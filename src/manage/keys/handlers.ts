@@ -6,10 +6,9 @@ import { latestTime } from "../../access/latestTime.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { refuse } from "../errors.ts"
-import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
+import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { localUrl } from "../server/localUrl.ts"
 import { pageResponse } from "../server/pageResponse.ts"
-import { requireWritable } from "../server/requireWritable.ts"
 import type { KeysApi, ListedKey, NewKey } from "./api.ts"
 
 export const handlers: Handlers<typeof KeysApi> = (node) => {

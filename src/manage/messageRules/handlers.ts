@@ -1,4 +1,5 @@
-// Shows message rules and the results that their sinks have refused. It also tries these again or deletes them.
+// Shows message rules and their dead letters: the results that their sinks have refused. It also tries these again or
+// deletes them.
 import { Effect, Struct } from "effect"
 import type { UnreadableExample } from "../../messageRules/RuleNotices.ts"
 import type { RuleStatus } from "../../messageRules/RuleStatus.ts"

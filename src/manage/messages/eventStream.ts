@@ -1,6 +1,6 @@
 // Writes the messages of a subscription as an endless response: server-sent events, or one JSON object per line for
-// `accept: application/x-ndjson`.
-// The next messages are taken when the client has read the former ones, so a slow client fills no memory.
+// `accept: application/x-ndjson`. Backpressure: the next messages are taken when the client has read the former ones,
+// so a slow client fills no memory.
 import { Buffer } from "node:buffer"
 import { payloadFields, propertyFields } from "./messageFields.ts"
 import type { StreamEntry, StreamReader } from "./openStream.ts"

@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { isValidUtf8 } from "../../mqtt/scanUtf8.ts"
+import type { RetainedMessage } from "../retained/api.ts"
 import type { MessageProperties } from "./api.ts"
 
 export const payloadFields = (payload: Uint8Array) => {
@@ -21,3 +22,15 @@ export const propertyFields = (properties: PublishProperties): typeof MessagePro
   user_properties: properties.userProperties,
   payload_format_indicator: properties.payloadFormatIndicator
 })
+
+export type ShownPayload = Pick<RetainedMessage, "payload" | "payload_encoding" | "truncated">
+
+const shownBytes = 1024 * 1024
+
+/** Turns the payload of a stored message into fields of a response. */
+export const shownPayload = (whole: Buffer): ShownPayload => {
+  let end = Math.min(whole.length, shownBytes)
+  // Text must not end within a character.
+  while (end < whole.length && ((whole[end] ?? 0) & 0xc0) === 0x80) end--
+  return { ...payloadFields(whole.subarray(0, end)), truncated: end < whole.length }
+}

@@ -1,12 +1,15 @@
 // Publishes the messages of the management API. Each message is written as an MQTT 5 packet and read by the decoder
-// that reads the packets of clients, so the same checks and limits hold.
-// A principal waits only for its own messages: a slow access rule holds up one request.
-import type { Permissions } from "../../access/rules/Permissions.ts"
+// that reads the packets of clients, so the same checks and limits hold. Token buckets limit the rate of each
+// principal. A principal waits only for its own messages: a slow access rule holds up one request.
+import { Permissions } from "../../access/rules/Permissions.ts"
+import type { Subject } from "../../access/rules/Rule.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { type ConnectionServices, publishLimitsOf } from "../../connection/ConnectionServices.ts"
 import { rateQuota } from "../../connection/publish/PublishRate.ts"
 import { ownerOf } from "../../ledger/Owner.ts"
+import type { Counters } from "../../metrics/Counters.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
 import { type Identity, Message, renamedMessage } from "../../mqtt/Message.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
@@ -16,12 +19,13 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Task } from "../../otp/Scheduler.ts"
 import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../publish/PublishQueue.ts"
 import { AckMode, originOf } from "../../publish/Source.ts"
+import type { SessionServices } from "../../session/SessionServices.ts"
+import { BoundedMap } from "../../std/BoundedMap.ts"
 import { sumOf } from "../../std/collections.ts"
+import { TokenBucket } from "../../std/TokenBucket.ts"
 import { isOutOfCluster, leavingReason } from "../cluster/ClusteredNode.ts"
 import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import { PrincipalPermissions } from "./PrincipalPermissions.ts"
-import { type Excess, PrincipalRates } from "./PrincipalRates.ts"
 import type { RequestedMessage } from "./readMessages.ts"
 
 /** The reason why a message was not published. `message` is written for people. */
@@ -277,3 +281,129 @@ const checkTexts = (properties: PublishProperties | null): void => {
 
 const tooLong = () =>
   new ProtocolError(ReasonCode.MalformedPacket, "MQTT5-1.5.4", "a property of more than 65,535 bytes")
+
+const keptAtMost = 1_000
+
+/**
+ * Keeps the permissions of principals of the HTTP API between their requests. Permissions hold results of the access
+ * rules, which would otherwise be fetched for every request.
+ * Invariants: two requests at the same time never share permissions. The number of kept permissions is limited.
+ */
+export class PrincipalPermissions {
+  private readonly services: Pick<SessionServices, "rules" | "settings">
+  private readonly idle = new BoundedMap<string, Permissions>(keptAtMost)
+
+  constructor(services: Pick<SessionServices, "rules" | "settings">) {
+    this.services = services
+  }
+
+  take(subject: Subject): Permissions {
+    const key = keyOf(subject)
+    const kept = key === undefined ? undefined : this.idle.get(key)
+    if (key !== undefined && kept !== undefined) {
+      this.idle.delete(key)
+      return kept
+    }
+    const { rules, settings } = this.services
+    return new Permissions(rules, subject, settings.authorization.cacheSize)
+  }
+
+  giveBack(subject: Subject, permissions: Permissions): void {
+    const key = keyOf(subject)
+    if (key !== undefined) this.idle.set(key, permissions)
+  }
+}
+
+/** Undefined if making the permissions again costs nothing, or if the principal has rules of its own. */
+const keyOf = ({ address, by, clientId, listener, rules, superuser, userName }: Subject): string | undefined =>
+  superuser || rules !== undefined ? undefined : JSON.stringify([clientId, userName, address, listener, by])
+
+const rememberedAtMost = 10_000
+
+/** A limit that a principal has exceeded. */
+interface Excess {
+  readonly setting: string
+  /** The time until the principal may publish again. */
+  readonly waitMillis: number
+}
+
+interface Buckets {
+  readonly messages: TokenBucket
+  readonly bytes: TokenBucket
+}
+
+interface RateParts {
+  readonly counters: Pick<Counters, "messages_rate_refused_total" | "messages_refused_total" | "quota_exceeded_total">
+  readonly log: Pick<EventLog, "about">
+}
+
+/** 0 means no limit. */
+type Rates = Pick<Settings["limits"], "messageRate" | "messageBurst" | "byteRate" | "byteBurst">
+
+const ratesOf = ({ keyName, role }: Principal, { http, limits }: Pick<Settings, "http" | "limits">): Rates =>
+  role === "user"
+    ? limits
+    : { messageRate: keyName !== undefined ? http.maxPublishRate : 0, messageBurst: 0, byteRate: 0, byteBurst: 0 }
+
+/**
+ * Limits how fast principals publish over HTTP. An MQTT user has the rates of `[limits]`. All its requests together
+ * count as one connection. An API key has the rate `http.max_publish_rate`. `emqttd ctl` and browsers have no limit.
+ * The number of principals whose rate is remembered is limited.
+ */
+export class PrincipalRates {
+  private readonly parts: RateParts
+  private readonly byPrincipal = new BoundedMap<string, Buckets>(rememberedAtMost)
+
+  constructor(parts: RateParts) {
+    this.parts = parts
+  }
+
+  /** Returns undefined if the principal may publish these messages. They then count towards its rate. */
+  excessOf(
+    principal: Principal,
+    settings: Pick<Settings, "http" | "limits">,
+    messages: number,
+    bytes: number,
+    now: number
+  ): Excess | undefined {
+    const rates = ratesOf(principal, settings)
+    if (rates.messageRate === 0 && rates.byteRate === 0) return undefined
+    const buckets = this.bucketsOf(principal, rates, now)
+    const messagesWait = buckets.messages.waitMillis(now)
+    const waitMillis = Math.max(messagesWait, buckets.bytes.waitMillis(now))
+    if (waitMillis === 0) {
+      buckets.messages.take(messages, now)
+      buckets.bytes.take(bytes, now)
+      return undefined
+    }
+    const { counters, log } = this.parts
+    counters.messages_rate_refused_total += messages
+    counters.messages_refused_total += messages
+    counters.quota_exceeded_total += messages
+    const setting = principal.role !== "user"
+      ? "http.max_publish_rate"
+      : waitMillis === messagesWait
+      ? "limits.message_rate"
+      : "limits.byte_rate"
+    log.about(principal.name, "warning", "messages over HTTP refused: too fast", {
+      caller: principal.name,
+      limit: setting
+    })
+    return { setting, waitMillis }
+  }
+
+  private bucketsOf({ keyName, subject }: Principal, rates: Rates, now: number): Buckets {
+    const messageRate = rates.messageRate || Infinity
+    const byteRate = rates.byteRate || Infinity
+    const key = `${keyName !== undefined ? "key" : "user"} ${subject.clientId}`
+    const known = this.byPrincipal.get(key)
+    const isValid = known?.messages.sets(messageRate, rates.messageBurst) === true &&
+      known.bytes.sets(byteRate, rates.byteBurst)
+    const buckets = isValid ? known : {
+      messages: new TokenBucket(messageRate, rates.messageBurst, now),
+      bytes: new TokenBucket(byteRate, rates.byteBurst, now)
+    }
+    this.byPrincipal.set(key, buckets)
+    return buckets
+  }
+}

@@ -5,8 +5,8 @@ import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
 import { ask, askAndPrint, askForPage, print } from "../ctl/subcommand.ts"
+import type { ShownPayload } from "../messages/messageFields.ts"
 import type { RetainedMessage } from "./api.ts"
-import type { ShownPayload } from "./shownPayload.ts"
 
 const conditions = {
   qos: numberFlag("qos", "QOS", "Only messages with this QoS"),

@@ -10,12 +10,11 @@ import { publishAcknowledged, PublishQueue } from "../../publish/PublishQueue.ts
 import { AckMode, brokerSource } from "../../publish/Source.ts"
 import type { RetainedReading } from "../../retain/RetainedTree.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
+import { shownPayload } from "../messages/messageFields.ts"
 import { changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
-import { type Listing, makePage } from "../server/makePage.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { pageResponse } from "../server/pageResponse.ts"
+import { type Listing, makePage, pageResponse } from "../server/pageResponse.ts"
 import type { ListedRetained, RetainedApi, RetainedFilter, RetainedMessage, RetainedQuery } from "./api.ts"
-import { shownPayload } from "./shownPayload.ts"
 
 /** The number of messages that are deleted at a time. Their changes reach the disk before the next ones follow. */
 const deletedAtOnce = 200

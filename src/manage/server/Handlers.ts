@@ -5,6 +5,7 @@ import type { HttpServerRequest } from "effect/http"
 import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
+import { isInMinority } from "../cluster/ClusteredNode.ts"
 import { NotFound, Refused } from "../errors.ts"
 import { Author, CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
@@ -54,3 +55,19 @@ export const awaitDisk = (
 /** The last step of a change that adds or removes something. By default it waits for all batches so far. */
 export const commitChange = (node: ManagedNode, message: string, fields: LogFields, batch?: number) =>
   Effect.andThen(logChange(node, message, fields), () => awaitDisk(node, batch))
+
+/**
+ * Decides if this node may change the records that all nodes share, such as stored settings, users and access rules.
+ */
+export const notWritableBecause = ({ catchUp, clusteredNode, services }: ManagedNode): string | undefined => {
+  if (catchUp.closedBecause !== undefined) return `Changes are refused, because ${catchUp.closedBecause}.`
+  if (clusteredNode === undefined || services.settings.cluster.minority !== "refuse") return undefined
+  if (!isInMinority(clusteredNode)) return undefined
+  return `This node sees no majority of its cluster, and cluster.minority is "refuse". Make the change on another node.`
+}
+
+export const requireWritable = (node: ManagedNode): Effect.Effect<void, Refused> =>
+  Effect.suspend(() => {
+    const message = notWritableBecause(node)
+    return message === undefined ? Effect.void : new Refused({ message, code: "cannot_apply" })
+  })

@@ -1,7 +1,7 @@
 // The parts of a running node, as the handlers of all resources get them. app/Broker.ts has these fields. The list
 // stands here because the broker starts the management API, so the handlers cannot import the broker.
 // A request that only reads takes plain values and never waits for an actor. A change is a message.
-import type { Effect } from "effect"
+import { Effect } from "effect"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
@@ -10,7 +10,7 @@ import type { Scram } from "../../access/scram/Scram.ts"
 import type { Uploads } from "../../access/uploads/Uploads.ts"
 import type { UserDatabase } from "../../access/users/UserDatabase.ts"
 import type { Bridges } from "../../bridge/Bridges.ts"
-import type { Settings } from "../../config/Settings.ts"
+import type { LogLevel, Settings } from "../../config/Settings.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { LazyExtension } from "../../extension/Extension.ts"
 import type { TableExpiry } from "../../listener/expiring.ts"
@@ -27,11 +27,34 @@ import type { NodeState, StoredState } from "../../store/StoredState.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { NodeSettings } from "../config/stored/NodeSettings.ts"
 import type { SettingsPeers } from "../config/stored/SettingsPeers.ts"
-import type { Refused } from "../errors.ts"
-import type { Reloaded } from "../node/api.ts"
+import { refuse, type Refused } from "../errors.ts"
+import type { Reloaded, ReloadPreview } from "../node/api.ts"
 import type { PrincipalRole } from "../Principal.ts"
-import type { HostProgram } from "./HostProgram.ts"
+import { LogTail } from "../support/LogTail.ts"
 import type { HttpAddress } from "./localUrl.ts"
+
+/**
+ * The interface between the management API and the program that started the broker. cli/start.ts implements it, because
+ * only the program knows where the settings come from, and it owns the logger.
+ */
+export interface HostProgram {
+  readonly logTail: LogTail
+  /** Reads the settings again, and says what a reload would do. */
+  readonly previewReload: Effect.Effect<ReloadPreview, Refused>
+  readonly changeLogLevel: (level: LogLevel) => void
+  /** True once all workers of this node have started. */
+  readonly hasAllWorkers: () => boolean
+  /** Stops the broker in order and starts it again, with all workers. Only the command `emqttd` can do that. */
+  readonly restart?: () => void
+}
+
+/** The default for brokers that a test or another program starts from settings alone. */
+export const noProgram: HostProgram = {
+  logTail: new LogTail(),
+  previewReload: Effect.fail(refuse("this broker cannot reload its settings")),
+  changeLogLevel: () => {},
+  hasAllWorkers: () => false
+}
 
 export interface BuiltInAccess {
   readonly users: UserDatabase

@@ -1,8 +1,8 @@
 // Loads the code of the management API at its first request, in stages. The broker serves its clients between them.
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ApiHandler } from "../Principal.ts"
-import type { UnknownFields } from "./checkRequest.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
+import type { UnknownFields } from "./webHandler.ts"
 
 /** Pauses before and after `load`, so the broker can read its sockets and respond. */
 export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {

@@ -7,9 +7,8 @@ import type { Session } from "../../session/Session.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
 import { type NotFound, refuse, type Refused } from "../errors.ts"
 import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
-import { atMost } from "../server/makePage.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { pageResponse } from "../server/pageResponse.ts"
+import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { ListedSession, SessionsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof SessionsApi> = (node) => ({

@@ -8,11 +8,10 @@ import { hasWildcard, splitLevels, validateTopicFilter } from "../../mqtt/Topic.
 import type { Work } from "../../otp/inSlices.ts"
 import type { RetainedNode } from "../../retain/RetainedTree.ts"
 import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
-import { atMost, makePage } from "../server/makePage.ts"
 import { runInSlices } from "../server/ManagedNode.ts"
+import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Branch, mostBranches, type TopicTreeApi } from "./api.ts"
-import { type Sample, sampleOf } from "./Samples.ts"
-import { shortValueBytes, type TopicNode } from "./Traffic.ts"
+import { type Sample, sampleOf, shortValueBytes, type TopicNode } from "./Traffic.ts"
 import { trafficWatchOf } from "./TrafficWatch.ts"
 
 /** A topic in both trees. The root has no topic. */

@@ -1,18 +1,22 @@
 // Tries drafts of bridges, sinks and message rules.
 // Each connection of a dry run has the limits of `[outbound]`, even if its address is in the settings file.
 import { Effect } from "effect"
+import { adviceFor, certificateText, stepText } from "../../bridge/dryRun/stepText.ts"
+import { type AddressDryRun, dryRunClientId, type StepFailed, tryAddress } from "../../bridge/dryRun/tryRemote.ts"
 import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
-import type { Settings } from "../../config/Settings.ts"
+import type { BridgeSettings, Settings, SinkSettings } from "../../config/Settings.ts"
+import { shownAddress } from "../../config/shownAddress.ts"
+import { openSink } from "../../messageRules/openSink.ts"
+import { fullReason, type SinkFailed, type SinkHost } from "../../messageRules/Sink.ts"
+import type { TemplateInvalid } from "../../messageRules/template.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { draftChange } from "../config/draftChange.ts"
 import { Invalid, refuse, type Refused } from "../errors.ts"
 import type { CurrentPrincipal } from "../Principal.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import type { BridgeDraft, SinkDraft, TrialsApi } from "./api.ts"
-import { tryBridge } from "./tryBridge.ts"
+import type { BridgeDraft, BridgeDryRun, DryRunStep, SinkDraft, SinkDryRun, TrialsApi } from "./api.ts"
 import { proposeDraftTable, tryDraftRule } from "./tryDraftRule.ts"
-import { trySink } from "./trySink.ts"
 
 const mostDryRuns = 16
 /** Somebody waits for the response, so no step takes longer. */
@@ -77,4 +81,75 @@ export const handlers: Handlers<typeof TrialsApi> = (node) => ({
   sink: ({ payload }) => bounded(node, dryRunSink(node, payload)),
   rule: ({ payload }) => bounded(node, tryDraftRule(node, payload)),
   table: ({ payload }) => bounded(node, proposeDraftTable(node, payload))
+})
+
+const addressesAtOnce = 4
+
+const failedStep = (failure: StepFailed, dryRun: AddressDryRun): DryRunStep => {
+  const { certificate, reason, step } = failure
+  const text = certificate === undefined || step !== "tls" ? reason : `${reason} (${certificateText(certificate)})`
+  return { step, ok: false, text, advice: adviceFor(failure, dryRun, "api") }
+}
+
+/** Tries all addresses of a bridge at the same time, and describes the steps as `emqttd bridge test` does. */
+const tryBridge = Effect.fnUntraced(function* (
+  { currentSettings, sessions }: ManagedNode,
+  bridge: BridgeSettings,
+  publish: string | undefined
+): Effect.fn.Return<BridgeDryRun> {
+  const brokerName = sessions.bridges.identity?.name
+  const clientId = dryRunClientId(bridge, brokerName)
+  const tryOne = Effect.fnUntraced(function* (address: string, index: number) {
+    const steps: Array<DryRunStep> = []
+    const dryRun: AddressDryRun = {
+      settings: bridge,
+      address,
+      // The addresses may be nodes of one cluster, which would disconnect a second client with the same id.
+      clientId: index === 0 ? clientId : `${clientId}${index + 1}`,
+      brokerName,
+      connection: currentSettings.connection,
+      isBridgesOwn: false,
+      publish,
+      onStep: (step) => steps.push({ step: step.step, ok: true, text: stepText(step) })
+    }
+    const failure = yield* tryAddress(dryRun)
+    if (failure !== undefined) steps.push(failedStep(failure, dryRun))
+    return { address: shownAddress(address), ok: failure === undefined, steps }
+  })
+  const addresses = yield* Effect.forEach(bridge.addresses, tryOne, { concurrency: addressesAtOnce })
+  return { ok: addresses.every(({ ok }) => ok), addresses }
+})
+
+/**
+ * Tries a sink step by step: its settings, the way to its target, and the template of a message rule. No result is
+ * written.
+ */
+export const trySink = Effect.fnUntraced(function* (
+  settings: SinkSettings,
+  host: SinkHost,
+  template: string | undefined
+): Effect.fn.Return<SinkDryRun> {
+  const steps: Array<DryRunStep> = []
+  const step = <A, R>(
+    name: string,
+    work: Effect.Effect<A, SinkFailed | TemplateInvalid, R>,
+    textOf: (found: A) => string
+  ) =>
+    work.pipe(
+      Effect.tap((found) => Effect.sync(() => steps.push({ step: name, ok: true, text: textOf(found) }))),
+      Effect.mapError((failure): DryRunStep => ({
+        step: name,
+        ok: false,
+        text: failure._tag === "SinkFailed" ? fullReason(failure) : failure.message
+      }))
+    )
+  const all = Effect.gen(function* () {
+    const sink = yield* step("settings", openSink(settings, host), () => "the sink has the settings that it needs")
+    yield* step("connect", sink.probe, (finding) => finding)
+    if (template === undefined) return
+    const checked = Effect.flatMap(Effect.fromResult(sink.writer(template)), ({ check }) => check ?? Effect.undefined)
+    yield* step("template", checked, (finding) => finding ?? "the template is valid")
+  })
+  yield* Effect.catch(Effect.scoped(all), (failed) => Effect.sync(() => steps.push(failed)))
+  return { ok: steps.every(({ ok }) => ok), steps }
 })

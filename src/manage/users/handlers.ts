@@ -5,9 +5,8 @@ import type { User } from "../../access/users/User.ts"
 import { disconnectClients } from "../clients/handlers.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
-import { changedOrNotFound, commitChange, type Handlers } from "../server/Handlers.ts"
+import { changedOrNotFound, commitChange, type Handlers, requireWritable } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import { requireWritable } from "../server/requireWritable.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage } from "./api.ts"
 
 export const handlers: Handlers<typeof UsersApi> = (node) => ({

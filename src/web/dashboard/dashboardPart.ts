@@ -1,13 +1,17 @@
 // Responds to the paths of the dashboard: the page, its files, its login, its event stream and its test client. All
 // data comes from the management API.
+import { Buffer } from "node:buffer"
+import { createHash } from "node:crypto"
+import { gunzipSync } from "node:zlib"
+import type { Status } from "../../manage/node/api.ts"
 import { nodeStatus } from "../../manage/node/handlers.ts"
 import { type Principal, type PrincipalRole, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
+import { html } from "../htmlPage.ts"
 import { errorResponse } from "../responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
-import { fileResponse } from "./fileResponses.ts"
+import { dashboardFiles, type PackedFiles } from "./dashboardFiles.ts"
 import { liveResponses } from "./liveResponses.ts"
 import { describeLogin, logInWithKey, logOut, openLink } from "./login.ts"
-import { startPage } from "./startPage.ts"
 import { testClient } from "./testClient.ts"
 
 type Handler = (asked: SiteRequest) => Response | Promise<Response>
@@ -65,4 +69,93 @@ export const dashboardPart = (parts: SiteServices): SitePart => {
         errorResponse(405, "MethodNotAllowed", `${pathname} does not respond to ${method}, only ${allow}`, { allow })
     )
   }
+}
+
+const fileTypes = {
+  "page.js": "text/javascript; charset=utf-8",
+  "uplot.js": "text/javascript; charset=utf-8",
+  "page.css": "text/css; charset=utf-8",
+  "icon.svg": "image/svg+xml"
+} as const
+
+let files: Promise<PackedFiles> | undefined
+
+/** Responds with the script, the style and the icon of the dashboard. They contain no data, so they need no login. */
+const fileResponse = async (name: keyof typeof fileTypes, request: Request): Promise<Response> => {
+  files ??= dashboardFiles().catch((error: unknown) => {
+    files = undefined
+    throw error
+  })
+  const bytes = Buffer.from((await files)[name] ?? "", "base64")
+  const headers = {
+    "content-type": fileTypes[name],
+    "x-content-type-options": "nosniff",
+    // The browser asks each time, so it has the new page after an upgrade.
+    "cache-control": "no-cache",
+    etag: `W/"${createHash("sha256").update(bytes).digest("base64url")}"`,
+    vary: "accept-encoding"
+  }
+  if (request.headers.get("if-none-match") === headers.etag) return new Response(null, { status: 304, headers })
+  return /\bgzip\b/.test(request.headers.get("accept-encoding") ?? "")
+    ? new Response(bytes, { headers: { ...headers, "content-encoding": "gzip" } })
+    : new Response(gunzipSync(bytes), { headers })
+}
+
+const policyFor = (frameAncestors: ReadonlyArray<string>): string =>
+  [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "connect-src 'self'",
+    "img-src 'self' data:",
+    "form-action 'self'",
+    "base-uri 'none'",
+    `frame-ancestors ${frameAncestors.map((one) => one === "self" ? "'self'" : one).join(" ") || "'none'"}`,
+    "require-trusted-types-for 'script'",
+    "trusted-types 'none'"
+  ].join("; ")
+
+const stateOf = ({ connections, health, node, version }: Status): string =>
+  `${node} is ${health.ok ? "healthy" : `not healthy: ${health.reasons.join("; ")}`}. ` +
+  `Version: ${version}. Connections: ${connections}.`
+
+/**
+ * The HTML that loads the dashboard. Without JavaScript it shows the state of the node to those who are logged in. The
+ * browser runs and loads only files of this origin, and no script can turn text into HTML.
+ */
+const startPage = (status: Status | undefined, frameAncestors: ReadonlyArray<string>): Response => {
+  const state = status === undefined ? `"emqttd ctl dashboard" prints a link that logs you in.` : stateOf(status)
+  const page = html`
+    <!doctype html>
+    <html lang="en">
+      <head>
+        <meta charset="utf-8">
+        <meta name="viewport" content="width=device-width, initial-scale=1">
+        <title>emqttd</title>
+        <link rel="icon" href="dashboard/icon.svg">
+        <link rel="stylesheet" href="dashboard/page.css">
+        <script type="module" src="dashboard/page.js"></script>
+      </head>
+      <body>
+        <div id="page"></div>
+        <noscript>
+          <main class="login card">
+            <h1>emqttd</h1>
+            <p>${state}</p>
+            <p>The dashboard needs JavaScript. <a href="docs">The API</a> has the same data.</p>
+          </main>
+        </noscript>
+      </body>
+    </html>
+  `
+  return new Response(page.text, {
+    headers: {
+      "content-type": "text/html; charset=utf-8",
+      "content-security-policy": policyFor(frameAncestors),
+      "cross-origin-opener-policy": "same-origin",
+      "x-content-type-options": "nosniff",
+      "referrer-policy": "no-referrer",
+      "cache-control": "no-store"
+    }
+  })
 }

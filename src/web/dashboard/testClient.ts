@@ -1,6 +1,5 @@
 // Passes the WebSocket of the dashboard's test client on to an MQTT listener. So the page needs no second port, and
-// works behind the same proxy.
-// The listener sees the address of the browser, and the connection ends with the login.
+// works behind the same proxy. The listener sees the address of the browser, and the connection ends with the login.
 import { Buffer } from "node:buffer"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpRemote } from "../../http/HttpServer.ts"

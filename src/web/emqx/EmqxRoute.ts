@@ -1,10 +1,9 @@
-// A path below /api/v5 and what its methods do. emqxPart.ts has checked the principal's role before.
-import { Effect, Schema } from "effect"
+// A path below /api/v5, its methods and their errors. emqxPart.ts has checked the principal's role before.
+import { Data, Effect, Schema } from "effect"
 import type { HttpRemote } from "../../http/HttpServer.ts"
 import type { Refused } from "../../manage/errors.ts"
 import type { Principal } from "../../manage/Principal.ts"
 import { BodyError, readJsonBody } from "../../manage/server/readJsonBody.ts"
-import { badRequest, type EmqxError } from "./EmqxError.ts"
 
 export interface EmqxRequest {
   readonly request: Request
@@ -40,3 +39,27 @@ export const decodeAs = <A>(schema: Schema.Codec<A, unknown>, value: unknown): E
     Schema.decodeUnknownEffect(schema)(value),
     ({ message }) => badRequest(message.slice(0, longestMessage).split("\n").map((line) => line.trim()).join(" "))
   )
+
+/** The errors of the endpoints below /api/v5, in the form that EMQX's clients know: {code, message}. */
+export class EmqxError extends Data.TaggedError("EmqxError")<{
+  readonly status: number
+  readonly code: string
+  readonly message: string
+}> {}
+
+export const badRequest = (message: string): EmqxError => new EmqxError({ status: 400, code: "BAD_REQUEST", message })
+export const notFound = (message: string): EmqxError => new EmqxError({ status: 404, code: "NOT_FOUND", message })
+export const alreadyExists = (message: string): EmqxError =>
+  new EmqxError({ status: 409, code: "ALREADY_EXISTS", message })
+
+export const errorOf = ({ code, message }: Refused): EmqxError =>
+  code === "already_exists"
+    ? alreadyExists(message)
+    : code === "not_on_disk"
+    ? new EmqxError({ status: 503, code: "SERVICE_UNAVAILABLE", message })
+    : badRequest(message)
+
+export const emqxError = (
+  { code, message, status }: Pick<EmqxError, "code" | "message" | "status">,
+  headers: Readonly<Record<string, string>> = {}
+): Response => Response.json({ code, message }, { status, headers })

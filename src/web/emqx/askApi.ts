@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import type { ApiHandler, Principal } from "../../manage/Principal.ts"
 import { missingHeader, nodeHeader } from "../../manage/server/jointResponse.ts"
-import { EmqxError } from "./EmqxError.ts"
+import { EmqxError } from "./EmqxRoute.ts"
 
 export interface ApiReply<A> {
   readonly body: A

@@ -1,5 +1,6 @@
 // EMQX's endpoints for clients: the list of clients, one client, and its disconnection.
 import { Effect } from "effect"
+import { AddressRange } from "../../access/rules/AddressRange.ts"
 import { databaseTypes } from "../../config/sections/databases.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
@@ -8,13 +9,18 @@ import type { Principal } from "../../manage/Principal.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import type { ListedSession } from "../../manage/sessions/api.ts"
 import type { ApiReply, AskApi } from "./askApi.ts"
-import { type ClientFilter, clientFilter } from "./clientFilter.ts"
-import { absentClient, clientDetails, connectedClient, type EmqxClient } from "./EmqxClient.ts"
-import { badRequest, EmqxError } from "./EmqxError.ts"
-import { type EmqxRequest, type EmqxRoute, noContent } from "./EmqxRoute.ts"
+import { badRequest, EmqxError, type EmqxRequest, type EmqxRoute, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
-import { foundResponse, pageOfList } from "./pageOfList.ts"
-import { pageAsked, pageOf } from "./pages.ts"
+import { foundResponse, pageAsked, pageOf, pageOfList } from "./pages.ts"
+import {
+  booleanParameter,
+  choiceParameter,
+  invalidParameter,
+  quoted,
+  refuseParameters,
+  textParameter,
+  timeParameter
+} from "./parameters.ts"
 
 const maximumNames = 100
 
@@ -119,3 +125,136 @@ const named = (
     }
     return pageOf(found, asked, filter.shown)
   })
+
+interface ClientFilter {
+  readonly state: "connected" | "disconnected" | undefined
+  readonly node: string | undefined
+  /** The filters that the lists of /api/v1 have, under their names there. */
+  readonly common: Readonly<Record<string, string | undefined>>
+  /** False if `common` does the same as `matches`. */
+  readonly hasOthers: boolean
+  readonly matches: (client: EmqxClient) => boolean
+  /** Returns the client with the fields that the HTTP client wants. */
+  readonly shown: (client: EmqxClient) => object
+}
+
+const ofConnections = ["ip_address", "proto_ver", "clean_start", "gte_connected_at", "lte_connected_at"]
+
+/** Reads the filters of `GET /api/v5/clients`. */
+const clientFilter = (query: URLSearchParams): Effect.Effect<ClientFilter, EmqxError> =>
+  Effect.gen(function* () {
+    yield* refuseParameters(query, ["gte_created_at", "lte_created_at"], "the broker does not keep this time")
+    const state = yield* choiceParameter(query, "conn_state", ["connected", "disconnected"])
+    if (state === "disconnected") yield* refuseParameters(query, ofConnections, "these clients have no connection")
+    const users = new Set(query.getAll("username"))
+    const likeClient = yield* textParameter(query, "like_clientid")
+    const likeUser = (yield* textParameter(query, "like_username")) ?? ""
+    const protocol = yield* choiceParameter(query, "proto_ver", ["3", "4", "5"])
+    const cleanStart = yield* booleanParameter(query, "clean_start")
+    const from = yield* timeParameter(query, "gte_connected_at")
+    const to = yield* timeParameter(query, "lte_connected_at")
+    const hasTimes = from !== undefined || to !== undefined
+    const address = yield* textParameter(query, "ip_address")
+    const range = address === undefined ? undefined : AddressRange.parse(address)
+    if (address !== undefined && range === undefined) {
+      return yield* invalidParameter(`ip_address: expected an IP address, not ${quoted(address)}.`)
+    }
+    const isInTime = (at: number) => at >= (from ?? 0) && at <= (to ?? Infinity)
+    const [user] = users
+    return {
+      state,
+      node: yield* textParameter(query, "node"),
+      common: { user_name: users.size === 1 ? user : undefined, search: likeClient, address, protocol },
+      hasOthers: users.size > 1 || likeUser !== "" || cleanStart !== undefined || hasTimes,
+      matches: (client) =>
+        (state === undefined || client.connected === (state === "connected")) &&
+        (users.size === 0 || (client.username !== null && users.has(client.username))) &&
+        client.clientid.includes(likeClient ?? "") && (client.username ?? "").includes(likeUser) &&
+        (protocol === undefined || String(client.proto_ver) === protocol) &&
+        (cleanStart === undefined || client.clean_start === cleanStart) &&
+        (!hasTimes || isInTime(Date.parse(client.connected_at ?? ""))) &&
+        (range === undefined || range.contains(client.ip_address?.replace(/^\[|\]$/g, "") ?? "")),
+      shown: yield* fieldsOf(query)
+    }
+  })
+
+const fieldsOf = (query: URLSearchParams): Effect.Effect<ClientFilter["shown"], EmqxError> => {
+  const wanted = new Set(query.getAll("fields").flatMap((list) => list.split(",")))
+  if (wanted.size === 0 || wanted.has("all")) return Effect.succeed((client) => client)
+  const known = query.has("clientid") ? detailFields : listedFields
+  const unknown = [...wanted].find((name) => !known.includes(name))
+  return unknown === undefined
+    ? Effect.succeed((client) => Object.fromEntries(Object.entries(client).filter(([name]) => wanted.has(name))))
+    : invalidParameter(`fields: this list has no ${quoted(unknown)}, only ${known.join(", ")}.`)
+}
+
+/** A client in the form of EMQX, made from the responses of /api/v1. */
+interface EmqxClient {
+  readonly clientid: string
+  readonly username: string | null
+  readonly connected: boolean
+  /** This field and the others of the connection are null for a client that is away. */
+  readonly connected_at: string | null
+  readonly ip_address: string | null
+  readonly port: number | null
+  readonly proto_name: string | null
+  readonly proto_ver: number | null
+  readonly node: string
+  readonly keepalive: number | null
+  readonly clean_start: boolean | null
+  readonly expiry_interval: number
+  readonly listener: string | null
+  readonly subscriptions_cnt: number
+}
+
+type Connection = Pick<Client, "clean_start" | "connected_at" | "keep_alive_seconds" | "listener" | "peer" | "protocol">
+
+const connectionOf = (connection: Connection | null) => {
+  const { clean_start = null, connected_at, keep_alive_seconds = null, listener = null, peer, protocol = null } =
+    connection ?? {}
+  const colon = peer?.lastIndexOf(":") ?? 0
+  return {
+    connected_at: connected_at === undefined ? null : new Date(connected_at).toISOString(),
+    ip_address: peer?.slice(0, colon) ?? null,
+    port: peer === undefined ? null : Number(peer.slice(colon + 1)),
+    proto_name: protocol === null ? null : protocol === 3 ? "MQIsdp" : "MQTT",
+    proto_ver: protocol,
+    keepalive: keep_alive_seconds,
+    clean_start,
+    listener
+  }
+}
+
+type Session = Pick<Client, "client_id" | "expiry_seconds" | "subscriptions" | "user_name">
+
+const clientOf = (session: Session, connection: Connection | null, node: string): EmqxClient => ({
+  clientid: session.client_id,
+  username: session.user_name,
+  connected: connection !== null,
+  ...connectionOf(connection),
+  node,
+  // The highest value of MQTT means that the session never expires.
+  expiry_interval: session.expiry_seconds === null ? 0xffff_ffff : session.expiry_seconds ?? 0,
+  subscriptions_cnt: session.subscriptions
+})
+
+const connectedClient = (client: Client, node: string): EmqxClient => clientOf(client, client, node)
+
+const absentClient = (session: ListedSession, node: string): EmqxClient => clientOf(session, null, node)
+
+const clientDetails = (
+  { client_id, connected, connection, in_flight, queue, session, user_name }: ClientDetails,
+  node: string
+) => ({
+  ...clientOf({ ...session, client_id, user_name }, connection, node),
+  connected,
+  mqueue_len: queue.in_memory + queue.on_disk,
+  inflight_cnt: in_flight.total,
+  durable: session.stored
+})
+
+/** The fields that every list has. */
+const listedFields: ReadonlyArray<string> = Object.keys(
+  clientOf({ client_id: "", user_name: null, subscriptions: 0 }, null, "")
+)
+const detailFields: ReadonlyArray<string> = [...listedFields, "mqueue_len", "inflight_cnt", "durable"]

@@ -1,22 +1,22 @@
 // The endpoints below /api/v5 that existing tools call, with the requests and responses of EMQX. They have no logic of
 // their own: each asks ManagedNode or /api/v1. docs/compatible-api.md lists them.
 // The same roles apply as in /api/v1. Viewers read, and only administrators change something.
-import { Effect } from "effect"
+import { Effect, Schema } from "effect"
 import { Author, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
-import type { SitePart, SiteRequest } from "../SiteRequest.ts"
+import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { askApi } from "./askApi.ts"
 import { bannedRoutes } from "./banned.ts"
 import { clientsRoutes } from "./clients.ts"
-import { EmqxError, emqxError, errorOf } from "./EmqxError.ts"
-import type { EmqxRoute } from "./EmqxRoute.ts"
-import { type EmqxParts, login } from "./login.ts"
+import { EmqxError, emqxError, type EmqxRequest, type EmqxRoute, errorOf, readBody } from "./EmqxRoute.ts"
 import { nodesRoutes } from "./nodes.ts"
 import { refuseNamespace } from "./parameters.ts"
 import { retainedRoutes } from "./retained.ts"
 import { rulesRoutes } from "./rules.ts"
 import { subscriptionsRoutes } from "./subscriptions.ts"
-import { unsupported } from "./unsupported.ts"
 import { usersRoutes } from "./users.ts"
+import packageJson from "../../../package.json" with { type: "json" }
+import type { IdentifyPrincipal } from "../identifyPrincipal.ts"
+import type { LoginTokens } from "../LoginTokens.ts"
 
 const prefix = "/api/v5"
 
@@ -109,4 +109,76 @@ const emqxRefusal = async (refused: Response): Promise<Response> => {
     })
   )
   return emqxError({ status: refused.status, code: codes[refused.status] ?? "SERVICE_UNAVAILABLE", message }, headers)
+}
+
+interface EmqxParts extends SiteServices {
+  readonly identify: IdentifyPrincipal
+  readonly tokens: LoginTokens
+}
+
+const Login = Schema.Struct({ username: Schema.String, password: Schema.String })
+
+const refused = (status: number, message: string) => new EmqxError({ status, code: "BAD_USERNAME_OR_PWD", message })
+
+/**
+ * Implements EMQX's dashboard login for API keys. The HTTP client sends name and secret, and gets a token that is valid
+ * for an hour. Checks the secret like that of any other request, so the limit of wrong passwords applies.
+ */
+const login = (
+  { identify, keys, tokens }: EmqxParts,
+  { remote, request }: Pick<EmqxRequest, "remote" | "request">
+): Effect.Effect<Response, EmqxError> =>
+  Effect.gen(function* () {
+    const { password, username } = yield* readBody(request, Login)
+    const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`
+    const principal = yield* Effect.promise(() =>
+      identify(new Request(request.url, { headers: { authorization } }), remote)
+    )
+    if (principal instanceof Response) {
+      return yield* refused(
+        principal.status,
+        principal.status === 401
+          ? `The name or the secret is wrong. Log in with an API key: "emqttd ctl keys add NAME" makes one.`
+          : "The broker refuses this name or address for now."
+      )
+    }
+    const key = keys.find(username)
+    if (key === undefined || (principal.role !== "administrator" && principal.role !== "viewer")) {
+      return yield* refused(403, "Only API keys with the role administrator or viewer can log in.")
+    }
+    const token = tokens.make(key, Date.now())
+    return Response.json({ token, version: packageJson.version, license: { edition: "opensource" }, role: key.role })
+  })
+
+/**
+ * Endpoints of EMQX that this broker does not have, and the endpoint of /api/v1 that comes closest. The key is the
+ * first part of the path below /api/v5.
+ */
+const nearest: ReadonlyMap<string, string> = new Map([
+  ["alarms", "/api/v1/status"],
+  ["api_key", "/api/v1/keys/"],
+  ["authentication", "/api/v1/users/"],
+  ["authorization", "/api/v1/rules/"],
+  ["banned", "/api/v1/bans/"],
+  ["bridges", "/api/v1/bridges/"],
+  ["clients", "/api/v1/clients/"],
+  ["clients_v2", "/api/v1/clients/"],
+  ["cluster", "/api/v1/cluster/"],
+  ["configs", "/api/v1/settings"],
+  ["listeners", "/api/v1/listeners/"],
+  ["metrics", "/api/v1/counters"],
+  ["monitor", "/api/v1/counters"],
+  ["mqtt", "/api/v1/retained/"],
+  ["nodes", "/api/v1/cluster/"],
+  ["routes", "/api/v1/topics/"],
+  ["rules", "/api/v1/message-rules/"],
+  ["stats", "/api/v1/status"],
+  ["topics", "/api/v1/topics/"],
+  ["trace", "/api/v1/trace"]
+])
+
+const unsupported = (path: string): string => {
+  const near = nearest.get(path.split("/")[1] ?? "")
+  return `This broker does not support /api/v5${path}. ` +
+    (near === undefined ? "/openapi.json lists the endpoints of its own API." : `The nearest endpoint is ${near}.`)
 }

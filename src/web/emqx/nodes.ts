@@ -7,8 +7,7 @@ import { recordersOf } from "../../manage/server/recorders.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
 import { RateMeter } from "../../std/RateMeter.ts"
 import type { AskApi } from "./askApi.ts"
-import { notFound } from "./EmqxError.ts"
-import type { EmqxHandler, EmqxRequest, EmqxRoute } from "./EmqxRoute.ts"
+import { type EmqxHandler, type EmqxRequest, type EmqxRoute, notFound } from "./EmqxRoute.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"
 
 export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {

@@ -3,7 +3,7 @@
 // than it has asked for.
 import { Effect } from "effect"
 import { latestTime } from "../../access/latestTime.ts"
-import { EmqxError } from "./EmqxError.ts"
+import { EmqxError } from "./EmqxRoute.ts"
 
 export const invalidParameter = (message: string): EmqxError =>
   new EmqxError({ status: 400, code: "INVALID_PARAMETER", message })

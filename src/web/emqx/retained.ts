@@ -9,10 +9,8 @@ import { firstRetainedTopic, removeAllRetained, removeRetained, showRetained } f
 import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
-import { badRequest, EmqxError, notFound } from "./EmqxError.ts"
-import { type EmqxRoute, noContent } from "./EmqxRoute.ts"
-import { foundResponse, pageOfList } from "./pageOfList.ts"
-import { pageAsked } from "./pages.ts"
+import { badRequest, EmqxError, type EmqxRoute, noContent, notFound } from "./EmqxRoute.ts"
+import { foundResponse, pageAsked, pageOfList } from "./pages.ts"
 import { quoted, refuseParameters, textParameter } from "./parameters.ts"
 
 const asEmqx = ({ publisher, qos, received_at, topic }: ListedRetained) => ({

@@ -6,11 +6,9 @@ import type { ListedSubscription } from "../../manage/subscriptions/api.ts"
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { askAboutClient } from "./clients.ts"
-import { badRequest, type EmqxError } from "./EmqxError.ts"
-import type { EmqxRoute } from "./EmqxRoute.ts"
+import { badRequest, type EmqxError, type EmqxRoute } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
-import { foundResponse, type ListSource, pageOfList } from "./pageOfList.ts"
-import { pageAsked } from "./pages.ts"
+import { foundResponse, type ListSource, pageAsked, pageOfList } from "./pages.ts"
 import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
 
 /** The list of one client has no pages. */

@@ -4,19 +4,22 @@
 import { Effect } from "effect"
 import type { HttpSettings, Settings } from "../../config/Settings.ts"
 import { comesFromElsewhere } from "../../http/forwardedClient.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import type { Family } from "../../metrics/Family.ts"
+import type { ProcessMetrics } from "../../manage/metrics/api.ts"
+import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { askMembers, askWorkers } from "../../manage/server/OtherNodes.ts"
+import { recordersOf } from "../../manage/server/recorders.ts"
+import { combineFamilies, type Family, gauge, type WorkerFamilies } from "../../metrics/Family.ts"
 import { prometheusContentType, prometheusText } from "../../metrics/prometheusText.ts"
+import { WorkerTotals } from "../../metrics/WorkerTotals.ts"
 import { isLoopback } from "../../platform/addresses.ts"
 import { getOrInsert } from "../../std/collections.ts"
-import { emqxError } from "../emqx/EmqxError.ts"
+import { emqxError } from "../emqx/EmqxRoute.ts"
+import { nodeNames } from "../emqx/nodeNames.ts"
 import { choiceParameter, refuseNamespace } from "../emqx/parameters.ts"
 import { isKnownHost } from "../pageGuard.ts"
 import { errorResponse } from "../responses.ts"
 import type { SitePart, SiteRequest } from "../SiteRequest.ts"
-import { clusterMetrics, sumOfNodes } from "./clusterMetrics.ts"
 import { emqxAuth, emqxDataIntegration, emqxStats, type StatsInfo } from "./emqxFamilies.ts"
-import { nodeMetrics } from "./nodeMetrics.ts"
 
 /** Shows the metrics under other names. */
 type Form = (families: ReadonlyArray<Family>, info: StatsInfo) => ReadonlyArray<Family>
@@ -104,3 +107,57 @@ const isOpenFor = ({ remote, request }: SiteRequest, http: HttpSettings): boolea
       return http.openMetrics satisfies never
   }
 }
+
+/**
+ * Returns the metrics of this node. A node with workers shows the sum of all workers, because only the first one
+ * responds over HTTP.
+ */
+const nodeMetrics = (node: ManagedNode): () => Promise<ReadonlyArray<Family>> => {
+  const metrics = recordersOf(node).metrics.read
+  const nodes = node.clusteredNode?.otherNodes
+  const others = nodes?.workers ?? []
+  if (others.length === 0) return async () => [...workerGauges(1, 1), ...(await metrics()).families]
+  let totals: WorkerTotals | undefined
+  return async () => {
+    const [own, { responses }] = await Promise.all([metrics(), askWorkers<ProcessMetrics>(nodes, "/api/v1/metrics")])
+    const sums = totals ??= new WorkerTotals(own.started_at)
+    const workers: ReadonlyArray<WorkerFamilies> = [
+      { worker: 1, families: own.families },
+      ...others.map((name, index) => {
+        // The first worker is this one.
+        const worker = index + 2
+        const response = responses.find(({ node }) => node === name)?.response
+        const families = response === undefined
+          ? sums.missing(worker)
+          : sums.take(worker, response.started_at, response.families)
+        return { worker, families }
+      })
+    ]
+    return [...workerGauges(workers.length, responses.length + 1), ...combineFamilies(workers)]
+  }
+}
+
+const workerGauges = (all: number, responding: number): ReadonlyArray<Family> => [
+  gauge("workers", "Processes of the node.", all),
+  gauge("workers_answering", "Processes whose present values are included.", responding)
+]
+
+/**
+ * Collects the metrics of all nodes, for EMQX's parameter `mode`. Workers of other nodes keep their own names. `own`
+ * are the metrics of this node. A node that does not respond is left out.
+ */
+const clusterMetrics = async (
+  node: ManagedNode,
+  own: ReadonlyArray<Family>
+): Promise<ReadonlyMap<string, ReadonlyArray<Family>>> => {
+  const nodes = node.clusteredNode?.otherNodes
+  const others = nodes?.members().filter((name) => !nodes.workers.includes(name) && !nodes.isDead(name)) ?? []
+  const { responses } = await askMembers<ProcessMetrics>(nodes, others, "/api/v1/metrics")
+  const byNode = new Map([[nodeNames(node)(nodeName(node)), own]])
+  for (const { response, node: name } of responses) byNode.set(name, response.families)
+  return byNode
+}
+
+/** Adds up the metrics of several nodes. */
+const sumOfNodes = (all: Iterable<ReadonlyArray<Family>>): ReadonlyArray<Family> =>
+  combineFamilies([...all].map((families, index) => ({ worker: index + 1, families })))

@@ -1,10 +1,9 @@
 // The user import reads files as spreadsheets save them, or refuses them with line and cause.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { csvUsers } from "../../../src/web/emqx/csvUsers.ts"
-import { tableOf } from "../../../src/web/emqx/EmqxRule.ts"
-import { readImport } from "../../../src/web/emqx/readImport.ts"
-import { readForm } from "../../../src/web/publish/readForm.ts"
+import { csvUsers, readImport } from "../../../src/web/emqx/readImport.ts"
+import { tableOf } from "../../../src/web/emqx/rules.ts"
+import { readForm } from "../../../src/web/publish/formerPublish.ts"
 import { assertCostBelow } from "../../support/cost.ts"
 
 /** Returns the users, or the message of the refusal. */

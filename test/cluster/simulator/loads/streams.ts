@@ -1,6 +1,6 @@
 // A stream keeps the messages of two publishers. Durable readers follow it while they roam and sleep, and at the end a
 // new one reads `earliest..now`. A reader gets each message in order, or a notice if the message is really gone.
-import { removeMember } from "../../../../src/manage/cluster/removeMembers.ts"
+import { removeMember } from "../../../../src/manage/cluster/handlers.ts"
 import {
   breaksOf,
   catchUpMillis,
