@@ -123,6 +123,16 @@ const circleIn = (graph: ReadonlyMap<string, ReadonlyArray<string>>): ReadonlyAr
   return undefined
 }
 
+/** Names each pair of top folders that import each other, with one import of each direction. */
+const mutualFolders = (imports: ReadonlyArray<readonly [from: string, to: string]>): ReadonlyArray<string> => {
+  const foldersOf = (...both: ReadonlyArray<string>) => both.map((file) => file.split("/")[0]).join(" ")
+  const examples = new Map(imports.map(([from, to]) => [foldersOf(from, to), [from, to] as const]))
+  return [...examples.values()].flatMap(([from, to]) => {
+    const back = examples.get(foldersOf(to, from))
+    return back !== undefined && foldersOf(from) < foldersOf(to) ? [`${from} -> ${to}, ${back.join(" -> ")}`] : []
+  })
+}
+
 describe("the building", () => {
   it("every folder has a floor", () => {
     assert.deepStrictEqual(files.filter((file) => floorOf(file) < 0), [])
@@ -147,6 +157,10 @@ describe("the building", () => {
         .map((to) => `${file} -> ${to}`)
     )
     assert.deepStrictEqual(astray, [])
+  })
+
+  it("no two top folders import each other, not even types or lazily", () => {
+    assert.deepStrictEqual(mutualFolders(files.flatMap((file) => importsOf(file).map((to) => [file, to] as const))), [])
   })
 
   it("no import goes in a circle", () => {
@@ -329,6 +343,12 @@ describe("the rules can see", () => {
     const loaded = [...loadedWith("manage/server/lazyApi.ts"), ...loadedWith("manage/bans/api.ts")]
     assert.includeMembers(loaded, ["node:timers/promises", "manage/combining.ts", "effect/http-api"])
     for (const file of ["manage/server/ManagedNode.ts", "manage/server/webHandler.ts"]) assert.notInclude(loaded, file)
+  })
+
+  it("folders that import each other", () => {
+    const oneWay = [["a/x.ts", "b/x.ts"], ["a/x.ts", "a/y.ts"], ["b/x.ts", "c/x.ts"]] as const
+    assert.deepStrictEqual(mutualFolders(oneWay), [])
+    assert.deepStrictEqual(mutualFolders([...oneWay, ["b/y.ts", "a/y.ts"]]), ["a/x.ts -> b/x.ts, b/y.ts -> a/y.ts"])
   })
 
   it("circles", () => {
