@@ -223,7 +223,7 @@ export class Broker {
       http?.follow(live, access)
       const replicated = { ...access.builtIn, revisions: stored.revisions }
       const prepared = isClustered(settings.cluster)
-        ? yield* (yield* loadCluster).prepareNode(foundation, store, replicated)
+        ? yield* (yield* loadCluster).prepareNode(foundation, store, replicated, (): Core => core)
         : undefined
       const coreParts = { foundation, live, store, access, clusteredNode: prepared }
       const core = yield* startCore(coreParts)

@@ -85,7 +85,7 @@ export const listExtensions = Effect.fnUntraced(function* (
       ({ Bridges }) =>
         Bridges.prepare(host, {
           identity,
-          placement: clusteredNode && placementInCluster(clusteredNode, sessions, runsBridges),
+          placement: clusteredNode && placementInCluster(clusteredNode, runsBridges),
           onState
         })
     ),

@@ -63,7 +63,7 @@ const startActor = (
   })
   if (clusteredNode !== undefined) {
     for (const [node, introduction] of clusteredNode.introductions.known) sys.learned(node, introduction)
-    clusteredNode.introductions.onChange = (node, introduction) => sys.learned(node, introduction)
+    clusteredNode.introductions.listen({ onChange: (node, introduction) => sys.learned(node, introduction) })
     clusteredNode.membership.listen({ memberChanged: () => sys.membersChanged() })
   }
   root.startChild({ id: "sys", kind: "worker", restart: "permanent", start: sys })

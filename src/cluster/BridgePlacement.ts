@@ -45,14 +45,13 @@ export interface BridgePlacementOptions {
   readonly now: () => number
   /** True if this node was started with addresses of other nodes. */
   readonly expectsPeers: () => boolean
+  /** Returns the time at which this node got the stored session of the bridge, or 0 if it has none. */
+  readonly heldSince: (bridge: string) => number
 }
 
 export class BridgePlacement implements BusPart, MembersListener {
   readonly kinds = [FrameKind.Bridges]
-  /** Called when results of `nodeOf` may have changed. */
-  onChange: () => void = () => {}
-  /** Returns the time at which this node got the stored session of the bridge, or 0 if it has none. */
-  heldSince: (bridge: string) => number = () => 0
+  private readonly listeners: Array<() => void> = []
   private readonly options: BridgePlacementOptions
   private startedAt: number | undefined
   private own: Offer
@@ -71,6 +70,11 @@ export class BridgePlacement implements BusPart, MembersListener {
     this.own = { epoch: options.bus.self.epoch, version: 1, bridges: new Map() }
   }
 
+  /** Calls `listener` when results of `nodeOf` may have changed. */
+  listen(listener: () => void): void {
+    this.listeners.push(listener)
+  }
+
   // --- what this node has ------------------------------------------------------------------------------------------
 
   /** The settings have these bridges now. `done` is called once this node knows the others. */
@@ -84,7 +88,7 @@ export class BridgePlacement implements BusPart, MembersListener {
 
   private announce(): void {
     const before = this.own.bridges
-    this.change(new Map(this.names.map((bridge) => [bridge, before.get(bridge) ?? this.heldSince(bridge)])))
+    this.change(new Map(this.names.map((bridge) => [bridge, before.get(bridge) ?? this.options.heldSince(bridge)])))
     this.decide()
   }
 
@@ -131,7 +135,7 @@ export class BridgePlacement implements BusPart, MembersListener {
       decided.set(bridge, node === self.name ? since || clock.next() : node === undefined ? since : 0)
     }
     this.change(decided)
-    this.onChange()
+    for (const listener of this.listeners) listener()
   }
 
   private change(bridges: ReadonlyMap<string, number>): void {

@@ -40,6 +40,15 @@ export interface IntroductionsOptions {
   readonly bus: Bus
   /** The version and description of this node. */
   readonly own: Introduction
+  /** Every release introduces itself on each new link. */
+  readonly onIntroduced: (node: string) => void
+}
+
+/** Called in the cluster's turn, for other nodes. */
+interface IntroductionsListener {
+  /** `introduction` is undefined if the node is no longer a member. */
+  onChange?(node: string, introduction: Introduction | undefined): void
+  onDetails?(node: string, details: NodeDetails): void
 }
 
 const noDetails: NodeDetails = { settings: new Map(), schema: "", storeMark: "", replacedEpoch: 0, isLeaving: false }
@@ -52,31 +61,28 @@ export class Introductions implements BusPart, MembersListener {
   readonly known = new Map<string, Introduction>()
   /** The details of all nodes, this one included. */
   readonly details = new Map<string, NodeDetails>()
-  /** Called in the cluster's turn. `introduction` is undefined if the node is no longer a member. */
-  onChange: (node: string, introduction: Introduction | undefined) => void = () => {}
-  /** Called in the cluster's turn for the details of another node. */
-  onDetails: (node: string, details: NodeDetails) => void = () => {}
-  /** Called in the cluster's turn. Every release introduces itself on each new link. */
-  onIntroduced: (node: string) => void = () => {}
-  private readonly bus: Bus
-  private readonly own: Introduction
+  private readonly options: IntroductionsOptions
+  private readonly listeners: Array<IntroductionsListener> = []
   private body: Uint8Array
   /** Peers that have not got the introduction yet, because their link was full. */
   private readonly due = new Set<string>()
 
-  constructor({ bus, own }: IntroductionsOptions) {
-    this.bus = bus
-    this.own = own
-    this.body = Frame.write({ introduction: own, details: noDetails })
+  constructor(options: IntroductionsOptions) {
+    this.options = options
+    this.body = Frame.write({ introduction: options.own, details: noDetails })
+  }
+
+  listen(listener: IntroductionsListener): void {
+    this.listeners.push(listener)
   }
 
   /** Changes details of this node and tells all peers. */
   change(changed: Partial<NodeDetails>): void {
-    const { peers, self } = this.bus
+    const { peers, self } = this.options.bus
     const details = { ...noDetails, ...this.details.get(self.name), ...changed }
     const settings = new Map([...details.settings].map(([key, value]) => [key, value.slice(0, mostValueLength)]))
     this.details.set(self.name, { ...details, settings })
-    this.body = Frame.write({ introduction: this.own, details: { ...details, settings } })
+    this.body = Frame.write({ introduction: this.options.own, details: { ...details, settings } })
     for (const peer of peers.values()) this.linkUp(peer)
   }
 
@@ -95,10 +101,10 @@ export class Introductions implements BusPart, MembersListener {
     this.known.set(name, introduction)
     this.details.set(name, details)
     if (before?.version !== introduction.version || before.description !== introduction.description) {
-      this.onChange(name, introduction)
+      for (const listener of this.listeners) listener.onChange?.(name, introduction)
     }
-    this.onDetails(name, details)
-    this.onIntroduced(name)
+    for (const listener of this.listeners) listener.onDetails?.(name, details)
+    this.options.onIntroduced(name)
   }
 
   writable({ name }: Peer): void {
@@ -108,10 +114,11 @@ export class Introductions implements BusPart, MembersListener {
   memberChanged(name: string, status: MemberChange): void {
     if (!isRemoved(status)) return
     this.details.delete(name)
-    if (this.known.delete(name)) this.onChange(name, undefined)
+    if (!this.known.delete(name)) return
+    for (const listener of this.listeners) listener.onChange?.(name, undefined)
   }
 
   private tell(name: string): void {
-    if (this.due.has(name) && this.bus.send(name, FrameKind.Introduction, this.body)) this.due.delete(name)
+    if (this.due.has(name) && this.options.bus.send(name, FrameKind.Introduction, this.body)) this.due.delete(name)
   }
 }

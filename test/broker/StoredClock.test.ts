@@ -149,11 +149,12 @@ it.each([true, false])(
   "with a bound (%s) or without, the time of a cluster meets a timestamp far ahead",
   (isBounded) => {
     error = errors.behind
-    const time = new ClusterTime(undefined as never, Date.now, () => elapsed, () => isBounded)
-    time.onRejected = vi.fn()
+    const onRejected = vi.fn()
+    const clocks = { system: Date.now, steady: () => elapsed, isBounded: () => isBounded }
+    const time = new ClusterTime({ ...clocks, bus: undefined as never, onRejected, onJump() {}, onOffset() {} })
     const hybrid = new HybridClock(time.now, (millis) => time.follow(millis))
     expect(hybrid.observe(fromMillis(today))).toBe(!isBounded)
-    expect(time.onRejected).toHaveBeenCalledTimes(Number(isBounded))
+    expect(onRejected).toHaveBeenCalledTimes(Number(isBounded))
     expect(hybrid.next() > fromMillis(today)).toBe(!isBounded)
   }
 )

@@ -27,9 +27,9 @@ class Bridging {
       members: member.membership,
       clock: new HybridClock(() => network.now),
       now: () => network.now,
-      expectsPeers: () => true
+      expectsPeers: () => true,
+      heldSince: (bridge) => this.kept.get(`${name} ${bridge}`) ?? 0
     })
-    placement.heldSince = (bridge) => this.kept.get(`${name} ${bridge}`) ?? 0
     member.membership.listen(placement)
     member.node.add(placement)
     this.placements.set(name, placement)

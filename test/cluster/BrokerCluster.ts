@@ -130,15 +130,15 @@ export class BrokerCluster {
     const ends = [[one, other], [other, one]].map(([name = "", peer = ""]) => {
       const links = this.nodes.get(name)?.broker.clusteredNode?.links
       if (links === undefined) throw new Error(`no node ${name}`)
-      const { admits } = links
-      links.admits = (stranger, version) => stranger === peer ? Refusal.Full : admits(stranger, version)
+      const { admits } = links.options
+      links.options.admits = (stranger, version) => stranger === peer ? Refusal.Full : admits(stranger, version)
       return { links, peer, admits }
     })
     for (const { links, peer } of ends) links.drop(peer, "parted")
     const linked = () => ends.some(({ links, peer }) => links.peers.has(peer))
     await until(`${one} and ${other} have no link`, () => !linked())
     return async () => {
-      for (const { admits, links } of ends) links.admits = admits
+      for (const { admits, links } of ends) links.options.admits = admits
       await until(`${one} and ${other} have a link`, linked)
     }
   }

@@ -48,9 +48,9 @@ const slowDown = ({ broker: { clusteredNode: { links } } }: ClusteredBroker): vo
 
 /** The node refuses links with c. Returns the function that ends this. */
 const shutOut = ({ broker: { clusteredNode: { links } } }: ClusteredBroker) => {
-  const { admits } = links
-  links.admits = (name, version) => name === "c" ? Refusal.Full : admits(name, version)
-  return () => void (links.admits = admits)
+  const { admits } = links.options
+  links.options.admits = (name, version) => name === "c" ? Refusal.Full : admits(name, version)
+  return () => void (links.options.admits = admits)
 }
 
 /** Returns when the client has its session on b, and a sends new messages there. */

@@ -45,6 +45,7 @@ class Node implements LocalRouter {
     this.journal = new Journal({ scheduler, counters: this.counters, enabled: true })
     const bus = network.node(name, epoch)
     this.cluster = new ClusterRoutes({
+      sessions: { hasEnded: () => false, pinRecord: () => {}, mayLack: () => true },
       bus,
       journal: this.journal,
       topics: new TopicTable({ slots: 256 }),

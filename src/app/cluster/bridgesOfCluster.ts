@@ -12,21 +12,17 @@ type BridgingNode = Pick<PreparedNode, "bridges" | "cluster" | "membership">
 /** A recovery broker runs no bridges. It would compete with living members for the sessions that it must give them. */
 export const placementInCluster = (
   { bridges, cluster, membership }: BridgingNode,
-  sessions: Pick<Sessions, "get">,
   runsBridges: boolean
-): Placement => {
-  bridges.heldSince = (bridge) => sessions.get(bridgeClientId(bridge, 0))?.move.token ?? 0
-  return {
-    nodeOf: (bridge) => bridges.nodeOf(bridge),
-    runsHere: (bridge) => bridges.nodeOf(bridge) === membership.self,
-    follow: (changed) => void (bridges.onChange = changed),
-    offer: (names) =>
-      Effect.callback<void>((resume) => {
-        const offered = runsBridges ? names : []
-        if (!cluster.post(() => bridges.offer(offered, () => resume(Effect.void)))) resume(Effect.void)
-      })
-  }
-}
+): Placement => ({
+  nodeOf: (bridge) => bridges.nodeOf(bridge),
+  runsHere: (bridge) => bridges.nodeOf(bridge) === membership.self,
+  follow: (changed) => bridges.listen(changed),
+  offer: (names) =>
+    Effect.callback<void>((resume) => {
+      const offered = runsBridges ? names : []
+      if (!cluster.post(() => bridges.offer(offered, () => resume(Effect.void)))) resume(Effect.void)
+    })
+})
 
 /**
  * Other nodes take over the bridges of this one at once, with their sessions. The effect waits until the sessions have

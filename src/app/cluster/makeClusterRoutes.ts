@@ -20,10 +20,11 @@ import type { SessionServices } from "../../session/SessionServices.ts"
 import { loader, type RecordSource, recordState, type StoredState } from "../../store/StoredState.ts"
 import type { Core } from "../startCore.ts"
 
-export type ClusterRoutesNeeds = Pick<
-  SessionServices,
-  "settings" | "scheduler" | "counters" | "log" | "journal" | "topics"
->
+export interface ClusterRoutesNeeds
+  extends Pick<SessionServices, "settings" | "scheduler" | "counters" | "log" | "journal" | "topics"> {
+  /** The core needs the routes, so it is made after them. It exists before the first link is up. */
+  readonly core: () => Core
+}
 
 /**
  * The space that a frame needs besides its message: for earlier messages, the publisher, and names of shared groups.
@@ -31,7 +32,7 @@ export type ClusterRoutesNeeds = Pick<
 const aroundMessageBytes = 200 * 1024
 
 export const makeClusterRoutes = (
-  { counters, journal, log, scheduler, settings, topics }: ClusterRoutesNeeds,
+  { core, counters, journal, log, scheduler, settings, topics }: ClusterRoutesNeeds,
   cluster: Cluster,
   links: Links,
   membership: Membership
@@ -40,6 +41,7 @@ export const makeClusterRoutes = (
   const routes: ClusterRoutes = new ClusterRoutes({
     bus: links,
     members: membership,
+    sessions: sessionKnowledge(core),
     strategy: settings.shared.strategy,
     topicCache: settings.router.topicCache,
     slowdown: slowdownOf(settings),
@@ -117,14 +119,14 @@ export const makeClusterRoutes = (
 }
 
 /** Responds to the questions of the routes about sessions. */
-export const sessionKnowledge = ({ services: { cluster }, sessions }: Core): SessionKnowledge => ({
+const sessionKnowledge = (core: () => Core): SessionKnowledge => ({
   hasEnded: ({ clientId, token }, node) => {
-    const record = cluster.reconciler?.recordOf(clientId)
+    const record = core().services.cluster.reconciler?.recordOf(clientId)
     return record !== undefined && token < record.endedBefore && record.node !== node
   },
-  pinRecord: (clientId) => cluster.reconciler?.pinRecord(clientId),
+  pinRecord: (clientId) => core().services.cluster.reconciler?.pinRecord(clientId),
   mayLack: (clientId, id, isAgain) => {
-    const session = sessions.get(clientId)
+    const session = core().sessions.get(clientId)
     // A session with a deduplication window skips by itself what it has had.
     if (!isAgain || session?.move.mayHaveCopies === true) return true
     // Any other session has got the original, unless it has subscribed to something since then.

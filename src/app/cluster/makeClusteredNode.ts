@@ -24,7 +24,7 @@ import type { Core } from "../startCore.ts"
 import { Leaving, type StartedBroker } from "./handOver/Leaving.ts"
 import { queueHandOvers } from "./handOver/queueHandOvers.ts"
 import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
-import { outboxState, sessionKnowledge } from "./makeClusterRoutes.ts"
+import { outboxState } from "./makeClusterRoutes.ts"
 import { warnOfProtocol1 } from "./prepareNode.ts"
 import { prepareStop } from "./prepareStop.ts"
 import { shareStreams } from "./shareStreams.ts"
@@ -53,7 +53,6 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const moves = yield* startTakeover(prepared, core, lease, replicas.retained)
   const node: RestoredNode = { ...prepared, ...replicas, ...moves }
   const streams = yield* shareStreams(node, services, store)
-  routes.sessions = sessionKnowledge(core)
   yield* startReplication(node, services, store)
   const delayed = yield* startDelayedHandOver(node, services, store.engine)
   const { retained, ...records } = replicaHandOvers(node, services, started)
@@ -108,7 +107,6 @@ const connect = Effect.fnUntraced(function* (
   yield* markManagementPort(listener.port)
   const advertised = clusterAdvertises(settings.cluster, listener.port)
   membership.announce(hostPort(advertised.host, advertised.port))
-  links.onPortClosed = (name) => cluster.post(() => membership.refused(name))
   const peers = settings.cluster.peers.map(nodeAddressOf).filter((address) => address !== undefined)
   links.dialer.add(peers, scheduler.now)
   const timer: Timed = {

@@ -19,6 +19,7 @@ import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { formatDuration } from "../../config/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
+import { bridgeClientId } from "../../config/sessionIds.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import { uniformSettings } from "../../config/uniformSettings.ts"
 import { isOnNetwork } from "../../config/workerSettings.ts"
@@ -44,7 +45,8 @@ import type { ReplicatedParts } from "./startReplication.ts"
 export const prepareNode = Effect.fnUntraced(function* (
   foundation: Foundation,
   store: DurableStore,
-  replicated: ReplicatedParts
+  replicated: ReplicatedParts,
+  core: ClusterRoutesNeeds["core"]
 ): Effect.fn.Return<PreparedNode, ClusterFailed | StoreFailure> {
   const { settings } = foundation
   const { engine, journal } = store
@@ -52,8 +54,8 @@ export const prepareNode = Effect.fnUntraced(function* (
   // A restored store may come from a machine whose clock was ahead. With a lower epoch, new messages would count as old.
   const former = engine === undefined ? undefined : yield* readStoredMember(engine)
   if (former !== undefined && former.epoch >= Date.now()) yield* nextEpoch(settings.node.dataDir, former.epoch)
-  const node = yield* makeParts({ ...foundation, journal }, leaseOf(engine), data)
-  yield* keepClusterTime(node.time, store)
+  const node = yield* makeParts({ ...foundation, journal, core }, leaseOf(engine), data)
+  yield* restoreClusterTime(node.time, store)
   const { key, kind, value } = storedMemberRecord(node.links.self)
   journal.putRecord(kind, key, value)
   return node
@@ -64,10 +66,14 @@ const makeParts = Effect.fnUntraced(function* (
   lease: HeldLease | undefined,
   data: OwnData | undefined
 ): Effect.fn.Return<PreparedNode, ClusterFailed> {
-  const { counters, log, scheduler, settings } = needs
+  const { core, counters, journal, log, scheduler, settings } = needs
   const secrets = yield* readSecrets(settings.cluster)
   const transport = yield* makeClusterTransport(settings.cluster, log, counters, () => scheduler.now)
-  const links = new Links({
+  // A node that reaches the database learns it from there.
+  const onAdopted = () => {
+    if (lease !== undefined && lease.safeMillis <= 0) lease.lose()
+  }
+  const links: Links = new Links({
     settings: settings.cluster,
     secrets,
     localSecret: yield* ownSecret(settings.node.dataDir),
@@ -79,21 +85,29 @@ const makeParts = Effect.fnUntraced(function* (
     counters,
     log,
     wake: () => cluster.wake(),
-    tls: transport.tls
+    tls: transport.tls,
+    guard: () => guard,
+    isMember: (name) => membership.status(name) !== undefined,
+    admits: (name, epoch) =>
+      isReplaced?.(name, epoch) ? Refusal.Adopted : membership.admits(name) ? undefined : Refusal.Full,
+    // Once the cluster uses the table of owners, a node without the setting gets no link.
+    requiresLease: () => lease?.isRequired === true,
+    onAdopted,
+    onPortClosed: (name) => cluster.post(() => membership.refused(name))
   })
   const cluster = new Cluster(scheduler, links)
-  const guard = data && new JoinGuard(links, needs.journal, () => scheduler.now, data)
-  links.guard = guard
+  const guard = data && new JoinGuard(links, journal, () => scheduler.now, data)
   // The first part sends the first frame on a link.
   if (guard !== undefined) cluster.add(guard)
   const lifecycle: Lifecycle = { state: "member", isStopping: false, recoveries: 0 }
-  const membership = new Membership({
+  const membership: Membership = new Membership({
     ...settings.cluster,
     bus: links,
     address: "",
     now: scheduler.refresh(),
     tickMillis: tickMillisAt(slowdownOf(settings)),
     random: Math.random,
+    isRemembered: (name) => routes.others().has(name) || core().services.cluster.reconciler?.awaits(name) === true,
     onAddress: (name, text) => {
       const address = text === undefined ? undefined : nodeAddressOf(text)
       links.dialer.member(name, address, scheduler.now)
@@ -109,13 +123,11 @@ const makeParts = Effect.fnUntraced(function* (
     onDeadLink: (name) => links.drop(name, "it did not respond in time"),
     onSameName: () => {
       // Only a later holder of the lease can have the name of this node.
-      if (lease !== undefined) return links.onAdopted()
+      if (lease !== undefined) return onAdopted()
       log.error("cluster: another node has this node's name (node.name)", { node: settings.node.name })
     }
   })
-  links.isMember = (name) => membership.status(name) !== undefined
-  links.admits = (name) => membership.admits(name) ? undefined : Refusal.Full
-  if (lease !== undefined) admitLeaseHolders({ cluster, links, membership }, lease)
+  const isReplaced = lease && followLeaseHolders({ cluster, links, membership }, lease)
   membership.listen({
     memberChanged: (node, status) => {
       // The workers of a node stop together, which is no reason for a warning.
@@ -127,33 +139,45 @@ const makeParts = Effect.fnUntraced(function* (
       } else log.info(`cluster: member ${status === "left" ? "has left" : `is ${status}`}`, { node })
     }
   })
-  const introductions = new Introductions({ bus: links, own: thisNode })
+  const requests = new PeerRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
+  const introductions = new Introductions({
+    bus: links,
+    own: thisNode,
+    onIntroduced: (name) => requests.introduced(name)
+  })
   introductions.change((yield* RecoveryDetails) ?? {})
   membership.listen(introductions)
   // The bound protects against the wrong clock of another machine. Without one, or if the own clock is not set, it would
   // only make new changes lose against stored ones.
   const isBounded = () => isOnNetwork(settings.cluster) && scheduler.clock.isSystemSet
-  const time = new ClusterTime(links, Date.now, scheduler.clock.now, isBounded)
+  const time: ClusterTime = new ClusterTime({
+    bus: links,
+    system: Date.now,
+    steady: scheduler.clock.now,
+    isBounded,
+    onJump: () => links.peers.size > 0 && cluster.post(() => time.tick()),
+    onRejected: (millis) => clocks.rejected(millis),
+    onOffset: (millis) =>
+      journal.enabled && journal.putRecord(clockKind, offsetKey, Buffer.from(`${Math.floor(millis)}${offsetUnit}`))
+  })
   const tokens = new HybridClock(time.ofTimestamps, (millis) => time.follow(millis))
   const bridges = new BridgePlacement({
     bus: links,
     members: membership,
     clock: tokens,
+    heldSince: (bridge) => core().sessions.get(bridgeClientId(bridge, 0))?.move.token ?? 0,
     now: () => scheduler.now,
     expectsPeers: () => settings.cluster.peers.length > 0 || settings.cluster.discovery !== ""
   })
   membership.listen(bridges)
-  const requests = new PeerRequests({ bus: links, post: (task) => cluster.post(task), now: () => scheduler.now })
-  introductions.onIntroduced = (name) => requests.introduced(name)
   const apiRequests = new ApiRequests(requests)
   cluster.add(time, membership, requests, introductions, bridges)
   const read = () => ({ system: Date.now(), steady: scheduler.clock.now() })
   const clocks = new PeerClocks({ bus: links, requests, read, counters, log })
-  time.onJump = () => links.peers.size > 0 && cluster.post(() => time.tick())
-  time.onRejected = (millis) => clocks.rejected(millis)
   membership.listen(clocks)
   // The workers of a single node have one clock.
   if (isOnNetwork(settings.cluster) || settings.node.worker === 0) cluster.add(clocks)
+  const routes = makeClusterRoutes(needs, cluster, links, membership)
   /** Runs `act` in the turn of the cluster's actor. Completes when the frames of `act` have been sent. */
   const inClusterTurn = (act: () => void): Effect.Effect<void> =>
     Effect.callback<void>((resume) => {
@@ -178,7 +202,7 @@ const makeParts = Effect.fnUntraced(function* (
     apiRequests,
     serveApi: (api) => serveOtherNodes(apiRequests, api),
     transport,
-    routes: makeClusterRoutes(needs, cluster, links, membership),
+    routes,
     otherNodes: otherNodes({ apiRequests, lifecycle, membership }, settings),
     goAway: inClusterTurn(() => membership.goAway()),
     shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),
@@ -233,27 +257,25 @@ const offsetKey = "cluster"
 const offsetUnit = " ms"
 
 /**
- * Stores how far the cluster's time is ahead of the broker's clock. A node that starts may serve clients before it
+ * Reads how far the cluster's time is ahead of the broker's clock. A node that starts may serve clients before it
  * reaches the node with the fastest clock. Without the record, these connections and changes would lose against earlier
  * ones.
  */
-const keepClusterTime = Effect.fnUntraced(function* (time: ClusterTime, { engine, journal }: DurableStore) {
+const restoreClusterTime = Effect.fnUntraced(function* (time: ClusterTime, { engine }: DurableStore) {
   if (engine === undefined) return
   yield* eachRecord(engine, clockKind, (row) => {
     if (row.key === offsetKey) time.restore(Number.parseInt(Buffer.from(row.value).toString()))
   })
-  time.onOffset = (millis) => journal.putRecord(clockKind, offsetKey, Buffer.from(`${Math.floor(millis)}${offsetUnit}`))
 })
 
 /**
- * Lets the table of members decide which processes get a link, if `cluster.ownership` is "database". A
- * process that has lost its lease gets no link, because the sessions in its memory are outdated. Once the cluster uses
- * the table of owners, a node without the setting gets none either.
+ * Returns a test for processes that have lost their lease, if `cluster.ownership` is "database". They get no link,
+ * because the sessions in their memory are outdated.
  */
-const admitLeaseHolders = (
+const followLeaseHolders = (
   { cluster, links, membership }: Pick<PreparedNode, "cluster" | "links" | "membership">,
   lease: HeldLease
-): void => {
+) => {
   /** The epoch of each member's last holder. It outlives the member's row for as long as gossip knows the member. */
   const epochs = new Map<string, number>()
   const isReplaced = (name: string, epoch: number) => epoch < (epochs.get(name) ?? 0)
@@ -266,12 +288,5 @@ const admitLeaseHolders = (
     }
   }
   lease.onRoster()
-
-  const { admits } = links
-  links.admits = (name, epoch) => isReplaced(name, epoch) ? Refusal.Adopted : admits(name, epoch)
-  links.requiresLease = () => lease.isRequired
-  // A node that reaches the database learns it from there.
-  links.onAdopted = () => {
-    if (lease.safeMillis <= 0) lease.lose()
-  }
+  return isReplaced
 }

@@ -51,8 +51,7 @@ export const shareStreams = Effect.fnUntraced(function* (
     streams.parts.now = timeOf(node, streams.parts.now)
     streams.local.hasClusterTime = true
   }
-  const requests = new StreamRequests(node.requests)
-  requests.serve(streams.local)
+  const requests = new StreamRequests(node.requests, streams.local)
 
   const patientUntil = scheduler.refresh() + startMillis
   const whenLinked = (member: string) =>

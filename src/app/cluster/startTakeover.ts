@@ -48,14 +48,13 @@ export const startTakeover = Effect.fnUntraced(function* (
       [...routes.others(), ...membership.table.members.keys()].filter((name) =>
         name !== membership.self && membership.table.get(name)?.status !== "left"
       ),
-    retained: () => retained,
+    retained,
     idOf: (message) => routes.idOf(message),
     post: (task) => takeover.post(task)
   })
   cluster.add(...reconciler.parts)
   membership.listen(reconciler.absences)
   membership.listen(reconciler.awaited)
-  membership.isRemembered = (name) => routes.others().has(name) || reconciler.awaited.has(name)
   const owners = lease?.tenure.owners
   shareQuotas(clusteredNode, core)
   const needs = { clusteredNode, core, reconciler, context }

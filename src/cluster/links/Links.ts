@@ -57,6 +57,17 @@ export interface LinksOptions {
   readonly log: EventLog
   /** Called when there is input to handle. It is `Cluster.wake`. */
   readonly wake: () => void
+  /** Returns undefined if the cluster consists of the workers of one node. */
+  readonly guard?: () => LinkGuard | undefined
+  /** Decides whether an authenticated node may join. */
+  readonly admits?: (name: string, epoch: number) => Refusal | undefined
+  /** Tells whether nodes without a lease in the shared database are refused. */
+  readonly requiresLease?: () => boolean
+  readonly isMember?: (name: string) => boolean
+  /** Called when a proved member says that this process has lost its store. */
+  readonly onAdopted?: () => void
+  /** Called when no process listens at the address of a member. */
+  readonly onPortClosed?: (name: string) => void
   readonly tls?: ClientTls | undefined
   readonly random?: () => number
   /** For tests of upgrades. */
@@ -72,22 +83,13 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   readonly maxFrameBytes: number
   readonly maxSendQueueBytes: number
   readonly dialer: Dialer
+  /** The epoch of each member whose store was adopted. That process gets no link any more. */
+  readonly adopted = new Map<string, number>()
   secrets: ReadonlyArray<string>
   readonly localSecret: string
   /** The certificate for outgoing connections. Undefined = no TLS. A change applies to new links. */
   tls: ClientTls | undefined
-  /** Undefined if the cluster consists of the workers of one node. */
-  guard: LinkGuard | undefined
-  /** Decides whether an authenticated node may join. Set by membership. */
-  admits: (name: string, epoch: number) => Refusal | undefined = () => undefined
-  /** Tells whether nodes without a lease in the shared database are refused. */
-  requiresLease: () => boolean = () => false
-  /** Called when a proved member says that this process has lost its store. */
-  onAdopted: () => void = () => {}
-  /** Tells whether a node is a member. Set by membership. */
-  isMember: (name: string) => boolean = () => false
-  /** Called when no process listens at the address of a member. Set by membership. */
-  onPortClosed: (name: string) => void = () => {}
+  /** Undefined while the node takes no tokens, for example during its start. */
   invited: LinkOwner["invited"] = undefined
   private readonly options: LinksOptions
   private readonly all = new Set<Link>()
@@ -130,8 +132,12 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       random: options.random ?? Math.random,
       dial: (target) => this.dial(target),
       isUp: (peer) => this.byName.has(peer),
-      isMember: (peer) => this.isMember(peer)
+      isMember: options.isMember ?? (() => false)
     })
+  }
+
+  get guard(): LinkGuard | undefined {
+    return this.options.guard?.()
   }
 
   identify(role: Role, { remoteAddress, remotePort }: TcpSocket): Identity {
@@ -337,10 +343,11 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   authorize(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
     if (this.secrets.length === 0 && !isOfThisMachine(link.socket.remoteAddress)) return Refusal.Secret
-    if (theirs.database === "" && this.requiresLease()) return Refusal.Ownership
+    if (theirs.database === "" && this.options.requiresLease?.()) return Refusal.Ownership
     const { database } = this.identity
     if (database !== "" && theirs.database !== "" && theirs.database !== database) return Refusal.Database
-    const refusal = this.admits(theirs.name, theirs.epoch)
+    if (this.adopted.get(theirs.name) === theirs.epoch) return Refusal.Adopted
+    const refusal = this.options.admits?.(theirs.name, theirs.epoch)
     if (refusal !== undefined) return refusal
     const known = this.byName.get(theirs.name)
     if (known !== undefined) {
@@ -401,7 +408,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     // not be tried again.
     const isProved = link.secret !== undefined
     if (target !== undefined && link.theirs !== undefined && isProved) target.name = link.theirs.name
-    if (code === Refusal.Adopted && isProved && !byUs) this.onAdopted()
+    if (code === Refusal.Adopted && isProved && !byUs) this.options.onAdopted?.()
     if (code === Refusal.Twice || code === Refusal.Myself) {
       if (target === undefined) return
       if (code === Refusal.Myself) target.name = this.self.name
@@ -467,7 +474,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
       (reason, code) => {
         this.unreachable(target, reason)
         const isClosed = code === "ECONNREFUSED" || code === "ENOENT"
-        if (isClosed && target.isMember && target.name !== undefined) this.onPortClosed(target.name)
+        if (isClosed && target.isMember && target.name !== undefined) this.options.onPortClosed?.(target.name)
       }
     )
     return () => {

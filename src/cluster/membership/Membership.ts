@@ -39,6 +39,8 @@ export interface MembershipOptions {
   readonly maxMembers: number
   /** Returns a number from 0 to 1. */
   readonly random: () => number
+  /** True for a member from before the start of this node. It is not in the table until somebody reports it. */
+  readonly isRemembered?: (name: string) => boolean
   /** Reports the address of a member. Undefined if the node is no longer a member. */
   readonly onAddress?: (name: string, address: string | undefined) => void
   readonly onMajority?: (seen: boolean) => void
@@ -102,8 +104,6 @@ export class Membership implements BusPart, Members {
   private isLeaving = false
   /** True if more than half of the members that have not left are alive or suspect, this node included. */
   seesMajority = true
-  /** True for a member from before the start of this node. It is not in the table until somebody reports it. */
-  isRemembered: (name: string) => boolean = () => false
 
   constructor(options: MembershipOptions) {
     this.options = options
@@ -191,7 +191,7 @@ export class Membership implements BusPart, Members {
   /** Returns undefined if the member can be removed. */
   whyNotRemovable(name: string): string | undefined {
     const status = this.status(name)
-    if (status === "dead" || (this.table.get(name) === undefined && this.isRemembered(name))) return undefined
+    if (status === "dead" || (this.table.get(name) === undefined && this.options.isRemembered?.(name))) return undefined
     if (status === undefined) return "no such member"
     return `this member is ${status}: only a dead member can be removed; a living one has to leave by itself`
   }
@@ -199,7 +199,7 @@ export class Membership implements BusPart, Members {
   /** Removes a dead member on all nodes. Returns undefined on success, or the reason why not. */
   remove(name: string): string | undefined {
     const member = this.table.get(name)
-    if (member === undefined && this.isRemembered(name)) return void this.removeRemembered(name)
+    if (member === undefined && this.options.isRemembered?.(name)) return void this.removeRemembered(name)
     if (member?.status !== "dead") return this.whyNotRemovable(name)
     const { address, epoch, incarnation } = member
     this.learn({ name, epoch, incarnation: incarnation + 1, status: "left", address, ageSeconds: 0 })

@@ -14,56 +14,59 @@ const storedStepMillis = 50
 /** On a slow link, each time seems behind. So an exchange ends after this many responses. */
 const mostResponses = 4
 
+interface ClusterTimeOptions {
+  readonly bus: Bus
+  /** Both clocks return ms. */
+  readonly system: () => number
+  readonly steady: () => number
+  readonly isBounded: () => boolean
+  /** Gets each time that is too far ahead to be followed. */
+  readonly onRejected: (time: number) => void
+  /** Gets the offset that the next start has to restore. */
+  readonly onOffset: (millis: number) => void
+  /** Has to call `tick` soon. The peers need a new time before a publisher moves to them. */
+  readonly onJump: () => void
+}
+
 export class ClusterTime implements BusPart {
   readonly kinds = [FrameKind.Time]
-  /** Gets each time that is too far ahead to be followed. */
-  onRejected = (_time: number): void => {}
-  /** Gets the offset that the next start has to restore. */
-  onOffset = (_millis: number): void => {}
-  /** Has to call `tick` soon. The peers need a new time before a publisher moves to them. */
-  onJump = (): void => {}
-  private readonly bus: Bus
-  private readonly system: () => number
-  private readonly steady: () => number
-  private readonly isBounded: () => boolean
+  private readonly options: ClusterTimeOptions
   /** `offset` is the distance from the steady clock. `told` is the last offset that was sent to the peers. */
   private offset = -Infinity
   private reportedOffset = -Infinity
   private storedOffset = 0
   private restored: { readonly offset: number; readonly until: number } | undefined
 
-  /** Both clocks return ms. */
-  constructor(bus: Bus, system: () => number, steady: () => number, isBounded = () => true) {
-    this.isBounded = isBounded
-    this.bus = bus
-    this.system = system
-    this.steady = steady
+  constructor(options: ClusterTimeOptions) {
+    this.options = options
   }
 
   /** In ms since 1970. */
   readonly now = (): number => {
-    const system = this.system()
-    const steady = this.steady()
+    const system = this.options.system()
+    const steady = this.options.steady()
     const lead = steady + this.offset - system
-    if (lead < 0 || (lead > mostLeadMillis && this.isBounded())) this.offset = system - steady
-    if (lead < -leastStepMillis) this.onJump()
+    if (lead < 0 || (lead > mostLeadMillis && this.options.isBounded())) this.offset = system - steady
+    if (lead < -leastStepMillis) this.options.onJump()
     return steady + this.offset
   }
 
   /** Like `now`, but after a start it continues the time of the last run. */
   readonly ofTimestamps = (): number =>
-    this.restored === undefined ? this.now() : Math.max(this.now(), this.steady() + this.restored.offset)
+    this.restored === undefined ? this.now() : Math.max(this.now(), this.options.steady() + this.restored.offset)
 
   restore(offset: number): void {
-    const steady = this.steady()
+    const steady = this.options.steady()
     if (Number.isFinite(offset)) this.storedOffset = offset
-    if (steady + offset < this.system() + mostLeadMillis) this.restored = { offset, until: steady + restoredMillis }
+    if (steady + offset < this.options.system() + mostLeadMillis) {
+      this.restored = { offset, until: steady + restoredMillis }
+    }
   }
 
   /** Some clock of the cluster has shown this time. */
   follow(time: number): void {
-    if (time >= this.system() + mostLeadMillis && this.isBounded()) return this.onRejected(time)
-    if (time > this.now() + leastStepMillis) this.offset = time - this.steady()
+    if (time >= this.options.system() + mostLeadMillis && this.options.isBounded()) return this.options.onRejected(time)
+    if (time > this.now() + leastStepMillis) this.offset = time - this.options.steady()
   }
 
   linkUp({ name }: Pick<Peer, "name">): void {
@@ -87,16 +90,16 @@ export class ClusterTime implements BusPart {
 
   /** Earlier releases neither send nor read `responsesLeft`. */
   private send(peer: string, responsesLeft: number): void {
-    this.bus.send(peer, FrameKind.Time, new BodyWriter(9).uint64(this.now()).uint8(responsesLeft).written())
+    this.options.bus.send(peer, FrameKind.Time, new BodyWriter(9).uint64(this.now()).uint8(responsesLeft).written())
   }
 
   tick(): void {
     this.now()
-    if (this.restored !== undefined && this.steady() > this.restored.until) this.restored = undefined
+    if (this.restored !== undefined && this.options.steady() > this.restored.until) this.restored = undefined
     const offset = Math.max(this.offset, this.restored?.offset ?? -Infinity)
-    if (Math.abs(offset - this.storedOffset) > storedStepMillis) this.onOffset(this.storedOffset = offset)
+    if (Math.abs(offset - this.storedOffset) > storedStepMillis) this.options.onOffset(this.storedOffset = offset)
     if (Math.abs(this.offset - this.reportedOffset) <= leastStepMillis) return
     this.reportedOffset = this.offset
-    for (const peer of this.bus.peers.values()) this.linkUp(peer)
+    for (const peer of this.options.bus.peers.values()) this.linkUp(peer)
   }
 }

@@ -75,6 +75,7 @@ export interface ClusterRoutesOptions extends
   > {
   readonly counts: ForwardCounts & { cluster_gaps_dropped_total: number; forward_filled_total: number }
   readonly members: Pick<Members, "status" | "present">
+  readonly sessions: SessionKnowledge
   readonly strategy: SharedStrategy
   readonly topicCache?: number
   readonly random?: Random
@@ -141,8 +142,6 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   readonly absent: AbsentSubscribers
   readonly otherMembers: QueueRelay
   readonly loads: GroupLoads
-  /** Set before the first link is up. */
-  sessions: SessionKnowledge = { hasEnded: () => false, pinRecord: () => {}, mayLack: () => true }
   /** The result of `publish`, used again for each message. */
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
@@ -175,9 +174,11 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     // A claim goes to one peer, but routes go to all.
     this.subscribes = new ClientPacer(slowdown, 2)
     this.shared = new SharedPick(strategy, random ?? Math.random, this)
-    const table = new RemoteTable(topicCache === undefined ? {} : { topicCache })
-    table.onGroup = (group, there) => this.remoteGroup(group, there)
-    table.onMembers = ({ key }) => this.router.queues.get(key)?.membersChanged()
+    const table = new RemoteTable({
+      topicCache,
+      onGroup: (group, there) => this.remoteGroup(group, there),
+      onMembers: ({ key }) => this.router.queues.get(key)?.membersChanged()
+    })
     this.startedAt = options.now()
     this.routes = new RouteExchange({
       bus,
@@ -242,11 +243,10 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     })
     this.absent = new AbsentSubscribers({
       ...options,
+      ...options.sessions,
       routes,
       lists: this.holders,
-      routesHere: (topicName) => this.router.match(topicName).forwardedRoutes,
-      hasEnded: (holder, node) => this.sessions.hasEnded(holder, node),
-      pinRecord: (clientId) => this.sessions.pinRecord(clientId)
+      routesHere: (topicName) => this.router.match(topicName).forwardedRoutes
     })
     this.loads = new GroupLoads(bus, post)
     this.otherMembers = new QueueRelay({
@@ -576,7 +576,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   private redeliver(message: Message, id: MessageId, isAgain: boolean): void {
-    this.fillGap(message, { has: (clientId) => this.sessions.mayLack(clientId, id, isAgain) }, id)
+    this.fillGap(message, { has: (clientId) => this.options.sessions.mayLack(clientId, id, isAgain) }, id)
   }
 
   get origin(): string | null | undefined {

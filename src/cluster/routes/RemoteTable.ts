@@ -134,9 +134,17 @@ const formerly = 1 << 23
 /** How many different sets of nodes are kept for reuse. */
 const mostSets = 4_096
 
+interface RemoteTableOptions {
+  readonly topicCache?: number | undefined
+  /** Called when a group appears, and when it is gone. */
+  readonly onGroup?: (group: RemoteGroup, there: boolean) => void
+  /** Called when the members of a group on some node have changed. */
+  readonly onMembers?: (group: RemoteGroup) => void
+}
+
 export class RemoteTable {
   private readonly exact = new TopicHashTable()
-  private readonly hash: FilterHash
+  private readonly hash = new FilterHash()
   private readonly wildcards = new TopicTrie<WildcardRoute>()
   private readonly groupsByFilter = new TopicTrie<GroupsOfFilter>()
   private readonly groupsByKey = new Map<string, RemoteGroup>()
@@ -155,14 +163,11 @@ export class RemoteTable {
   private readonly foundGroups: Array<GroupsOfFilter> = []
   /** By node, the filters that `match` leaves out. */
   private readonly unneeded = new Map<number, ReadonlySet<string>>()
-  /** Called when a group appears, and when it is gone. */
-  onGroup: (group: RemoteGroup, there: boolean) => void = () => {}
-  /** Called when the members of a group on some node have changed. */
-  onMembers: (group: RemoteGroup) => void = () => {}
+  private readonly options: RemoteTableOptions
 
-  constructor(options: { readonly topicCache?: number; readonly random?: () => number } = {}) {
+  constructor(options: RemoteTableOptions = {}) {
+    this.options = options
     this.topicCache = options.topicCache ?? 65_536
-    this.hash = new FilterHash(options.random)
   }
 
   /** The number of rows of all peers. */
@@ -358,14 +363,14 @@ export class RemoteTable {
       if (of === undefined) this.groupsByFilter.set(parsed.filter, { groups: [group] })
       else of.groups = [...of.groups, group]
       this.changed(parsed.filter)
-      this.onGroup(group, true)
+      this.options.onGroup?.(group, true)
     }
     const before = group.set(node, state, marked)
     if (before === 0 && state !== 0) this.groupRoutes++
     if (before !== 0 && state === 0) this.groupRoutes--
     this.countSystem(node, group.filter, before, state)
     if (group.isEmpty) this.removeGroup(group)
-    if (before !== state) this.onMembers(group)
+    if (before !== state) this.options.onMembers?.(group)
     return before
   }
 
@@ -378,7 +383,7 @@ export class RemoteTable {
       if (of.groups.length === 0) this.groupsByFilter.delete(filter)
     }
     this.changed(filter)
-    this.onGroup(group, false)
+    this.options.onGroup?.(group, false)
   }
 
   private changed(filter: string): void {

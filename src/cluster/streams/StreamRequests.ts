@@ -49,13 +49,10 @@ const streamRequest = requestKind<Asked, StreamResponse>("stream", {
 
 export class StreamRequests {
   private readonly requests: PeerRequests
-  private local: LocalSource | undefined = undefined
+  private readonly local: LocalSource
 
-  constructor(requests: PeerRequests) {
+  constructor(requests: PeerRequests, local: LocalSource) {
     this.requests = requests
-  }
-
-  serve(local: LocalSource): void {
     this.local = local
     // A smaller difference may be the time that the question was on its way.
     const skewOf = (now = local.now()) => Math.abs(now - local.now()) < responseMillis ? 0 : now - local.now()
@@ -75,7 +72,7 @@ export class StreamRequests {
         const limitMillis = responseMillis + ("millis" in question ? question.millis : 0)
         return Effect.flatMap(
           Effect.promise((signal) =>
-            this.requests.ask(streamRequest, node, { kind, question, now: this.local?.now() }, { limitMillis, signal })
+            this.requests.ask(streamRequest, node, { kind, question, now: this.local.now() }, { limitMillis, signal })
           ),
           (result) => {
             if ("error" in result) return Effect.fail({ reason: result.reason })

@@ -143,6 +143,8 @@ export interface Reconciler {
   readonly isResyncing: boolean
   /** True if the database decides which session is the current one. */
   readonly hasDatabase: boolean
+  /** True for an absent member that is expected back with its sessions. */
+  awaits(member: string): boolean
   readonly windows: DedupWindows
   /** Calls `run` when `isResyncing` has become false. */
   afterResync(run: () => void): void

@@ -4,7 +4,6 @@
 import { Effect, Schedule } from "effect"
 import { randomUUID } from "node:crypto"
 import type { NodeDetails } from "../../../cluster/Introductions.ts"
-import { Refusal } from "../../../cluster/links/handshake.ts"
 import { schemaOf, withSchema } from "../../../config/storeUrl.ts"
 import type { ClusteredNode } from "../../../manage/cluster/ClusteredNode.ts"
 import { until } from "../../../otp/until.ts"
@@ -95,15 +94,13 @@ const exchangeStores = Effect.fnUntraced(function* (
   yield* awaitBatch(journal, stores.set(self.name, { ...own, epoch: self.epoch }))
   introductions.change(own)
 
-  const replaced = new Map<string, number>()
-  introductions.onDetails = (name, { replacedEpoch, schema, storeMark }: NodeDetails) => {
+  const onDetails = (name: string, { replacedEpoch, schema, storeMark }: NodeDetails) => {
     const epoch = links.peers.get(name)?.epoch
-    if (replacedEpoch !== 0) replaced.set(name, replacedEpoch)
+    if (replacedEpoch !== 0) links.adopted.set(name, replacedEpoch)
     if (schema !== "" && epoch !== undefined) stores.set(name, { schema, storeMark, epoch })
   }
-  for (const [name, details] of introductions.details) introductions.onDetails(name, details)
-  const { admits } = links
-  links.admits = (name, epoch) => replaced.get(name) === epoch ? Refusal.Adopted : admits(name, epoch)
+  for (const [name, details] of introductions.details) onDetails(name, details)
+  introductions.listen({ onDetails })
 
   const memberChanged = (name: string, status: string) => {
     if (status === "left" || status === "forgotten") stores.delete(name)

@@ -21,7 +21,7 @@ import { WillBackup, type WillBackupOptions, WillCopies } from "./WillBackup.ts"
 
 export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillBackupOptions, "hasLease"> {
   readonly services: SessionServices
-  readonly retained: () => RetainedReplica | undefined
+  readonly retained: RetainedReplica
   readonly idOf: (message: Message) => MessageId | undefined
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
@@ -104,6 +104,10 @@ export class ClusterReconciler implements Reconciler, BusPart {
     return records.get(clientId).token < token && records.willTimeOf(clientId) > token + fromMillis(takeoverMillis)
   }
 
+  awaits(member: string): boolean {
+    return this.awaited.has(member)
+  }
+
   recordOf(clientId: string): ConnectionRecord {
     return this.records.get(clientId)
   }
@@ -139,7 +143,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
         const countsAt = node === this.node ? this.statusBefore(will)?.time ?? 0 : clock.next()
         this.records.recordWill(will.publisher, token, countsAt)
       }
-      if (will.retain) retained()?.backdate(will, token)
+      if (will.retain) retained.backdate(will, token)
       publish()
     })
   }
@@ -170,7 +174,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
     const { retained, services: { retainer } } = this.options
     const status = will.retain ? retainer.get(will.topic) : undefined
     if (status?.publisher !== will.publisher || status.payload.equals(will.payload)) return undefined
-    return retained()?.timestamps.get(will.topic) ?? { node: this.node, time: 0 }
+    return retained.timestamps.get(will.topic) ?? { node: this.node, time: 0 }
   }
 
   /** Publishes the will of a client whose node is lost. */
