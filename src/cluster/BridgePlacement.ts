@@ -8,7 +8,6 @@ import {
   type Bus,
   type BusPart,
   FrameKind,
-  isRemoved,
   type MemberChange,
   type Members,
   type MembersListener,
@@ -209,7 +208,7 @@ export class BridgePlacement implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (isRemoved(status)) this.others.delete(name)
+    if (status === "left" || status === "forgotten") this.others.delete(name)
     this.decide()
   }
 

@@ -186,9 +186,6 @@ export type MemberStatus = "alive" | "suspect" | "dead" | "left"
 
 export type MemberChange = MemberStatus | "forgotten"
 
-/** True if the node is no member any more. A dead one may still come back. */
-export const isRemoved = (change: MemberChange): boolean => change === "left" || change === "forgotten"
-
 export interface Members {
   readonly self: string
   /** The status of a member. Undefined if it has left or was forgotten. */

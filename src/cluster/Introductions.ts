@@ -1,15 +1,7 @@
 // Tells the other nodes about this node when a link comes up and after a change. They get its version, some of its
 // settings and the location of its store. A part of the cluster.
 // Invariant: only members are stored here. A member that leaves or is forgotten is removed.
-import {
-  type Bus,
-  type BusPart,
-  FrameKind,
-  isRemoved,
-  type MemberChange,
-  type MembersListener,
-  type Peer
-} from "./Bus.ts"
+import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "./Bus.ts"
 import * as Layout from "./Layout.ts"
 
 /** Longest version or description that is stored, and longest value of a setting that is sent, in characters. */
@@ -112,7 +104,7 @@ export class Introductions implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (!isRemoved(status)) return
+    if (status !== "left" && status !== "forgotten") return
     this.details.delete(name)
     if (!this.known.delete(name)) return
     for (const listener of this.listeners) listener.onChange?.(name, undefined)

@@ -4,7 +4,7 @@
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { nextBeat } from "../otp/beats.ts"
-import { type Bus, type BusPart, isRemoved, type MemberChange, type MembersListener, type Peer } from "./Bus.ts"
+import type { Bus, BusPart, MemberChange, MembersListener, Peer } from "./Bus.ts"
 import type { PeerRequests } from "./requests/PeerRequests.ts"
 import { requestKind } from "./requests/RequestKind.ts"
 
@@ -80,7 +80,7 @@ export class PeerClocks implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (isRemoved(status)) this.readings.delete(name)
+    if (status === "left" || status === "forgotten") this.readings.delete(name)
   }
 
   tick(now: number): void {

@@ -136,19 +136,17 @@ const startDatabase = (
   table: OwnerTable,
   stages: ReadonlyMap<string, Stage>
 ): void => {
-  const { clusteredNode: { cluster, links, tokens }, core: { root, services: { log }, sessions }, reconciler } = needs
+  const { clusteredNode: { cluster, links }, core: { root, services: { log } }, reconciler } = needs
   const { ownership } = takeover
   const database = ownership instanceof DatabaseOwnership ? ownership : makeDatabase(needs, takeover, table)
   if (database === ownership) reconciler.hasDatabase = true
   else cluster.add(database)
   const changing = changeOver({
+    ...needs.context,
     table,
     database,
     takeover,
-    sessions,
-    clock: tokens,
     log,
-    self: links.self.name,
     others: knownOthers(needs),
     isGossipBusy: () => takeover.ownership instanceof GossipOwnership && takeover.ownership.directory.claims.size > 0,
     mayRefuse: (name) =>

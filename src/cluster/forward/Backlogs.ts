@@ -3,15 +3,13 @@
 // newer ones must not overtake them. So a node announces its backlog to all peers. A part of the cluster.
 // Invariant: a backlog counts only while it makes progress, so a silent member holds no session up.
 import { getOrInsert } from "../../std/collections.ts"
-import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
+import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import { type Entry, isAfter, type Position } from "./Entry.ts"
-import type { Forwarder } from "./Forwarder.ts"
+import type { ForwardContext, Forwarder } from "./Forwarder.ts"
 
-export interface BacklogsOptions {
-  readonly bus: Bus
+export interface BacklogsOptions extends ForwardContext {
   readonly forwarder: Pick<Forwarder, "isClosed" | "known" | "reached">
-  readonly now: () => number
 }
 
 /** A peer has caught up when its oldest unacknowledged message is younger than its link, and than this, in ms. */

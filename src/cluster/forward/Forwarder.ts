@@ -10,15 +10,7 @@ import type { Forward, MessageId } from "../../router/RemoteRoutes.ts"
 import { sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Journal, Waiter } from "../../store/Journal.ts"
-import {
-  type Bus,
-  type BusPart,
-  FrameKind,
-  isRemoved,
-  type MemberChange,
-  type MembersListener,
-  type Peer
-} from "../Bus.ts"
+import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
 import type { PeerStores } from "../StoreStates.ts"
 import { type Entry, isAfter, isForGroups, nowhere, type PeerMessage, type Position, type Target } from "./Entry.ts"
@@ -35,11 +27,15 @@ export interface ForwardCounts extends StreamCounts {
   forward_nobody_total: number
 }
 
-export interface ForwarderOptions {
+/** The parts of a node that all code for messages between nodes uses. */
+export interface ForwardContext {
   readonly bus: Bus
   readonly journal: Journal
   readonly topics: TopicTable
   readonly now: () => number
+}
+
+export interface ForwarderOptions extends ForwardContext {
   readonly limits: StreamLimits
   readonly counts: ForwardCounts
   /**
@@ -363,7 +359,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       // still get messages.
       this.dead.add(name)
       if (!this.bus.peers.has(name)) this.stream(name).down(this.options.now())
-    } else if (isRemoved(status)) {
+    } else if (status === "left" || status === "forgotten") {
       // Sessions of a node that has left may have moved to a node that this node does not know yet.
       if (this.isClosed) this.dropsDue.add(name)
       else this.drop(name)

@@ -5,32 +5,18 @@
 // gaps of all peers are filled.
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { getOrInsert } from "../../std/collections.ts"
-import type { Journal } from "../../store/Journal.ts"
-import {
-  type Bus,
-  type BusPart,
-  FrameKind,
-  isRemoved,
-  type MemberChange,
-  type MembersListener,
-  type Peer
-} from "../Bus.ts"
+import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import * as Layout from "../Layout.ts"
 import { overtakenCopies, sendEarly } from "./EarlyCopies.ts"
 import { Entry, isAfter, nowhere, type Position, type Target } from "./Entry.ts"
-import type { Forwarder } from "./Forwarder.ts"
+import type { ForwardContext, Forwarder } from "./Forwarder.ts"
 import { packetAt } from "./forwardFrames.ts"
 import type { NodeNames } from "./outboxRecords.ts"
 import { filledKind, gapKey, ReportedGap, type Stay } from "./SessionGaps.ts"
 
-export interface GapFillerOptions {
-  readonly bus: Bus
-  readonly journal: Journal
-  readonly topics: TopicTable
-  readonly now: () => number
+export interface GapFillerOptions extends ForwardContext {
   readonly forwarder: Forwarder
   readonly names: NodeNames
   /** Returns true if this node knows the current routes of the peer. */
@@ -301,7 +287,7 @@ export class GapFiller implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (!isRemoved(status)) return
+    if (status !== "left" && status !== "forgotten") return
     for (const id of this.filledBy(name).keys()) this.forget(name, id)
     this.filled.delete(name)
   }

@@ -5,6 +5,7 @@
 import type { Message } from "../../mqtt/Message.ts"
 import { Forward, RouteLevel } from "../../router/RemoteRoutes.ts"
 import { invariant } from "../../std/invariant.ts"
+import { firstIndex } from "../../std/SortedMap.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { type Bus, FrameKind } from "../Bus.ts"
 import type { BodyWriter } from "../frameBody.ts"
@@ -214,14 +215,9 @@ export class PeerStream {
 
   /** Returns at most `most` entries after this position. Some of them may be gone. */
   entriesAfter(position: Position, most: number): ReadonlyArray<Entry> {
-    let low = this.first
-    for (let high = this.entries.length; low < high;) {
-      const middle = (low + high) >> 1
-      const entry = this.entries[middle]
-      if (entry !== undefined && isAfter(entry, position)) high = middle
-      else low = middle + 1
-    }
-    return this.entries.slice(low, low + most).filter((entry) => entry !== undefined)
+    const { entries, first } = this
+    const low = first + firstIndex(entries.length - first, (at) => isAfter(entries[first + at] ?? nowhere, position))
+    return entries.slice(low, low + most).filter((entry) => entry !== undefined)
   }
 
   /**

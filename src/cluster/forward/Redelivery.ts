@@ -4,10 +4,8 @@
 // Invariants: the copies keep their order. A message that is kept for several of the members is copied once.
 import { markApart } from "../../mqtt/markApart.ts"
 import type { Message } from "../../mqtt/Message.ts"
-import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { Forward, type MessageId, RouteLevel } from "../../router/RemoteRoutes.ts"
-import type { Journal } from "../../store/Journal.ts"
-import type { Bus, BusPart, Peer } from "../Bus.ts"
+import type { BusPart, Peer } from "../Bus.ts"
 import {
   type Entry,
   formerPositionKey,
@@ -17,7 +15,7 @@ import {
   originalPosition,
   type Position
 } from "./Entry.ts"
-import type { Forwarder } from "./Forwarder.ts"
+import type { ForwardContext, Forwarder } from "./Forwarder.ts"
 import { messagesOf } from "./forwardFrames.ts"
 import type { NodeNames } from "./outboxRecords.ts"
 import type { PeerStream } from "./PeerStream.ts"
@@ -25,10 +23,7 @@ import type { PeerStream } from "./PeerStream.ts"
 /** A copy has one of these gap keys. It says whether its node has got the original too. */
 export const redeliveryKeys = { again: "$gap/removed again", first: "$gap/removed" }
 
-export interface RedeliveryOptions {
-  readonly bus: Bus
-  readonly journal: Journal
-  readonly topics: TopicTable
+export interface RedeliveryOptions extends ForwardContext {
   readonly forwarder: Forwarder
   readonly names: NodeNames
   /** The names of the nodes that have a matching subscription, this one included. */

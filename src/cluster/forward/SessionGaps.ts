@@ -9,19 +9,11 @@ import { createHash } from "node:crypto"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { BoundedMap } from "../../std/BoundedMap.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
-import type { Journal } from "../../store/Journal.ts"
-import {
-  type Bus,
-  type BusPart,
-  FrameKind,
-  isRemoved,
-  type MemberChange,
-  type MembersListener,
-  type Peer
-} from "../Bus.ts"
+import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"
 import { nowhere, type Position } from "./Entry.ts"
+import type { ForwardContext } from "./Forwarder.ts"
 import { positionField } from "./forwardFrames.ts"
 
 /** On `node`, the session got the messages of the origin after position `after`, up to and including `until`. */
@@ -75,10 +67,7 @@ export const gapOf = (id: string, value: Uint8Array): Gap | undefined => {
   }
 }
 
-export interface SessionGapsOptions {
-  readonly bus: Bus
-  readonly journal: Journal
-  readonly now: () => number
+export interface SessionGapsOptions extends ForwardContext {
   /** The last position of a peer that has arrived here. */
   readonly reached: (peer: string) => Position
   /** All nodes that may keep messages for this one. */
@@ -329,7 +318,7 @@ export class SessionGaps implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (!isRemoved(status)) return
+    if (status !== "left" && status !== "forgotten") return
     this.seen = this.seen.filter(({ to }) => to !== name)
     for (const gap of [...this.gaps.get(name)?.values() ?? []]) this.forget(gap)
   }

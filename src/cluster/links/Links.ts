@@ -211,27 +211,19 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
    */
   useSecrets(secrets: ReadonlyArray<string>): number {
     this.secrets = secrets
-    let count = 0
-    for (const link of this.byName.values()) {
-      if (link.secret !== undefined && secrets.includes(link.secret)) continue
-      link.close("its cluster secret is no longer valid", this.options.scheduler.now)
-      count++
-    }
+    const stale = [...this.byName.values()].filter(({ secret }) => secret === undefined || !secrets.includes(secret))
+    for (const link of stale) link.close("its cluster secret is no longer valid", this.options.scheduler.now)
     this.endHandshakes("the cluster secret was changed during the handshake")
-    return count
+    return stale.length
   }
 
   /** Sets the accepted protocol versions. Closes the links with another version, and returns how many it closed. */
   useVersions(versions: Versions): number {
     this.identity = { ...this.identity, versions }
-    let count = 0
-    for (const link of this.byName.values()) {
-      if (link.peer === undefined || link.peer.version >= versions.lowest) continue
-      link.close("its protocol version is no longer accepted", this.options.scheduler.now)
-      count++
-    }
+    const stale = [...this.byName.values()].filter(({ peer }) => peer !== undefined && peer.version < versions.lowest)
+    for (const link of stale) link.close("its protocol version is no longer accepted", this.options.scheduler.now)
     this.endHandshakes("the versions of the protocol were changed during the handshake")
-    return count
+    return stale.length
   }
 
   /**

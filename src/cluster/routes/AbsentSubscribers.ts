@@ -14,7 +14,6 @@ import {
   type Bus,
   type BusPart,
   FrameKind,
-  isRemoved,
   type MemberChange,
   type Members,
   type MembersListener,
@@ -148,7 +147,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
 
   memberChanged(name: string, status: MemberChange): void {
     this.keepAll(name)
-    if (isRemoved(status)) this.doubtedUntil.delete(name)
+    if (status === "left" || status === "forgotten") this.doubtedUntil.delete(name)
   }
 }
 
@@ -337,6 +336,6 @@ export class HolderLists implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (isRemoved(status)) this.forgetAll(name)
+    if (status === "left" || status === "forgotten") this.forgetAll(name)
   }
 }

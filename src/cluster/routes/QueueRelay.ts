@@ -13,31 +13,21 @@ import {
   type Taker
 } from "../../router/Queues.ts"
 import { sumOf } from "../../std/collections.ts"
-import {
-  type Bus,
-  type BusPart,
-  FrameKind,
-  isRemoved,
-  type MemberChange,
-  type MembersListener,
-  type Peer
-} from "../Bus.ts"
+import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { mostHops, searchHops } from "../forward/Entry.ts"
-import type { Forwarder } from "../forward/Forwarder.ts"
+import type { ForwardContext, Forwarder } from "../forward/Forwarder.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import type { NodeMembers, RemoteGroup, RemoteTable } from "./RemoteTable.ts"
 import { frameBytes, groupState, inexactCount } from "./routeRows.ts"
 import { here, type Nodes, type SharedPick } from "./SharedPick.ts"
 
-export interface QueueRelayOptions {
-  readonly bus: Bus
+export interface QueueRelayOptions extends ForwardContext {
   readonly forwarder: Forwarder
   readonly table: RemoteTable
   readonly nodes: Nodes
   readonly loads: GroupLoads
   readonly shared: SharedPick
   readonly queues: () => Queues
-  readonly now: () => number
   /** Runs the task in a turn of the cluster. */
   readonly post: (task: () => void) => void
   /** Stores the message for the queue of the group on that node, and sends it. */
@@ -347,7 +337,7 @@ export class GroupLoads implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (isRemoved(status)) this.ofPeers.delete(name)
+    if (status === "left" || status === "forgotten") this.ofPeers.delete(name)
   }
 
   receive({ name }: Peer, _kind: FrameKind, body: Buffer): void {

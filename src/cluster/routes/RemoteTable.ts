@@ -217,13 +217,11 @@ export class RemoteTable {
   keepUnmarked(node: number): void {
     const former = node | formerly
     this.exact.give(node, RouteLevel.Durable, former)
-    for (const filter of this.wildcards.filters()) {
-      for (let route = this.wildcards.get(filter); route !== undefined; route = route.next) {
-        if (route.node !== node || route.marked || route.level !== RouteLevel.Durable) continue
-        route.node = former
-        this.countSystem(node, filter, route.level, 0)
-        this.countSystem(former, filter, 0, route.level)
-      }
+    for (const route of this.wildcardsOf(node)) {
+      if (route.marked || route.level !== RouteLevel.Durable) continue
+      route.node = former
+      this.countSystem(node, route.filter, route.level, 0)
+      this.countSystem(former, route.filter, 0, route.level)
     }
     this.forgetAll()
   }
@@ -241,30 +239,33 @@ export class RemoteTable {
 
   unmark(node: number): void {
     this.exact.unmark(node)
-    for (const filter of this.wildcards.filters()) {
-      for (let route = this.wildcards.get(filter); route !== undefined; route = route.next) {
-        if (route.node === node) route.marked = false
-      }
-    }
+    for (const route of this.wildcardsOf(node)) route.marked = false
     for (const group of this.groupsByKey.values()) group.unmark(node)
   }
 
   /** Removes the rows of a node that have no mark, or with `all` every row of the node. O(all routes). */
   sweep(node: number, all: boolean): void {
     let gone = this.exact.sweep(node, all)
-    const wildcards: Array<string> = []
-    for (const filter of this.wildcards.filters()) {
-      for (let route = this.wildcards.get(filter); route !== undefined; route = route.next) {
-        if (route.node === node && (all || !route.marked)) wildcards.push(filter)
-      }
-    }
-    for (const filter of wildcards) this.countSystem(node, filter, this.setWildcard(node, filter, 0, false), 0)
+    const wildcards = this.wildcardsOf(node).filter(({ marked }) => all || !marked)
+    for (const { filter } of wildcards) this.countSystem(node, filter, this.setWildcard(node, filter, 0, false), 0)
     gone += wildcards.length
     for (const group of [...this.groupsByKey.values()]) {
       if (group.has(node) && (all || !group.isMarked(node))) this.setGroup(node, group.key, 0, false)
     }
     if (all) this.systemRoutes.delete(node)
     if (gone > 0) this.forgetAll()
+  }
+
+  private wildcardsOf(node: number): ReadonlyArray<WildcardRoute> {
+    const routes: Array<WildcardRoute> = []
+    for (const filter of this.wildcards.filters()) {
+      for (let route = this.wildcards.get(filter); route !== undefined; route = route.next) {
+        if (route.node === node) {
+          routes.push(route)
+        }
+      }
+    }
+    return routes
   }
 
   /** Like `match`, but takes only two reads if the topic still has a valid result. */

@@ -7,15 +7,7 @@ import { Buffer } from "node:buffer"
 import { nextBeat } from "../../otp/beats.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import { getOrInsert } from "../../std/collections.ts"
-import {
-  type Bus,
-  type BusPart,
-  FrameKind,
-  isRemoved,
-  type MemberChange,
-  type MembersListener,
-  type Peer
-} from "../Bus.ts"
+import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { RemoteTable } from "./RemoteTable.ts"
 import {
   Digest,
@@ -266,7 +258,7 @@ export class RouteExchange implements BusPart, MembersListener {
    */
   memberChanged(name: string, status: MemberChange): void {
     if (status === "alive") this.gone.delete(name)
-    if (!isRemoved(status)) return
+    if (status !== "left" && status !== "forgotten") return
     if (this.bus.peers.has(name)) this.gone.add(name)
     const peer = this.peers.get(name)
     if (peer === undefined) return

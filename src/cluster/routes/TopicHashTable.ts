@@ -169,22 +169,16 @@ export class TopicHashTable {
     }
   }
 
-  /**
-   * Moves the unmarked routes with this state from `node` to the node `to`, which may have some of them already.
-   * Returns true if there was such a route.
-   */
-  give(node: number, state: number, to: number): boolean {
-    let any = false
+  /** Moves the unmarked routes with this state from `node` to the node `to`, which may have some of them already. */
+  give(node: number, state: number, to: number): void {
     for (const shard of this.shards) {
       if (shard === undefined) continue
       const { entry } = shard
       for (let slot = 0; slot < entry.length; slot++) {
         if (entry[slot] !== ((node << 8) | state) >>> 0) continue
         entry[slot] = ((to << 8) | state) >>> 0
-        any = true
       }
     }
-    return any
   }
 
   /** Removes the routes of a node that have no mark, or with `all` every route of the node. Returns how many. */

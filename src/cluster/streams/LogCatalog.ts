@@ -9,7 +9,7 @@ import type { LogSource } from "../../stream/reading/LogSource.ts"
 import type { Stream } from "../../stream/Stream.ts"
 import { forever } from "../../stream/streamFilter.ts"
 import type { Streams } from "../../stream/Streams.ts"
-import { type BusPart, isRemoved, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
+import type { BusPart, MemberChange, MembersListener, Peer } from "../Bus.ts"
 import type { LogHandOver, StreamNode } from "./LogHandOver.ts"
 
 interface Options {
@@ -80,7 +80,7 @@ export class LogCatalog implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (isRemoved(status)) this.linkUp({ name })
+    if (status === "left" || status === "forgotten") this.linkUp({ name })
   }
 
   onSecond(): void {

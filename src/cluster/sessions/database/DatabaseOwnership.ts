@@ -7,11 +7,10 @@ import { isOfClient, kindOf } from "../../../config/sessionIds.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
 import { isSuperseded } from "../../../session/move/WaitingConnects.ts"
-import type { Sessions } from "../../../session/Sessions.ts"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import { type OwnerTable, Stage } from "../../../store/shared/OwnerTable.ts"
 import { FrameKind, type Peer } from "../../Bus.ts"
-import type { HybridClock } from "../../HybridClock.ts"
+import type { ClusterContext } from "../ClusterContext.ts"
 import { Names, OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
@@ -239,14 +238,11 @@ export class DatabaseOwnership implements Ownership {
   }
 }
 
-interface Changeover {
+interface Changeover extends ClusterContext {
   readonly table: OwnerTable
   readonly database: DatabaseOwnership
   readonly takeover: Takeover
-  readonly sessions: Sessions
-  readonly clock: HybridClock
   readonly log: EventLog
-  readonly self: string
   /** The other members that gossip knows. Undefined while the node still looks for them. */
   readonly others: () => ReadonlyArray<string> | undefined
   /** True for a member that may refuse this node as foreign. */
@@ -271,8 +267,8 @@ export const hasChangedOver = (stages: ReadonlyMap<string, Stage>): boolean =>
  * Invariant: no member claims in the table before all members have entered their sessions.
  */
 export const changeOver = Effect.fnUntraced(function* (changeover: Changeover, stages: ReadonlyMap<string, Stage>) {
-  const { database, endGossip, isGossipBusy, log, self, sessions, table, takeover } = changeover
-  if (stages.get(self) !== Stage.Entered) {
+  const { bus, database, endGossip, isGossipBusy, log, sessions, takeover } = changeover
+  if (stages.get(bus.self.name) !== Stage.Entered) {
     yield* awaitMembers(changeover, Stage.Registered, (now) => unregistered(changeover, now))
     sessions.remote = database
     while (isGossipBusy() || takeover.moving > 0) yield* Effect.sleep(lookMillis)
@@ -283,7 +279,7 @@ export const changeOver = Effect.fnUntraced(function* (changeover: Changeover, s
   }
   yield* awaitMembers(changeover, Stage.Entered, behind(Stage.Entered))
   yield* inClusterTurn(takeover, () => database.begin())
-  yield* checkOwnRows(changeover, table)
+  yield* checkOwnRows(changeover)
 })
 
 /** A member enters its sessions only after all have paused. So one that has not paused by then is new, and has none. */
@@ -335,7 +331,7 @@ const enterSessions = Effect.fnUntraced(function* ({ clock, database: { batches 
 })
 
 /** A crash leaves the rows of sessions that were in no store. */
-const checkOwnRows = Effect.fnUntraced(function* ({ database, sessions, takeover }: Changeover, table: OwnerTable) {
+const checkOwnRows = Effect.fnUntraced(function* ({ database, sessions, table, takeover }: Changeover) {
   for (let after = "";;) {
     const rows = yield* untilSuccess(table.readOwn(after, mostChanges))
     const last = rows.at(-1)

@@ -91,7 +91,8 @@ export class Announcing {
     if (member === bus.self.name) return table.announce(clientId, member, token, now())
     // Without a link, the client id is announced when there is one.
     if (!bus.peers.has(member)) return
-    const listener = this.add(member, clientId)
+    const listener = this.listenerOf(member)
+    listener.ids.push(clientId)
     // The list has become too long, because the link accepts no frames. A complete announcement replaces it later.
     if (listener.ids.length - listener.at > 2 * held.size + 1_000) this.inform(member)
     else this.send(member, listener, 1)
@@ -112,7 +113,7 @@ export class Announcing {
       const member = view.memberFor(value)
       if (!uninformed.has(member) && !(moves && before.length > 0 && rendezvous(before, value) !== member)) continue
       if (member === bus.self.name) table.announce(value, member, held.get(value) ?? 0, now())
-      else if (bus.peers.has(member)) this.add(member, value)
+      else if (bus.peers.has(member)) this.listenerOf(member).ids.push(value)
     }
   }
 
@@ -124,12 +125,6 @@ export class Announcing {
 
   private listenerOf(peer: string): Listener {
     return getOrInsert(this.listeners, peer, () => ({ ids: [], at: 0, tellsAll: false }))
-  }
-
-  private add(peer: string, clientId: string): Listener {
-    const listener = this.listenerOf(peer)
-    listener.ids.push(clientId)
-    return listener
   }
 
   /**

@@ -26,8 +26,6 @@ const mostSearches = 4
  */
 const responseMillis = 500
 
-const confirmationKinds = [FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
-
 export interface GossipOwnershipOptions extends Omit<DirectoryOptions, "authorizeUser" | "onYield"> {
   readonly reconciler?: ClusterReconciler
 }
@@ -65,7 +63,7 @@ export class GossipOwnership implements Ownership {
       isInTransit: takeover.isInTransit.bind(takeover),
       authorizeUser: takeover.authorizeUser.bind(takeover)
     })
-    this.kinds = [...directory.kinds, ...confirmationKinds]
+    this.kinds = [...directory.kinds, FrameKind.AskWanted, FrameKind.SessionWanted, FrameKind.SessionUnwanted]
     this.resumptions = reconciler && new Resumptions({
       ...options,
       directory,

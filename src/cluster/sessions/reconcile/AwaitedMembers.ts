@@ -6,7 +6,7 @@ import type { SessionServices } from "../../../session/SessionServices.ts"
 import { getOrInsert } from "../../../std/collections.ts"
 import { fnv1a, mixed } from "../../../std/hash.ts"
 import { firstIndex } from "../../../std/SortedMap.ts"
-import { type BusPart, FrameKind, isRemoved, type MemberChange, type MembersListener, type Peer } from "../../Bus.ts"
+import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import { FrameQueue } from "../gossip/FrameQueue.ts"
@@ -238,7 +238,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
   }
 
   memberChanged(name: string, status: MemberChange): void {
-    if (!isRemoved(status)) return
+    if (status !== "left" && status !== "forgotten") return
     const epoch = (this.options.bus.peers.get(name) ?? this.absences.get(name))?.epoch ?? 0
     this.absences.set(name, this.beginning({ name, epoch }, "gone"))
     this.settlesAt = this.options.now() + settleMillis
