@@ -81,7 +81,7 @@ export const FrameKind = {
   ConnectionsQuestion: 0x55,
   ConnectionsResponse: 0x56,
   Wills: 0x57,
-  /** A claim that only the holder of the client id responds. */
+  /** A claim that only the holder of the client id responds to. */
   Search: 0x58,
   /** The response to a search while the session is between two nodes. */
   SearchAgain: 0x59,

@@ -1,6 +1,7 @@
-// A clock by which all nodes of a cluster can tell which of two changes was later. It follows the system clock but
-// never goes back, and never falls behind a timestamp that it has seen. Plain code. A timestamp is one number: ms since
-// 1970 times 1,024, plus a count within the millisecond. A double holds it exactly until the year 2248.
+// A hybrid logical clock, by which all nodes of a cluster can tell which of two changes was later. It follows the
+// system clock but never goes back, and never falls behind a timestamp that it has seen. Plain code. A timestamp is one
+// number: ms since 1970 times 1,024, plus a count within the millisecond. A double holds it exactly until the year
+// 2248.
 // Invariant: each new timestamp is greater than all that this clock has created or observed.
 
 /** Number of timestamps in one millisecond. */

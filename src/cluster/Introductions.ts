@@ -1,6 +1,6 @@
 // Tells the other nodes about this node when a link comes up and after a change. They get its version, some of its
-// settings and the location of its store. A part of the cluster.
-// Invariant: only members are stored here. A member that leaves or is forgotten is removed.
+// settings and the location of its store. A part of the cluster. Only members are stored here. A member that leaves or
+// is forgotten is removed.
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "./Bus.ts"
 import * as Layout from "./Layout.ts"
 

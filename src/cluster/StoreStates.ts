@@ -1,6 +1,6 @@
 // Tells the other nodes whether the store of this node is down or full, when a link comes up and after each change. The
-// forwarder and the health checks of workers read their results. A part of the cluster.
-// Invariant: only peers with a link have a state here. Nodes of earlier releases never have one.
+// forwarder and the health checks of workers read their results. A part of the cluster. Only peers with a link have a
+// state here. Nodes of earlier releases never have one.
 import type { Journal } from "../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "./Bus.ts"
 import { BodyReader } from "./frameBody.ts"

@@ -1,6 +1,5 @@
 // Finds members by DNS: the addresses of a name (A, AAAA), as a headless service of Kubernetes provides them, or the
-// targets of an SRV name.
-// Invariant: a response replaces the previous one completely. A failed query changes nothing.
+// targets of an SRV name. A response replaces the previous one completely. A failed query changes nothing.
 import { Effect } from "effect"
 import { lookup, resolveSrv } from "node:dns/promises"
 import { type NodeAddress, nodeAddressOf } from "../config/sections/cluster.ts"

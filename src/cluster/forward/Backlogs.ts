@@ -1,7 +1,7 @@
-// Tells a moving session whether older messages are still on their way to its former node. A node that returns gets
-// the outboxes of all others, which can take many seconds. Meanwhile their barriers wait behind these messages, and
-// newer ones must not overtake them. So a node announces its backlog to all peers. A part of the cluster.
-// Invariant: a backlog counts only while it makes progress, so a silent member holds no session up.
+// Tells a moving session whether older messages are still on their way to its former node. A node that returns gets the
+// outboxes of all others, which can take many seconds. Meanwhile their barriers wait behind these messages, and newer
+// ones must not overtake them. So a node announces its backlog to all peers. A part of the cluster. A backlog counts
+// only while it makes progress, so a silent member holds no session up.
 import { getOrInsert } from "../../std/collections.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"

@@ -48,7 +48,7 @@ export interface ForwarderOptions extends ForwardContext {
    * `deliver` does.
    */
   readonly giveBack: (message: Message, groups: ReadonlyArray<string>, from: string) => Forward | null
-  /** Whether `deliver` may change the store, or pass the message on. Default: true. */
+  /** True if `deliver` may change the store, or pass the message on. Default: true. */
   readonly needsStore?: (message: Message, target: Target) => boolean
   readonly stores?: PeerStores
   /** Asks for a call of `flush` in a turn of the cluster. */
@@ -64,7 +64,7 @@ export interface ForwarderOptions extends ForwardContext {
   /** The numbers of the nodes, which `keep` uses. */
   readonly names?: NodeNames
   /**
-   * Whether messages with a position may go to a peer whose link is `upMillis` old. It is called until it returns true.
+   * True if messages with a position may go to a peer whose link is `upMillis` old. It is called until it returns true.
    * Without this function, messages may go at once.
    */
   readonly mayOpen?: (peer: string, upMillis: number) => boolean
@@ -199,7 +199,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return ids.filter((id) => id.node !== this.bus.self.name && isAfter(id, this.reached(id.node)))
   }
 
-  /** Whether the message that is being delivered comes before one of these positions. */
+  /** True if the message that is being delivered comes before one of these positions. */
   wasSeen(ids: ReadonlyArray<MessageId>): boolean {
     const { hasId, origin } = this
     if (origin === null || !hasId) return false

@@ -1,5 +1,5 @@
 // The account of one PeerStream: how much it keeps, and which entries have to go when that is too much. Plain code.
-// Invariant: while the outbox is less than half full, it only adds and subtracts. So it costs linked nodes nothing.
+// While the outbox is less than half full, it only adds and subtracts. So it costs linked nodes nothing.
 import { BinaryHeap } from "../../std/BinaryHeap.ts"
 import { invariant } from "../../std/invariant.ts"
 import { type Entry, isAfter, nowhere } from "./Entry.ts"

@@ -1,7 +1,7 @@
-// The messages for one peer. They are sent in order, kept until the peer acknowledges them, and sent again after a
-// reconnect. Plain code, owned by the Forwarder. Invariants: memory and disk share one queue in the order of
-// publishing, so nothing changes its order; a message leaves the disk only when the peer has it, or when it is dropped
-// and counted.
+// The messages for one peer (store and forward). They are sent in order, kept until the peer acknowledges them, and
+// sent again after a reconnect. Plain code, owned by the Forwarder.
+// Invariants: memory and disk share one queue in the order of publishing, so nothing changes its order; a message
+// leaves the disk only when the peer has it, or when it is dropped and counted.
 import type { Message } from "../../mqtt/Message.ts"
 import { Forward, RouteLevel } from "../../router/RemoteRoutes.ts"
 import { invariant } from "../../std/invariant.ts"
@@ -464,7 +464,7 @@ export class PeerStream {
     this.secureOverdue(now)
   }
 
-  /** Responds to publishers that have waited too long, after their messages are on disk. */
+  /** Acknowledges publishers that have waited too long, after their messages are on disk. */
   private secureOverdue(now: number): void {
     for (; this.kept < this.entries.length; this.kept++) this.entries[this.kept]?.detach()
     if (this.size > 0) this.silentSince = Math.min(this.silentSince, now)

@@ -1,7 +1,7 @@
 // The bodies of the frames of Forwarder.ts: runs of messages with their positions in the stream, and single positions.
-// Plain code. Times are sent as durations, because the clocks of two nodes may differ by minutes.
-// Invariant: a message arrives with the bytes of the PUBLISH that its client has sent. Between nodes, a bridge mark
-// (mqtt/bridgeMark.ts) travels in the properties.
+// Plain code. Times are sent as durations, because the clocks of two nodes may differ by minutes. A message arrives
+// with the bytes of the PUBLISH that its client has sent. Between nodes, a bridge mark (mqtt/bridgeMark.ts) travels in
+// the properties.
 import { Buffer } from "node:buffer"
 import { noOwner, originWithOwner } from "../../ledger/Owner.ts"
 import { markApart } from "../../mqtt/markApart.ts"

@@ -1,7 +1,7 @@
 // Decides which nodes to connect to, and when: the addresses of the settings and of discovery, and every member. Pure
 // except for `dial`, which its owner provides.
 // Invariant: each target has at most one attempt at a time, and none while its link is up. Two attempts are never
-// closer together than the back-off.
+// closer together than the exponential back-off.
 import type { NodeAddress } from "../../config/sections/cluster.ts"
 import { hostPort } from "../../platform/Tcp.ts"
 import { backoffMillis, withJitter } from "../../std/backoff.ts"

@@ -1,7 +1,7 @@
 // The unauthenticated connections to this node's cluster port. Every program can open them, so their number is limited
-// for each network and in total. Used by Links.ts, and for TLS handshakes by makeClusterTransport.ts. Pure.
-// Invariants: a new connection always gets a slot. If no slot is free, the oldest connection of the network with the
-// most connections is closed. Within a network, connections that have long been silent are closed first.
+// for each network and in total. Used by Links.ts, and for TLS handshakes by makeClusterTransport.ts. Pure. A new
+// connection always gets a slot. If no slot is free, the oldest connection of the network with the most connections is
+// closed. Within a network, connections that have long been silent are closed first.
 import { getOrInsert } from "../../std/collections.ts"
 
 /**

@@ -1,5 +1,6 @@
-// The frames that wait for one peer, as blocks of whole frames in two lists. Frames of the link itself and of
-// membership are sent first and need no credit, so that a busy peer does not look dead.
+// The frames that wait for one peer, as blocks of whole frames in two lists. Credit-based flow control gives
+// backpressure. Frames of the link itself and of membership are sent first and need no credit, so that a busy peer does
+// not look dead.
 // Invariant: each list keeps the order of `push`. The waiting bytes exceed the limit by at most one frame. The bytes
 // sent without a response exceed the peer's window by at most one block.
 import { FrameKind } from "../Bus.ts"
@@ -177,7 +178,7 @@ export const mayWait = (kind: number): boolean =>
 /**
  * Lets routes and claims leave in batches while many clients connect. Each subscription is a frame for every peer, and
  * each write wakes a process, which costs far more than the frame itself. Links.ts owns it.
- * Invariants: a node with few such frames writes them at once. No frame waits for longer than `longestPauseMillis`, and
+ * A node with few such frames writes them at once. No frame waits for longer than `longestPauseMillis`, and
  * a link keeps the order of its frames.
  */
 export class WritePacer<Link> {

@@ -1,6 +1,6 @@
-// How two nodes authenticate each other: with the frames Hello, Challenge, Proof and Welcome, or Refused. Each node
-// proves that it knows the secret. The proof is an HMAC-SHA256 over the data of both nodes: versions, names and nonces.
-// The secret itself is never sent. Pure.
+// How two nodes authenticate each other: by mutual challenge-response, with the frames Hello, Challenge, Proof and
+// Welcome, or Refused. Each node proves that it knows the secret. The proof is an HMAC-SHA256 over the data of both
+// nodes: versions, names and nonces. The secret itself is never sent. Pure.
 // Invariant: a node trusts nothing from the other node before it has checked the proof. A proof is valid for one role
 // in one handshake.
 import { createHmac, timingSafeEqual } from "node:crypto"

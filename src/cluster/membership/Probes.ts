@@ -1,5 +1,5 @@
-// The current probes: those of this node, direct or through others, and those that it sends for other nodes. Pure.
-// Membership sends and evaluates them.
+// The current probes of SWIM's failure detector: those of this node, direct or through others, and those that it sends
+// for other nodes. Pure. Membership sends and evaluates them.
 // Invariant: each probe ends within its time limit, with or without a response, and their number is limited.
 
 export interface Probe {

@@ -1,6 +1,5 @@
 // Sends requests of the management API to other nodes, and responds to theirs. The other node trusts the role that this
-// node sends.
-// Invariant: a reader ignores what follows the fields that it knows, so later versions can add fields.
+// node sends. A reader ignores what follows the fields that it knows, so later versions can add fields.
 import { sum } from "../../std/collections.ts"
 import { FrameKind } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"

@@ -1,6 +1,6 @@
 // Declares a kind of request between nodes: its name, its encoding and its limits. PeerRequests.ts sends and serves it.
-// Invariant: a released name keeps its meaning. Its request and its response may only gain fields.
-// The layouts of the frames are released too. A new kind of request needs no new frame, because it has a name.
+// A released name keeps its meaning. Its request and its response may only gain fields. The layouts of the frames are
+// released too. A new kind of request needs no new frame, because it has a name.
 import { FrameKind } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 

@@ -1,6 +1,6 @@
 // Carries messages from the queue of a shared group to its members on other nodes. A node asks before it sends, and the
-// other node grants a number of messages when one of its members is idle. These messages join the group's queue there.
-// A part of the cluster; the queues call it in their own turns.
+// other node grants a number of messages when one of its members is idle (credit-based flow control). These messages
+// join the group's queue there. A part of the cluster; the queues call it in their own turns.
 // Invariant: a queue sends no more than it was granted, unless its node leaves. A node of an earlier release grants
 // nothing, so it gets a few messages each second.
 import { Message } from "../../mqtt/Message.ts"

@@ -175,7 +175,7 @@ export class RemoteTable {
     return this.exact.size + this.wildcardRoutes + this.groupRoutes
   }
 
-  /** Whether some node may have a filter under `$SYS`. */
+  /** True if some node may have a filter under `$SYS`. */
   get wantsSystem(): boolean {
     return this.systemRoutes.size > 0
   }

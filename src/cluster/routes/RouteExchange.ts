@@ -1,7 +1,7 @@
 // Replicates the routes of all nodes. It sends changes of this node's set to the peers, and keeps their sets in the
 // RemoteTable. Plain code in the cluster's turns, but the router's turn calls `touch`, and publishers read `table`.
-// Each node changes only its own set. It numbers the changes, and sends a digest on each new link and at intervals. If a
-// peer sees in the digest that changes are missing, it requests them or the complete set.
+// Each node changes only its own set. It numbers the changes, and sends a digest on each new link and at intervals. If
+// a peer sees in the digest that changes are missing, it requests them or the complete set (anti-entropy).
 // Invariant: if a set does not change and the link is up, the peer's copy becomes equal to it, even after lost frames.
 import { Buffer } from "node:buffer"
 import { nextBeat } from "../../otp/beats.ts"

@@ -1,6 +1,6 @@
 // Chooses the node that gets a message of a shared group with members on several nodes. The publisher's node chooses by
 // the number of members that each node has. The chosen node then chooses one of its members. Plain code, owned by
-// ClusterRoutes. Invariant: nodes with a connected member come first, and a node is always found if one has a member.
+// ClusterRoutes. Nodes with a connected member come first, and a node is always found if one has a member.
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { type Random, tiesMessages } from "../../router/SharedGroup.ts"

@@ -1,7 +1,8 @@
-// Finds the peers that have a filter without wildcards. A hash table keeps a number for each filter instead of its
-// text. So a route takes about 18 bytes. Owned by the RemoteTable. If two filters had the same hash of 64 bits, a
-// message would be sent to a node that does not need it. The hash has a random seed, so that clients cannot choose such
-// filters. Invariant: each pair of hash and node is in the table at most once.
+// Finds the peers that have a filter without wildcards. A hash table with linear probing keeps a number for each filter
+// instead of its text. So a route takes about 18 bytes. Owned by the RemoteTable. If two filters had the same hash of
+// 64 bits, a message would be sent to a node that does not need it. The hash has a random seed, so that clients cannot
+// choose such filters.
+// Invariant: each pair of hash and node is in the table at most once.
 
 /** Computes a hash of 64 bits and keeps it in two fields, so that no object is made for each hash. */
 export class FilterHash {

@@ -1,5 +1,5 @@
-// Asks a peer whose session it has for a client id. A CONNECT that may be refused does this before its claim.
-// Invariant: a lookup changes nothing on either node.
+// Asks a peer whose session it has for a client id. A CONNECT that may be refused does this before its claim. A lookup
+// changes nothing on either node.
 import { type Owner, parseOwner } from "../../ledger/Owner.ts"
 import type { OwnPart } from "../../session/Admission.ts"
 import type { Sessions } from "../../session/Sessions.ts"

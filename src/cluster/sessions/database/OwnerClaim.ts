@@ -1,5 +1,5 @@
-// One claim of a client id in the table of owners, from top to bottom: get a token, fetch the session from its owner,
-// store it, take the row. Plain code in the cluster's turns. Owned by DatabaseOwnership.
+// One claim of a client id in the table of owners, from top to bottom: get a fencing token, fetch the session from its
+// owner, store it, take the row. Plain code in the cluster's turns. Owned by DatabaseOwnership.
 // Invariants: a claim is granted only if the row names this node and has the claim's token. The former owner may delete
 // its copy only after the row names this node. A CONNECT that only one user may make takes no token before its user is
 // checked, because a token supersedes all other claims.
@@ -150,7 +150,7 @@ export class OwnerClaim {
       // The owner has released the row, or has left the cluster.
       if (row === undefined) return this.ask("Claim")
       if (row.token !== this.token) return this.finish({ _tag: "Superseded" })
-      // The row shows a later clean start before its node has recorded the connection record.
+      // The row shows a later clean start before its node has written the connection record.
       const { askedAt } = cause.request
       const hasLaterSession = row.node !== bus.self.name && row.began > askedAt
       if (hasLaterSession && reconciler.hasWaitedLong(askedAt)) return this.finish({ _tag: "Superseded" })

@@ -1,7 +1,8 @@
 // The members that can be responsible for client ids, as this node sees them. These are the nodes with a link, so a
-// member that has just died is not asked. It also knows whether each peer has announced all its sessions. Plain state.
-// Invariant: if a node sees fewer members, each remaining member keeps all its client ids and may get more. So if this
-// node sees all members that a peer sees, the peer has announced all client ids for which this node is responsible.
+// member that has just died is not asked. Rendezvous hashing chooses among them. The view also knows whether each peer
+// has announced all its sessions. Plain state. If a node sees fewer members, each remaining member keeps all its client
+// ids and may get more. So if this node sees all members that a peer sees, the peer has announced all client ids for
+// which this node is responsible.
 import { rendezvous } from "../../../std/hash.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 

@@ -49,7 +49,7 @@ export class GossipOwnership implements Ownership {
   /** Client ids whose sessions have ended, but the directory does not know it yet. */
   private readonly ending = new Set<string>()
   /** The tokens of moves that have continued while a claim for their client id was open. */
-  private readonly pending = new Map<string, number>()
+  private readonly movedEarly = new Map<string, number>()
 
   constructor(takeover: Takeover, options: GossipOwnershipOptions) {
     this.takeover = takeover
@@ -163,7 +163,7 @@ export class GossipOwnership implements Ownership {
   }
 
   private awaitSession(clientId: string, { from, token }: Granted, onArrival: OnArrival): void {
-    if (this.pending.get(clientId) === token) onArrival("none", token)
+    if (this.movedEarly.get(clientId) === token) onArrival("none", token)
     else this.takeover.arrivals.granted(clientId, token, from, onArrival)
   }
 
@@ -248,7 +248,7 @@ export class GossipOwnership implements Ownership {
     const { directory } = this
     if (isAwaited || !directory.isClaiming(clientId) || token <= directory.tokenOf(clientId)) return "complete"
     if (waitedMillis < responseMillis) return "wait"
-    this.pending.set(clientId, token)
+    this.movedEarly.set(clientId, token)
     return "complete"
   }
 
@@ -319,8 +319,8 @@ export class GossipOwnership implements Ownership {
 
   tick(now: number): void {
     this.directory.tick(now)
-    for (const clientId of this.pending.keys()) {
-      if (!this.directory.isClaiming(clientId)) this.pending.delete(clientId)
+    for (const clientId of this.movedEarly.keys()) {
+      if (!this.directory.isClaiming(clientId)) this.movedEarly.delete(clientId)
     }
     this.confirmations.look()
     this.resumptions?.tick(now)
@@ -347,7 +347,7 @@ interface UnlistedSessionsOptions {
  * Finds sessions of this node that the directory does not know, for example after a defect. It searches at intervals,
  * in slices. If a session stays unknown, this node holds its client id again. If the client also has a session on
  * another node, the two are then merged.
- * Invariant: sessions that are moving or about to move are not touched.
+ * Sessions that are moving or about to move are not touched.
  */
 export class UnlistedSessions {
   private readonly options: UnlistedSessionsOptions

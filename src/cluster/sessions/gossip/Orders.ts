@@ -24,7 +24,7 @@ export class Orders {
   private readonly options: OrdersOptions
   /** The token of the connection that the other node was asked about. */
   private readonly askedAbout = new WeakMap<Order, number>()
-  /** Whether the other node still wants the session. It holds only while the response is handled. */
+  /** True if the other node still wants the session. It holds only while the response is handled. */
   private readonly responses = new Map<Order, boolean>()
 
   constructor(options: OrdersOptions) {

@@ -55,7 +55,7 @@ export class Resumptions {
   constructor(options: ResumptionsOptions) {
     this.options = options
     options.requests.serveAtOnce(sessionQuery, ({ absent, clientId }, respond) => {
-      respond(this.queryResponse(clientId) || absent.some((name) => options.bus.peers.has(name)))
+      respond(this.mayHaveSession(clientId) || absent.some((name) => options.bus.peers.has(name)))
     })
   }
 
@@ -74,7 +74,7 @@ export class Resumptions {
     if (!members.isWatchful && takeover.closing.size === 0) return this.serveAnew(clientId, serve)
     if (this.mayBeOutOfSight(clientId)) return this.postpone(claim, members.holderOf(clientId))
     const peers = [...bus.peers.keys()]
-    this.callRoll(clientId, peers.filter((peer) => members.takesPart(peer)), (isNowhere) => {
+    this.queryPeers(clientId, peers.filter((peer) => members.takesPart(peer)), (isNowhere) => {
       const hasNewPeer = [...bus.peers.keys()].some((peer) => !peers.includes(peer))
       // Another claim may have taken the client id meanwhile.
       const isSure = isNowhere && !hasNewPeer && directory.holds(clientId) && !this.mayBeOutOfSight(clientId)
@@ -87,7 +87,7 @@ export class Resumptions {
    * The result is "nowhere" only if every peer has said so. A session cannot slip between two responses: its former node
    * says yes until this node has confirmed the move, and that confirmation follows the request.
    */
-  private callRoll(clientId: string, peers: ReadonlyArray<string>, done: (isNowhere: boolean) => void): void {
+  private queryPeers(clientId: string, peers: ReadonlyArray<string>, done: (isNowhere: boolean) => void): void {
     const { members, requests } = this.options
     const absent = members.awaited.map(({ name }) => name)
     let open = peers.length
@@ -150,7 +150,7 @@ export class Resumptions {
     serve()
   }
 
-  private queryResponse(clientId: string): boolean {
+  private mayHaveSession(clientId: string): boolean {
     const { directory, takeover } = this.options
     if (!this.isResumable(clientId)) return takeover.isMoving(clientId)
     // The next attempt finds the session only if the directory lists it.

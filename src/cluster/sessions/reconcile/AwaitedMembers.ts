@@ -1,7 +1,7 @@
 // Knows the absent members that are expected back, and which sessions they may have. A node that stops gives its peers
 // a list of its sessions, and running nodes pass such lists on to nodes that start. Plain code in the cluster's turns.
-// Invariant: lists are only in memory, because a member may have run again while this node was down. So after its own
-// stop, a node expects any session on each member, until it meets that member or a peer that knows better.
+// Lists are only in memory, because a member may have run again while this node was down. So after its own stop, a node
+// expects any session on each member, until it meets that member or a peer that knows better.
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { getOrInsert } from "../../../std/collections.ts"
 import { fnv1a, mixed } from "../../../std/hash.ts"

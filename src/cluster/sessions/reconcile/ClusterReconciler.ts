@@ -1,6 +1,6 @@
-// Puts the parts of this folder together for the sessions of one node, and decides whether a will is still valid.
-// The registry and the sessions call the methods of Reconciler in their own turns.
-// Invariant: while the cluster is settled, the only work here for a CONNECT is to copy its will.
+// Repairs the sessions of one node after a split brain, a restart or a pause. It puts the parts of this folder
+// together, and decides whether a will is still valid. The registry and the sessions call the methods of Reconciler in
+// their own turns. While the cluster is settled, the only work here for a CONNECT is to copy its will.
 import { tickMillisAt } from "../../../config/crowding.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { MessageId } from "../../../router/RemoteRoutes.ts"
@@ -210,7 +210,7 @@ interface ResyncOptions extends ClusterContext {
 /**
  * After its start and after a pause of its process, a node asks its peers for the connection records that it has
  * missed. Until they have responded, it publishes no will, and neither resumes a session nor gives one away.
- * Invariant: a resync ends after `longestMillis`, so a node without peers still serves its clients.
+ * A resync ends after `longestMillis`, so a node without peers still serves its clients.
  */
 export class Resync implements BusPart {
   private readonly options: ResyncOptions

@@ -1,6 +1,7 @@
-// The replicated connection records: where a client has connected last, and which of its sessions and wills are
-// over. The node that sees a change stores it and sends it to all peers, with one frame for all changes of a turn. On a
-// new link a node sends its own records, and also sends records on behalf of some other nodes.
+// The replicated connection records: where a client has connected last, and which of its sessions and wills are over. A
+// record is the tombstone of the sessions that it ends. The node that sees a change stores it and sends it to all
+// peers, with one frame for all changes of a turn. On a new link a node sends its own records, and also sends records
+// on behalf of some other nodes (anti-entropy).
 // Invariant: the tokens of a record only grow, so records can arrive twice and in any order.
 import type { ConnectionRecord } from "../../../session/move/RemoteSessions.ts"
 import { getOrInsert } from "../../../std/collections.ts"
