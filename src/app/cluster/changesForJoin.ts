@@ -17,7 +17,8 @@ import { provenanceKind } from "../../store/workers/storedMember.ts"
 import { replicatedKinds } from "./replicatedKinds.ts"
 
 const mergedByKey = replicatedKinds.flatMap<string>(({ isMergedByKey, kind }) => isMergedByKey ? kind : [])
-export const archivedKinds = [...replicatedKinds.map(({ kind }) => kind), recordTimeKind, provenanceKind]
+const otherKinds = replicatedKinds.flatMap(({ isMergedByKey, kind }) => isMergedByKey ? [] : kind)
+export const archivedKinds = [...mergedByKey, ...otherKinds, recordTimeKind, provenanceKind]
 
 export const isCa = ({ key, kind }: Pick<RecordRow, "key" | "kind">): boolean => kind === uploadKind && isCaName(key)
 

@@ -12,10 +12,10 @@ import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 export const replicatedKinds = [
   { kind: userKind, part: "users", isMergedByKey: true },
   { kind: keyKind, part: "keys", isMergedByKey: true },
+  { kind: ruleKind, part: "rules", isMergedByKey: false },
   { kind: scramKind, part: "scram", isMergedByKey: true },
   { kind: uploadKind, part: "uploads", isMergedByKey: true },
-  { kind: banRecords, part: "bans", isMergedByKey: true },
-  { kind: ruleKind, part: "rules", isMergedByKey: false },
   { kind: revisionKind, part: "revisions", isMergedByKey: false },
+  { kind: banRecords, part: "bans", isMergedByKey: true },
   { kind: bridgeRecords, part: "bridges", isMergedByKey: false }
 ] as const
