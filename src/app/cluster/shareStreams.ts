@@ -6,6 +6,7 @@ import { LogHandOver } from "../../cluster/streams/LogHandOver.ts"
 import { StreamRequests } from "../../cluster/streams/StreamRequests.ts"
 import { isOnNetwork } from "../../config/workerSettings.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
+import { until } from "../../otp/until.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
 import { holderKind } from "../../stream/log/records.ts"
@@ -16,7 +17,7 @@ import type { LogSource } from "../../stream/reading/LogSource.ts"
  * or workers does not change the order for a publisher that has been on several of them.
  */
 const startMillis = 5_000
-const lookMillis = 50
+const pollMillis = 50
 /** A start continues after the newest stored timestamp. A greater lead than this ends when all nodes have stopped. */
 const mostStoredLeadMillis = 600_000
 
@@ -55,11 +56,7 @@ export const shareStreams = Effect.fnUntraced(function* (
 
   const patientUntil = scheduler.refresh() + startMillis
   const whenLinked = (member: string) =>
-    Effect.whileLoop({
-      while: () => !links.peers.has(member) && scheduler.now < patientUntil,
-      body: () => Effect.sleep(lookMillis),
-      step: () => {}
-    })
+    until(() => links.peers.has(member) || scheduler.now >= patientUntil, pollMillis)
   const sourceOf = (member: string): LogSource => {
     const settings = introductions.details.get(member)?.settings
     const isFormer = settings !== undefined && settings.size > 0 && !settings.has("streams")

@@ -31,7 +31,7 @@ interface ClusterTimeOptions {
 export class ClusterTime implements BusPart {
   readonly kinds = [FrameKind.Time]
   private readonly options: ClusterTimeOptions
-  /** `offset` is the distance from the steady clock. `told` is the last offset that was sent to the peers. */
+  /** `offset` is the distance from the steady clock. `reportedOffset` is the last one that the peers have got. */
   private offset = -Infinity
   private reportedOffset = -Infinity
   private storedOffset = 0
