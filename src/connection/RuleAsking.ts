@@ -109,18 +109,15 @@ const marked = (packet: Subscribe, decisions: ReadonlyArray<Decision>, asker: As
   const subscriptions = packet.subscriptions.map((request, index) => {
     const decision = decisions[index]
     if (decision?.allowed === true) return request
+    const topic = request.replaced ?? request.topicFilter
     counters.subscriptions_denied_total++
     log.warning("subscription denied", {
       client_id: subject.clientId,
       user_name: subject.userName,
-      topic_filter: request.replaced ?? request.topicFilter,
+      topic_filter: topic,
       by: decision?.by
     })
-    log.history.record(asker.sessionId, {
-      event: "subscription_denied",
-      topic: request.replaced ?? request.topicFilter,
-      by: decision?.by
-    })
+    log.history.record(asker.sessionId, { event: "subscription_denied", topic, by: decision?.by })
     return { ...request, denied: true } as const
   })
   const isFiltered = decisions.some(({ filtered }) => filtered)

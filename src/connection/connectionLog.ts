@@ -3,24 +3,18 @@
 import type { Subject } from "../access/rules/Rule.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
-import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
+import type { ClientConnection } from "../session/ClientConnection.ts"
 import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 import type { ConnectionServices, PresentClient } from "./ConnectionServices.ts"
 import { endedFor, type Ending, Phase, withoutDisconnect } from "./Phase.ts"
 
-interface Logged {
+interface Logged
+  extends Pick<ClientConnection, "accepting" | "mountpoint" | "remoteAddress" | "sessionId" | "subject" | "version"> {
   readonly services: ConnectionServices
   readonly clientId: string
-  readonly sessionId: string
-  readonly version: ProtocolVersion
-  readonly remoteAddress: string
-  readonly subject: Subject
-  /** The client has got its CONNACK. */
-  readonly accepting: boolean
   readonly listenerAddress: string
-  readonly mountpoint: string
   /** A time of the broker's clock. 0: the connection has not written its CONNACK yet. */
   readonly connectedAt: number
 }

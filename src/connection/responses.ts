@@ -7,21 +7,12 @@ import type { FrameReader } from "../mqtt/FrameReader.ts"
 import { type Connect, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
-import type { EnhancedAuth } from "./connect/EnhancedAuth.ts"
-
-/** The results of the checks of CONNECT (connect/checks.ts). */
-interface Accepted {
-  readonly connect: Connect
-  readonly clientId: string
-  readonly expiryMillis: number
-  readonly keepAliveSeconds: number
-  readonly enhanced: Pick<EnhancedAuth, "method" | "lastData"> | null
-}
+import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 
 /** The CONNACK that accepts a client. It has only values that differ from the client's request or from the defaults. */
 export const acceptance = (
   { connection }: Settings,
-  { clientId, connect, enhanced, expiryMillis, keepAliveSeconds }: Accepted,
+  { clientId, connect, enhanced, expiryMillis, keepAliveSeconds }: ConnectAttempt,
   sessionPresent: boolean
 ): Connack => ({
   version: connect.protocolVersion,

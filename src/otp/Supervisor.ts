@@ -402,11 +402,8 @@ export class Supervisor {
 
   /** Returns true if the child has already ended. The fiber of an actor ends within this call. */
   private askToEnd(child: Child): boolean {
-    const delay = child.recovery?.delay
-    if (delay !== undefined) {
-      delay.interruptUnsafe()
-      if (child.recovery !== undefined) child.recovery.delay = undefined
-    }
+    child.recovery?.delay?.interruptUnsafe()
+    if (child.recovery !== undefined) child.recovery.delay = undefined
     if (child.fiber === undefined) {
       child.status = "ended"
       return true

@@ -11,31 +11,25 @@ import { shownId } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
 import { regexOf } from "../config/topicErrors.ts"
 import { type ClientNames, type TopicError, TopicTemplate } from "../config/TopicTemplate.ts"
-import type { Counters } from "../metrics/Counters.ts"
-import type { EventLog } from "../metrics/EventLog.ts"
 import { controlCharacter, hasControl } from "../mqtt/controlCharacters.ts"
 import { type Message, renamedMessage } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { levelsOf, validateTopicName } from "../mqtt/Topic.ts"
 import { matchesName } from "../mqtt/topicRelations.ts"
-import type { TopicTable } from "../mqtt/TopicTable.ts"
 import type { SteadyClock } from "../otp/SteadyClock.ts"
 import type { Regex } from "../platform/regex/compileRegex.ts"
 import { RegexSearch } from "../platform/regex/RegexSearch.ts"
-import type { DelayedMessages } from "./delayed/DelayedMessages.ts"
+import type { DelayedMessages, DelayedMessagesParts } from "./delayed/DelayedMessages.ts"
 import type { HookResult } from "./MessageHooks.ts"
 import { type MessageLimits, messageLimitsOf } from "./messageLimits.ts"
 import { later, type Publish, type PublishResult, refusedWith } from "./publish.ts"
 import type { Source } from "./Source.ts"
 
-export interface TopicRewriterParts {
+export interface TopicRewriterParts extends Pick<DelayedMessagesParts, "counters" | "log" | "topics"> {
   /** Takes a message as it is. */
   readonly direct: Publish
   readonly delayed: DelayedMessages
-  readonly topics: TopicTable
   readonly clock: Pick<SteadyClock, "toSystemTime">
-  readonly counters: Counters
-  readonly log: EventLog
 }
 
 /** Both topics are without the mount point. */

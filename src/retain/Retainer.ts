@@ -10,6 +10,7 @@ import type { Message } from "../mqtt/Message.ts"
 import { isSystemTopic } from "../mqtt/Topic.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
+import type { Timed, TimerWheel } from "../otp/TimerWheel.ts"
 import { evictOldest } from "../std/BoundedMap.ts"
 import { getOrInsert } from "../std/collections.ts"
 import type { Journal } from "../store/Journal.ts"
@@ -38,17 +39,12 @@ export interface RetainLimits extends RetainSettings {
 
 const memoryLimit = "node.memory_high_watermark"
 
-/** The broker's timer wheel, which calls `onTimer` at the deadline. */
-export interface RetainWheel {
-  schedule(deadlineMillis: number, item: { onTimer(): void }): unknown
-}
-
 export interface RetainerOptions {
   readonly scheduler: Scheduler
   readonly settings: RetainLimits
   readonly ledger?: Ledger
   /** Without a wheel, expired messages are not returned, but they stay in memory. */
-  readonly wheel?: RetainWheel
+  readonly wheel?: Pick<TimerWheel<Timed>, "schedule">
   /**
    * Called when a limit prevented a message from being retained, at most once in `warnMillis` for each limit.
    * `limit` names the setting, and `rejected` is the number since the last call.

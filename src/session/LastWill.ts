@@ -175,18 +175,15 @@ export class LastWill {
     { publisher, topic }: Message,
     denied: Decision | undefined
   ): void {
+    const shown = unmountedTopic(this.mountpoint, topic)
     if (denied === undefined) {
       counters.wills_published_total++
-      log.history.record(publisher, { event: "will_published", topic: unmountedTopic(this.mountpoint, topic) })
+      log.history.record(publisher, { event: "will_published", topic: shown })
       return
     }
     counters.wills_denied_total++
     log.warning("will denied", { client_id: publisher, user_name: this.subject?.userName, topic, by: denied.by })
-    log.history.record(publisher, {
-      event: "will_denied",
-      topic: unmountedTopic(this.mountpoint, topic),
-      by: denied.by
-    })
+    log.history.record(publisher, { event: "will_denied", topic: shown, by: denied.by })
   }
 }
 

@@ -7,10 +7,8 @@ import type { InForce } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import { shownId } from "../../config/sessionIds.ts"
-import type { Counters } from "../../metrics/Counters.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
-import type { TopicTable } from "../../mqtt/TopicTable.ts"
 import { Actor } from "../../otp/Actor.ts"
 import type { Scheduler } from "../../otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
@@ -19,14 +17,13 @@ import type { Forward } from "../../router/RemoteRoutes.ts"
 import type { Router } from "../../router/Router.ts"
 import { getOrInsert } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
-import type { Journal } from "../../store/Journal.ts"
 import { later, type Publish, whenDecided } from "../publish.ts"
 import { brokerSource, originOf, type Source } from "../Source.ts"
 import { storedSubject } from "../storedSubject.ts"
 import { decodeDelayed, type DelayedMessage } from "./DelayedMessage.ts"
-import { type DelayedMessages, soonMillis } from "./DelayedMessages.ts"
+import { type DelayedMessages, type DelayedMessagesParts, soonMillis } from "./DelayedMessages.ts"
 
-export interface DelayedPublisherParts {
+export interface DelayedPublisherParts extends Pick<DelayedMessagesParts, "counters" | "journal" | "topics"> {
   readonly delayed: DelayedMessages
   /** It must not rewrite or delay a message again. */
   readonly publish: Publish
@@ -34,11 +31,8 @@ export interface DelayedPublisherParts {
   readonly rules: InForce
   readonly isStillSuperuser: (subject: Subject) => boolean
   readonly router: Pick<Router, "match" | "remote">
-  readonly journal: Journal
   readonly scheduler: Scheduler
   readonly wheel: TimerWheel<Timed>
-  readonly counters: Counters
-  readonly topics: TopicTable
   /** True while subscribers would miss the messages, because the node stops or has left its cluster. */
   readonly isClosed: () => boolean
 }

@@ -4,6 +4,7 @@
 // Invariant: an entry is the same on all nodes that see each other, and the latest change wins.
 import { decodeMade, encodeMade, type MadeBridge, madeBridgeName } from "../../config/madeBridges.ts"
 import { bridgeZone } from "../../config/sessionIds.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { BridgeSpread } from "./BridgeSpread.ts"
 
@@ -86,12 +87,8 @@ export class BridgeRegister extends ReplicatedRecords<string> {
 
   /** Decides which session of a bridge takes a message. `zone` is the zone of the sessions. */
   spreadOf(zone: string): BridgeSpread {
-    let spread = this.spreads.get(zone)
-    if (spread === undefined) {
-      spread = new BridgeSpread(zone, this.sizeOf(zone.slice(bridgeZone("").length)).connections)
-      this.spreads.set(zone, spread)
-    }
-    return spread
+    const make = () => new BridgeSpread(zone, this.sizeOf(zone.slice(bridgeZone("").length)).connections)
+    return getOrInsert(this.spreads, zone, make)
   }
 
   /** The bridges that have had a session on this node. */

@@ -95,7 +95,7 @@ export class GiveBack {
     const group = state === DeliveryState.AwaitingPuback && !session.connected ? this.groupOf(topicFilter) : null
     if (group === null || group.isServed || session.isFinished) return group
     // If its own client returns first, it gets the message again with the same identifier [MQTT-4.4.0-1].
-    group.queue.keptBy(session)
+    group.queue.keepers.add(session)
     return null
   }
 

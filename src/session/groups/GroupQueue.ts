@@ -36,7 +36,6 @@ import {
   memberForNew,
   memberForWaiting,
   Members,
-  type MemberSession,
   Payer,
   qosFor
 } from "./Members.ts"
@@ -219,11 +218,6 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   beginReturn(): Return {
     return this.lines.beginReturn(this.isStored)
-  }
-
-  /** The absent member has messages of the group. The queue asks for them when another member connects. */
-  keptBy(member: MemberSession): void {
-    this.keepers.add(member)
   }
 
   whenIdle(node: string, offer: Offer): void {

@@ -30,15 +30,11 @@ export type TakenFrom = Pick<TakenRange, "node" | "session">
 const mostNotes = 16
 
 export class TakenDeliveries {
-  private notes: Array<TakenRange>
+  all: ReadonlyArray<TakenRange>
   private readonly ghosts = new WeakMap<TakenRange, number>()
 
   constructor(notes: ReadonlyArray<TakenRange>) {
-    this.notes = notes.slice(-mostNotes)
-  }
-
-  get all(): ReadonlyArray<TakenRange> {
-    return this.notes
+    this.all = notes.slice(-mostNotes)
   }
 
   /** Returns the deliveries that have not been taken before. */
@@ -73,24 +69,27 @@ export class TakenDeliveries {
     }
     const ghost = before === undefined ? undefined : this.ghosts.get(before)
     if (ghost !== undefined) this.ghosts.set(note, ghost)
-    this.notes = [...this.notes.filter((one) => one !== before), note].slice(-mostNotes)
+    this.all = [...this.all.filter((one) => one !== before), note].slice(-mostNotes)
   }
 
   /** Returns true if there was a range. */
   forget(from: TakenFrom): boolean {
     const note = this.of(from)
-    this.notes = this.notes.filter((one) => one !== note)
+    this.all = this.all.filter((one) => one !== note)
     return note !== undefined
   }
 
   /** `session` is the number of the session that has taken them, in the store of this node. */
   save(journal: Journal, clientId: string, session: number): void {
-    if (this.notes.length === 0) journal.deleteRecord(takenKind, String(session))
-    else journal.putRecord(takenKind, String(session), encodeTaken(clientId, this.notes))
+    if (this.all.length === 0) return void journal.deleteRecord(takenKind, String(session))
+    const to = new RecordWriter(64)
+    to.text(clientId)
+    writeTaken(to, this.all)
+    journal.putRecord(takenKind, String(session), to.written().slice())
   }
 
   private of({ node, session }: TakenFrom): TakenRange | undefined {
-    return this.notes.find((one) => one.node === node && one.session === session)
+    return this.all.find((one) => one.node === node && one.session === session)
   }
 }
 
@@ -114,13 +113,6 @@ export const readTaken = (from: RecordReader): ReadonlyArray<TakenRange> =>
       sequence: from.float64()
     })
   )
-
-const encodeTaken = (clientId: string, notes: ReadonlyArray<TakenRange>): Uint8Array => {
-  const to = new RecordWriter(64)
-  to.text(clientId)
-  writeTaken(to, notes)
-  return to.written().slice()
-}
 
 export const decodeTaken = (
   bytes: Uint8Array

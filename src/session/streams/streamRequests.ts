@@ -47,17 +47,12 @@ const findStream = (streams: Streams, mountpoint: string, written: string, offse
     return { error: `"${range}" is no start or range. A start is ${startForms}` }
   }
   if (filter !== undefined && !validateTopicFilter(filter)) return { error: "the inner filter is not valid" }
-  if (name === undefined) {
-    return filter === undefined
-      ? { error: "$s/START/ needs a topic filter" }
-      : chosen(streams, mountpoint, filter, range)
+  if (name !== undefined) {
+    const named = streams.declared.find((one) => one.name === name)
+    if (named === undefined) return { error: `there is no stream "${name}"` }
+    return { name, range, filter: filter ?? wholeStream(named, mountpoint) }
   }
-  const stream = streams.declared.find((one) => one.name === name)
-  if (stream === undefined) return { error: `there is no stream "${name}"` }
-  return { name, range, filter: filter ?? wholeStream(stream, mountpoint) }
-}
-
-const chosen = (streams: Streams, mountpoint: string, filter: string, range: string): Found => {
+  if (filter === undefined) return { error: "$s/START/ needs a topic filter" }
   const [stream, other] = streams.candidatesFor(mountpoint + filter)
   if (stream === undefined) return { error: "no stream keeps these topics" }
   if (other !== undefined) return { error: "several streams keep a part of these topics; name one with $stream/NAME" }

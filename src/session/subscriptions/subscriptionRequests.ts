@@ -49,7 +49,11 @@ export const subscribe = (session: SubscribingSession, connection: Requester, pa
   if (services.router.subscribe(session, granted, (had) => session.command(had === undefined ? refused() : done))) {
     return
   }
-  routerIsFull(services, clientId, granted.length)
+  services.counters.subscriptions_refused_total += granted.length
+  services.log.warning("subscriptions refused: the router's mailbox is full", {
+    client_id: clientId,
+    limit: "router.mailbox_capacity"
+  })
   subscribed(session, refused())
 }
 
@@ -294,16 +298,4 @@ const refuseAtLimit = (
   log.warning("subscription refused: too many", { client_id: clientId, topic_filter: topic, limit, owner })
   log.history.record(clientId, { event: "subscription_denied", topic, by: limit, reason: "too many subscriptions" })
   return ReasonCode.QuotaExceeded
-}
-
-const routerIsFull = (
-  { counters, log }: Pick<SessionServices, "counters" | "log">,
-  clientId: string,
-  subscriptions: number
-): void => {
-  counters.subscriptions_refused_total += subscriptions
-  log.warning("subscriptions refused: the router's mailbox is full", {
-    client_id: clientId,
-    limit: "router.mailbox_capacity"
-  })
 }
