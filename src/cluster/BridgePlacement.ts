@@ -5,18 +5,10 @@
 // Invariant: while all nodes see each other, one of them runs a bridge. After a split brain, the node that took the
 // bridge later keeps it.
 import { rendezvous } from "../std/hash.ts"
-import {
-  type Bus,
-  type BusPart,
-  FrameKind,
-  type MemberChange,
-  type Members,
-  type MembersListener,
-  type Peer
-} from "./Bus.ts"
+import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "./Bus.ts"
 import { BodyReader, BodyWriter } from "./frameBody.ts"
-import type { HybridClock } from "./HybridClock.ts"
 import * as Layout from "./Layout.ts"
+import type { ClusterContext } from "./sessions/ClusterContext.ts"
 
 /** After its start, a node waits this long for the others, in ms. Earlier versions never announce their bridges. */
 const startMillis = 2_000
@@ -38,13 +30,8 @@ const Offer = Layout.struct({
 })
 type Offer = Layout.Type<typeof Offer>
 
-export interface BridgePlacementOptions {
-  readonly bus: Bus
-  readonly members: Pick<Members, "present">
-  readonly clock: HybridClock
-  readonly now: () => number
-  /** True if this node was started with addresses of other nodes. */
-  readonly expectsPeers: () => boolean
+export interface BridgePlacementOptions
+  extends Pick<ClusterContext, "bus" | "clock" | "expectsPeers" | "members" | "now"> {
   /** Returns the time at which this node got the stored session of the bridge, or 0 if it has none. */
   readonly heldSince: (bridge: string) => number
 }

@@ -10,30 +10,23 @@ import type { EventLog } from "../metrics/EventLog.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import { decodeDelayed, type DelayedMessage } from "../publish/delayed/DelayedMessage.ts"
 import type { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
-import type { Journal } from "../store/Journal.ts"
 import { whenCommitted } from "../store/whenCommitted.ts"
-import { type Bus, type BusPart, FrameKind, type Members, type Peer } from "./Bus.ts"
+import { type BusPart, FrameKind, type Peer } from "./Bus.ts"
 import { BodyReader, BodyWriter } from "./frameBody.ts"
-import type { PeerRequests } from "./requests/PeerRequests.ts"
 import { requestKind } from "./requests/RequestKind.ts"
+import type { PostingContext } from "./sessions/ClusterContext.ts"
 
 /** The only record of this kind has the id of the chunk and the ids of its messages. Its key is the successor. */
 export const intentKind = "delayed_promise"
 /** A record has the id of the last chunk from the node in its key. The key of an inherited one begins with that id. */
 export const ackKind = "delayed_receipt"
 
-export interface DelayedHandOverOptions {
-  readonly bus: Bus
-  readonly members: Members
-  readonly requests: PeerRequests
+export interface DelayedHandOverOptions
+  extends Pick<PostingContext, "bus" | "journal" | "members" | "now" | "post" | "requests"> {
   readonly delayed: DelayedMessages
-  readonly journal: Journal
   readonly topics: TopicTable
   readonly counters: Counters
   readonly log: EventLog
-  readonly now: () => number
-  /** Runs the task in the cluster's turn. */
-  readonly post: (task: () => void) => void
   /** False if this node leaves too. */
   readonly isMember: () => boolean
 }

@@ -5,23 +5,18 @@ import type { Journal } from "../store/Journal.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "./Bus.ts"
 import { BodyReader } from "./frameBody.ts"
 
-export interface PeerStores {
-  /** The peers whose store takes no changes. */
-  readonly down: ReadonlySet<string>
-  /** The peers whose store refuses new messages. The value is true if its reserve is low too. */
-  readonly full: ReadonlyMap<string, boolean>
-  /** True if the peer has told its state. Then it also knows the other frames for outages of a store. */
-  knows(peer: string): boolean
-}
+export type PeerStores = Pick<StoreStates, "down" | "full" | "knows">
 
 type OwnStore = Pick<Journal, "failing" | "isOverQuota" | "isReserveLow">
 
 /** The second byte of the frame. Earlier releases neither send nor read it. */
 const Fullness = { Roomy: 0, Full: 1, ReserveLow: 2 } as const
 
-export class StoreStates implements PeerStores, BusPart {
+export class StoreStates implements BusPart {
   readonly kinds = [FrameKind.StoreState]
+  /** The peers whose store takes no changes. */
   readonly down = new Set<string>()
+  /** The peers whose store refuses new messages. The value is true if its reserve is low too. */
   readonly full = new Map<string, boolean>()
   private readonly heard = new Set<string>()
   /** The last state that each peer was told. */
@@ -34,6 +29,7 @@ export class StoreStates implements PeerStores, BusPart {
     this.journal = journal
   }
 
+  /** True if the peer has told its state. Then it also knows the other frames for outages of a store. */
   knows(peer: string): boolean {
     return this.heard.has(peer)
   }

@@ -1,15 +1,13 @@
 // The messages for one peer that may get lost, because no subscriber there needs more than QoS 0. They are sent with
 // the next flush, or dropped and counted. Plain code, part of a PeerStream. Invariant: the list is empty after each
 // flush.
+import type { Counters } from "../../metrics/Counters.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { BodyWriter } from "../frameBody.ts"
 import { Run, type Target } from "./Entry.ts"
 import { writeRun } from "./forwardFrames.ts"
 
-export interface LooseCounts {
-  forward_sent_total: number
-  forward_dropped_qos0_total: number
-}
+export type LooseCounts = Pick<Counters, "forward_dropped_qos0_total" | "forward_sent_total">
 
 export class LooseRuns {
   private runs: Array<Run> = []

@@ -1,14 +1,11 @@
 // The account of one PeerStream: how much it keeps, and which entries have to go when that is too much. Plain code.
 // While the outbox is less than half full, it only adds and subtracts. So it costs linked nodes nothing.
+import type { ClusterSettings } from "../../config/Settings.ts"
 import { BinaryHeap } from "../../std/BinaryHeap.ts"
 import { invariant } from "../../std/invariant.ts"
 import { type Entry, isAfter, nowhere } from "./Entry.ts"
 
-export interface OutboxLimits {
-  readonly outboxMessages: number
-  readonly outboxBytes: number
-  readonly outboxWhenFull: WhenFull
-}
+export type OutboxLimits = Pick<ClusterSettings, "outboxBytes" | "outboxMessages" | "outboxWhenFull">
 
 /** The number of dropped messages, by the subscriptions that they were kept for. */
 export type OutboxDrops = ReadonlyMap<string, number>
@@ -113,7 +110,7 @@ export class Outbox {
   }
 }
 
-type WhenFull = "drop_oldest" | "drop_newest"
+type WhenFull = OutboxLimits["outboxWhenFull"]
 
 /** The two limits of an outbox. */
 type Measure = "messages" | "bytes"

@@ -4,18 +4,13 @@
 // Invariants: a timestamp is stored in the same batch as its change. A node that returns with old data overwrites
 // nothing newer.
 import { nextBeat } from "../../otp/beats.ts"
-import type { Journal } from "../../store/Journal.ts"
-import type { Bus, BusPart, FrameKind, Peer } from "../Bus.ts"
+import type { BusPart, FrameKind, Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
-import { fromMillis, type HybridClock, millisOf } from "../HybridClock.ts"
+import { fromMillis, millisOf } from "../HybridClock.ts"
+import type { ClusterContext } from "../sessions/ClusterContext.ts"
 import { bucketCount, type Timestamp, timestampOf, Timestamps, winsOver } from "./Timestamps.ts"
 
-export interface ReplicaOptions<A> {
-  readonly bus: Bus
-  readonly journal: Journal
-  readonly clock: HybridClock
-  /** In ms since 1970. */
-  readonly now: () => number
+export interface ReplicaOptions<A> extends Pick<ClusterContext, "bus" | "clock" | "journal" | "now"> {
   /** Pause between two comparisons of digests, in ms. */
   readonly digestMillis: number
   /** How long a tombstone is kept. A node must not be offline for longer. */

@@ -3,7 +3,7 @@
 // A change from another node does not count as a change of this one.
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import type { RetainedReplicas } from "../../retain/Retainer.ts"
+import type { RetainedReplicas, Retainer } from "../../retain/Retainer.ts"
 import { contentOf, messageOf, publisherWithOwner } from "../../store/storedMessage.ts"
 import { FrameKind, reconciles } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
@@ -11,12 +11,7 @@ import { Replica, type ReplicaOptions } from "./Replica.ts"
 /** The kind of the stored timestamps. Each topic has one. */
 export const retainedTimeKind = "cluster_retained"
 
-/** The Retainer of this node. */
-export interface LocalRetainer {
-  get(topic: string): Message | undefined
-  /** Returns false if it cannot retain messages now. */
-  storeAccepted(message: Message): boolean
-}
+export type LocalRetainer = Pick<Retainer, "get" | "storeAccepted">
 
 export type RetainedReplicaOptions =
   & Omit<ReplicaOptions<Message>, "codec" | "frames" | "get" | "keepTimestamp" | "timestampKind" | "take">

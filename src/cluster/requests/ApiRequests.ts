@@ -3,9 +3,8 @@
 import { sum } from "../../std/collections.ts"
 import { FrameKind } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
-import * as Layout from "../Layout.ts"
 import type { PeerRequests } from "./PeerRequests.ts"
-import { type ApiRequest, type ApiResponse, longFrames, mostRequestBytes, requestKind } from "./RequestKind.ts"
+import { ApiRequest, type ApiResponse, longFrames, mostRequestBytes, requestKind } from "./RequestKind.ts"
 
 /** The reason for a missing response, in a few words for people. */
 export interface NoResponse {
@@ -35,23 +34,13 @@ export class ApiRequests {
   }
 }
 
-const RequestBody = Layout.struct<ApiRequest>({
-  method: Layout.text,
-  path: Layout.text,
-  role: Layout.text,
-  principal: Layout.text,
-  contentType: Layout.text,
-  accept: Layout.text,
-  body: Layout.data
-})
-
 /** Returns undefined if the request is too long for a frame. */
 const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
   const { accept, body, principal, contentType, method, path, role } = request
   const texts = [method, path, role, principal, contentType, accept]
   const sizes = texts.map((text) => Buffer.byteLength(text))
   if (sum(sizes) + body.length > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
-  return RequestBody.write(request)
+  return ApiRequest.write(request)
 }
 
 const writeResponse = ({ body, headers, status }: ApiResponse): Uint8Array => {
@@ -76,7 +65,7 @@ const refusal = (error: "busy" | "failed", message: string): ApiResponse => ({
 
 const apiRequest = requestKind<ApiRequest, ApiResponse>("api", {
   frames: longFrames(FrameKind.ApiRequest, FrameKind.ApiResponse, FrameKind.ApiCancel),
-  request: { write: writeRequest, read: RequestBody.read },
+  request: { write: writeRequest, read: ApiRequest.read },
   response: { write: writeResponse, read: readResponse },
   mostForPeer,
   mostBytes: mostResponseBytes,

@@ -3,6 +3,7 @@
 // released too. A new kind of request needs no new frame, because it has a name.
 import { FrameKind } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
+import * as Layout from "../Layout.ts"
 
 export interface Codec<Value, Written = Uint8Array> {
   /** The bytes may be sent later, so they must not change. */
@@ -57,19 +58,20 @@ const json = <Value>(): Codec<Value> => ({
 
 // --- frames: each begins with the number of its request --------------------------------------------------------------
 
-export interface ApiRequest {
-  readonly method: string
+export const ApiRequest = Layout.struct({
+  method: Layout.text,
   /** With the query. */
-  readonly path: string
-  /** Empty without a body. */
-  readonly contentType: string
-  /** The wanted type of the response. Empty for JSON. */
-  readonly accept: string
-  readonly body: Uint8Array
+  path: Layout.text,
+  role: Layout.text,
   /** The name of the principal, for the log. */
-  readonly principal: string
-  readonly role: string
-}
+  principal: Layout.text,
+  /** Empty without a body. */
+  contentType: Layout.text,
+  /** The wanted type of the response. Empty for JSON. */
+  accept: Layout.text,
+  body: Layout.data
+})
+export type ApiRequest = Layout.Type<typeof ApiRequest>
 
 export interface ApiResponse {
   readonly status: number

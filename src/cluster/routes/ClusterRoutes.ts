@@ -7,7 +7,7 @@ import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { hasDurableSubscriber, type Matches } from "../../router/Matches.ts"
-import { noQueues, type Queues } from "../../router/Queues.ts"
+import { noQueues } from "../../router/Queues.ts"
 import {
   type Forward,
   type ForwardResult,
@@ -15,7 +15,7 @@ import {
   type RemoteRoutes,
   RouteLevel
 } from "../../router/RemoteRoutes.ts"
-import type { Subscriber } from "../../router/Route.ts"
+import type { Router } from "../../router/Router.ts"
 import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
 import { setMessageId } from "../../store/messageId.ts"
 import type { BusPart, Members } from "../Bus.ts"
@@ -46,20 +46,11 @@ import { here, type Nodes, SharedPick } from "./SharedPick.ts"
 type ClientIds = Pick<ReadonlySet<string>, "has">
 
 /** The router of this node. */
-export interface LocalRouter {
-  /** Delivers to the sessions of this node, but not to shared groups. Returns how many got the message. */
-  publishHere(message: Message, isForwarded: boolean): number
-  /** Delivers to these sessions only, if they have a matching subscription. */
-  publishTo(message: Message, clientIds: ClientIds): void
+export interface LocalRouter
+  extends Pick<Router, "durableSubscribers" | "levelOf" | "publishHere" | "publishTo" | "queues"> {
   match(topicName: TopicName): Pick<Matches, "forwardedRoutes">
-  durableSubscribers(
-    filter: string,
-    most: number
-  ): ReadonlyArray<Pick<Subscriber, "clientId" | "inCluster">> | undefined
-  levelOf(filter: string): number
   filters(): Iterable<string>
   sharedGroups(): Iterable<SharedGroup>
-  readonly queues: Queues
 }
 
 /** The knowledge of the registry about sessions. */

@@ -24,3 +24,8 @@ export interface ClusterContext {
   /** True if this node was started with addresses of other nodes. */
   readonly expectsPeers: () => boolean
 }
+
+export interface PostingContext extends ClusterContext {
+  /** Runs the task in a turn of the cluster. */
+  readonly post: (task: () => void) => void
+}

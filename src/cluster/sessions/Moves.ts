@@ -4,7 +4,7 @@ import { invariant } from "../../std/invariant.ts"
 import type { Backlogs } from "../forward/Backlogs.ts"
 import type { SessionGaps } from "../forward/SessionGaps.ts"
 import type { SetVersion } from "../routes/routeRows.ts"
-import type { ClusterContext } from "./ClusterContext.ts"
+import type { ClusterContext, PostingContext } from "./ClusterContext.ts"
 import type { Signal } from "./orderFrames.ts"
 import type { Ownership } from "./Ownership.ts"
 import type { ClusterReconciler } from "./reconcile/ClusterReconciler.ts"
@@ -24,11 +24,9 @@ export interface MoveNeeds extends ClusterContext {
   readonly reconciler?: ClusterReconciler
 }
 
-export interface MovesOptions extends MoveNeeds {
+export interface MovesOptions extends MoveNeeds, PostingContext {
   readonly ownership: () => Ownership
   readonly signal: Signal
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
   /** Called after the actions of a step. */
   readonly onStep: (move: Move, from: Phase, event: MoveEvent) => void
 }

@@ -4,12 +4,10 @@
 import { Effect } from "effect"
 import type { StoreFailure } from "../../../store/Engine.ts"
 import type { OwnerChange, OwnerRow, OwnerTable } from "../../../store/shared/OwnerTable.ts"
-import type { ClusterContext } from "../ClusterContext.ts"
+import type { PostingContext } from "../ClusterContext.ts"
 
-export interface OwnerBatchesOptions extends ClusterContext {
+export interface OwnerBatchesOptions extends PostingContext {
   readonly table: OwnerTable
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
   /** Called for the first failure in a row, and with undefined for the next response. */
   readonly onFailure: (failure: StoreFailure | undefined) => void
   readonly counts: { cluster_owner_batches_total: number; cluster_owner_changes_total: number }

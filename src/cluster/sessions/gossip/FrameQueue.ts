@@ -2,6 +2,7 @@
 // full, its frames wait here, and later frames queue behind them. Plain code in the cluster's turns.
 // Invariants: while its link is up, a peer gets the frames in the order in which they were sent. At most `mostWaiting`
 // frames wait for one peer. Further frames are dropped and counted.
+import type { Counters } from "../../../metrics/Counters.ts"
 import type { Bus, FrameKind } from "../../Bus.ts"
 
 const mostWaiting = 100_000
@@ -11,10 +12,7 @@ interface QueuedFrame {
   readonly body: Uint8Array
 }
 
-/** Counts the frames that were dropped because too many waited. */
-export interface FrameQueueCounts {
-  cluster_words_dropped_total: number
-}
+export type FrameQueueCounts = Pick<Counters, "cluster_words_dropped_total">
 
 export class FrameQueue {
   private readonly bus: Bus

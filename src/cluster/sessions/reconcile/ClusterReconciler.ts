@@ -13,18 +13,16 @@ import { fromMillis } from "../../HybridClock.ts"
 import type { RetainedReplica } from "../../replicas/RetainedReplica.ts"
 import type { Timestamp } from "../../replicas/Timestamps.ts"
 import { requestKind, shortFrames } from "../../requests/RequestKind.ts"
-import type { ClusterContext } from "../ClusterContext.ts"
+import type { ClusterContext, PostingContext } from "../ClusterContext.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ConnectionRecords } from "./ConnectionRecords.ts"
 import { WillBackup, type WillBackupOptions, WillCopies } from "./WillBackup.ts"
 
-export interface ClusterReconcilerOptions extends AbsencesOptions, Pick<WillBackupOptions, "hasLease"> {
+export interface ClusterReconcilerOptions extends AbsencesOptions, PostingContext, Pick<WillBackupOptions, "hasLease"> {
   readonly services: SessionServices
   readonly retained: RetainedReplica
   readonly idOf: (message: Message) => MessageId | undefined
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
 }
 
 /** Without a failure, a take-over needs less than this, in ms. */

@@ -10,7 +10,7 @@ import { whenCommitted } from "../../../store/whenCommitted.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
 import { millisOf } from "../../HybridClock.ts"
-import type { ClusterContext } from "../ClusterContext.ts"
+import type { PostingContext } from "../ClusterContext.ts"
 
 export const connectionRecordKind = "cluster_client"
 
@@ -35,13 +35,11 @@ interface Backlog {
   readonly relays: Map<string, boolean>
 }
 
-export interface ConnectionRecordsOptions extends ClusterContext {
+export interface ConnectionRecordsOptions extends PostingContext {
   readonly rememberMillis: number
   /** Above this number, the oldest record is dropped. */
   readonly mostRecords: number
   readonly counts: { cluster_facts_dropped_total: number }
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
   /** Another node has reported something new about this client id. */
   readonly onNews: (clientId: string) => void
 }

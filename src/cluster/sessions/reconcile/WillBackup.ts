@@ -7,13 +7,8 @@ import { forNext } from "../../../std/collections.ts"
 import { rendezvous } from "../../../std/hash.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
-import type { ClusterContext } from "../ClusterContext.ts"
+import type { ClusterContext, PostingContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
-
-interface WillCopiesOptions extends ClusterContext {
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
-}
 
 const frameBytes = 32 * 1024
 /** How many sessions one tick checks for a new backup node. */
@@ -31,7 +26,7 @@ const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
  * Invariant: a new backup node gets all wills, and the former one is told to drop its copies.
  */
 export class WillCopies implements BusPart {
-  private readonly options: WillCopiesOptions
+  private readonly options: PostingContext
   /** "": there is no peer. */
   private backup = ""
   /** The sessions that the backup node has not got yet. With "all", it also has to drop its current copies. */
@@ -39,7 +34,7 @@ export class WillCopies implements BusPart {
   private readonly changed = new Set<string>()
   private readonly body = new BodyWriter()
 
-  constructor(options: WillCopiesOptions) {
+  constructor(options: PostingContext) {
     this.options = options
   }
 
