@@ -49,7 +49,7 @@ export class BridgePlacement implements BusPart, MembersListener {
   /** For each peer, the nodes whose announcements it still has to get. */
   private readonly due = new Map<string, Set<string>>()
   private isSettled = false
-  private waiting: Array<() => void> = []
+  private readonly waiting: Array<() => void> = []
   private readonly body = new BodyWriter(1024)
 
   constructor(options: BridgePlacementOptions) {
@@ -146,9 +146,7 @@ export class BridgePlacement implements BusPart, MembersListener {
   }
 
   private notifyWaiting(): void {
-    const { waiting } = this
-    this.waiting = []
-    for (const done of waiting) done()
+    for (const done of this.waiting.splice(0)) done()
   }
 
   // --- the bus -----------------------------------------------------------------------------------------------------

@@ -1,6 +1,6 @@
 // Finds members by DNS: the addresses of a name (A, AAAA), as a headless service of Kubernetes provides them, or the
 // targets of an SRV name. A response replaces the previous one completely. A failed query changes nothing.
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { lookup, resolveSrv } from "node:dns/promises"
 import { type NodeAddress, nodeAddressOf } from "../config/sections/cluster.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
@@ -27,31 +27,28 @@ export interface Discovered {
 }
 
 /** Queries the name regularly and reports changes. */
-export const discovering = (
+export const discovering = Effect.fnUntraced(function* (
   name: string,
   intervalMillis: number,
   log: EventLog,
   changed: (found: Discovered) => void,
   ask: (name: string) => Effect.Effect<ReadonlyArray<NodeAddress>, string> = discover
-): Effect.Effect<never> =>
-  Effect.suspend(() => {
-    let known = new Map<string, NodeAddress>()
-    let lastError = ""
-    const once = Effect.matchEffect(Effect.suspend(() => ask(name)), {
-      onFailure: (error) =>
-        Effect.sync(() => {
-          if (error !== lastError) log.warning("cluster: discovery failed, trying again", { name, reason: error })
-          lastError = error
-        }),
-      onSuccess: (addresses) =>
-        Effect.sync(() => {
-          lastError = ""
-          const found = new Map(addresses.map((address) => [keyOf(address), address]))
-          const added = [...found].filter(([key]) => !known.has(key)).map(([, address]) => address)
-          const gone = [...known].filter(([key]) => !found.has(key)).map(([, address]) => address)
-          known = found
-          if (added.length > 0 || gone.length > 0) changed({ added, gone })
-        })
-    })
-    return Effect.forever(Effect.andThen(once, Effect.sleep(intervalMillis)))
-  })
+): Effect.fn.Return<never> {
+  let known = new Map<string, NodeAddress>()
+  let lastError = ""
+  while (true) {
+    const result = yield* Effect.result(ask(name))
+    if (Result.isSuccess(result)) {
+      lastError = ""
+      const found = new Map(result.success.map((address) => [keyOf(address), address]))
+      const added = [...found].filter(([key]) => !known.has(key)).map(([, address]) => address)
+      const gone = [...known].filter(([key]) => !found.has(key)).map(([, address]) => address)
+      known = found
+      if (added.length > 0 || gone.length > 0) changed({ added, gone })
+    } else if (result.failure !== lastError) {
+      lastError = result.failure
+      log.warning("cluster: discovery failed, trying again", { name, reason: lastError })
+    }
+    yield* Effect.sleep(intervalMillis)
+  }
+})

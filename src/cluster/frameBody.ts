@@ -159,13 +159,6 @@ export class BodyReader {
     return this.bytes.readDoubleBE(this.advance(8))
   }
 
-  /** Reads all remaining texts. */
-  texts(): ReadonlyArray<string> {
-    const values: Array<string> = []
-    while (!this.atEnd) values.push(this.text())
-    return values
-  }
-
   text(): string {
     return decoder.decode(this.take(this.uint16()))
   }

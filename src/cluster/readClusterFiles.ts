@@ -35,24 +35,23 @@ const read = (setting: string, file: string): Effect.Effect<Buffer, ClusterFaile
 const leastSecondCharacters = 16
 
 /** Returns the lines of the secret's file, or the setting itself. The list is empty if no secret is configured. */
-export const readSecrets = (
-  { secret, secretFile }: ClusterSettings
-): Effect.Effect<ReadonlyArray<string>, ClusterFailed> =>
-  secretFile === ""
-    ? Effect.succeed(secret === "" ? [] : [secret])
-    : Effect.flatMap(read("secret_file", secretFile), (bytes) => {
-      // A secret may also be random bytes that are not text.
-      const text = Result.getOrElse(decodeText(bytes), () => bytes.toString())
-      const error = (what: string) => Effect.fail(failed("secret_file", `${secretFile}: ${what}`))
-      const [first = "", ...more] = text.split(/\r?\n/).map((line) => line.trim())
-      const others = more.filter((line) => line !== "")
-      if (first === "") return error("its first line is empty")
-      if (others.length >= mostSecrets) return error("two lines at most: the secret, and a second one during a change")
-      if (others.some((line) => line.length < leastSecondCharacters)) {
-        return error(`its second line is not a secret of ${leastSecondCharacters} characters at least`)
-      }
-      return Effect.succeed([first, ...others])
-    })
+export const readSecrets = Effect.fnUntraced(function* ({ secret, secretFile }: ClusterSettings) {
+  if (secretFile === "") return secret === "" ? [] : [secret]
+  const bytes = yield* read("secret_file", secretFile)
+  // A secret may also be random bytes that are not text.
+  const text = Result.getOrElse(decodeText(bytes), () => bytes.toString())
+  const error = (what: string) => failed("secret_file", `${secretFile}: ${what}`)
+  const [first = "", ...more] = text.split(/\r?\n/).map((line) => line.trim())
+  const others = more.filter((line) => line !== "")
+  if (first === "") return yield* error("its first line is empty")
+  if (others.length >= mostSecrets) {
+    return yield* error("two lines at most: the secret, and a second one during a change")
+  }
+  if (others.some((line) => line.length < leastSecondCharacters)) {
+    return yield* error(`its second line is not a secret of ${leastSecondCharacters} characters at least`)
+  }
+  return [first, ...others]
+})
 
 export const readToken = ({ token, tokenFile }: ClusterSettings): Effect.Effect<string, ClusterFailed> =>
   tokenFile === ""

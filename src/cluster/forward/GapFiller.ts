@@ -109,9 +109,7 @@ export class GapFiller implements BusPart, MembersListener {
     this.say(node, again)
     if (fresh.length === 0) return
     if (this.pending.size === 0 && this.jobs.size === 0) this.busySince = this.options.now()
-    const pending = this.pending.get(node)
-    if (pending === undefined) this.pending.set(node, fresh)
-    else pending.push(...fresh)
+    getOrInsert(this.pending, node, () => []).push(...fresh)
     this.options.forwarder.wake()
   }
 
@@ -209,15 +207,14 @@ export class GapFiller implements BusPart, MembersListener {
   /** Returns the same object for the same sessions, so that their messages can form runs. */
   private targetsOf(job: Job, groups: ReadonlyArray<Group>): ReadonlyArray<Target> {
     const key = groups.map((group) => group.key).join()
-    const known = job.targets.get(key)
-    if (known !== undefined) return known
-    const targets: Array<Target> = []
-    for (let at = 0; at < groups.length; at += mostKeys) {
-      const keys = groups.slice(at, at + mostKeys).map((group) => group.key)
-      targets.push({ routes: false, groups: keys, hops: 0 })
-    }
-    job.targets.set(key, targets)
-    return targets
+    return getOrInsert(job.targets, key, () => {
+      const targets: Array<Target> = []
+      for (let at = 0; at < groups.length; at += mostKeys) {
+        const keys = groups.slice(at, at + mostKeys).map((group) => group.key)
+        targets.push({ routes: false, groups: keys, hops: 0 })
+      }
+      return targets
+    })
   }
 
   private finish(job: Job): void {

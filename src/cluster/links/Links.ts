@@ -165,9 +165,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
 
   /** Number of connections in both directions whose handshake is not finished. */
   get handshakes(): number {
-    let count = 0
-    for (const { phase } of this.all) if (phase !== "up" && phase !== "closed") count++
-    return count
+    return [...this.all].filter(({ phase }) => phase !== "up" && phase !== "closed").length
   }
 
   get links(): ReadonlyMap<string, Link> {

@@ -72,10 +72,6 @@ export class PendingHandshakes<C> {
 
 /** Prefers a silent connection. */
 const oldestOf = <C>(slots: Set<Slot<C>>): Slot<C> | undefined => {
-  let first: Slot<C> | undefined
-  for (const slot of slots) {
-    if (slot.isSilent) return slot
-    first ??= slot
-  }
-  return first
+  for (const slot of slots) if (slot.isSilent) return slot
+  return slots.values().next().value
 }

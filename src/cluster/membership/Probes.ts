@@ -52,21 +52,16 @@ export class Probes {
 
   /** Ends the probe with this number. Returns the node that asked for it, if it was sent for another node. */
   onAck(number: number): { readonly asker: string; readonly number: number } | undefined {
-    const probe = this.own.get(number)
-    if (probe !== undefined) {
-      this.end(number, probe)
-      return undefined
-    }
+    this.end(number)
     const relay = this.relays.get(number)
-    if (relay !== undefined) this.relays.delete(number)
+    this.relays.delete(number)
     return relay
   }
 
   /** Ends the probe of a member that has sent something or is no longer a member. */
   cancel(member: string): void {
     const number = this.byMember.get(member)
-    const probe = number === undefined ? undefined : this.own.get(number)
-    if (number !== undefined && probe !== undefined) this.end(number, probe)
+    if (number !== undefined) this.end(number)
   }
 
   /**
@@ -83,7 +78,7 @@ export class Probes {
       probe.indirectAt += lateMillis
       probe.until += lateMillis
       if (now >= probe.until) {
-        this.end(number, probe)
+        this.end(number)
         onTimeout(probe)
       } else if (now >= probe.indirectAt && !probe.isIndirect) {
         probe.isIndirect = true
@@ -93,7 +88,9 @@ export class Probes {
     for (const [number, relay] of this.relays) if (now >= relay.until) this.relays.delete(number)
   }
 
-  private end(number: number, probe: Probe): void {
+  private end(number: number): void {
+    const probe = this.own.get(number)
+    if (probe === undefined) return
     this.own.delete(number)
     this.byMember.delete(probe.member)
   }

@@ -73,8 +73,6 @@ export class ClusterTime implements BusPart {
     this.send(name, mostResponses)
   }
 
-  linkDown(): void {}
-
   /**
    * A time that has waited in a link or for a paused process leaves its receiver behind by that wait. Neither node can
    * tell this from one frame. So a node responds with its own time until the two agree.

@@ -127,8 +127,8 @@ export class Replica<A> implements BusPart {
   }
 
   receive({ name }: Peer, kind: FrameKind, bytes: Buffer): void {
-    const { codec, frames, now } = this.options
-    if (kind === frames.delta) return readChanges(bytes, codec, now(), (change) => this.onChange(change))
+    const { frames } = this.options
+    if (kind === frames.delta) return this.onChanges(new BodyReader(bytes))
     if (kind === frames.digest) {
       for (const bucket of differingBuckets(bytes, this.timestamps.digest)) this.sendBucket(name, bucket)
     } else {
@@ -176,10 +176,13 @@ export class Replica<A> implements BusPart {
     let index = 0
     while (index < changes.length && !bus.isCongested(name)) {
       const first = index
-      const body = beginChanges()
+      body.reset()
       for (; index < changes.length && body.length < deltaBytes; index++) {
         const change = changes[index]
-        if (change !== undefined) writeChange(body, change, codec, at, peer)
+        if (change === undefined) continue
+        const { content, key, node, time } = change
+        body.uint64(time).text(node).text(key).uint8(content === null ? 0 : 1)
+        if (content !== null) codec.write(body, content, at, peer)
       }
       if (!bus.send(name, frames.delta, body.written())) {
         index = first
@@ -189,10 +192,7 @@ export class Replica<A> implements BusPart {
     if (index === changes.length) return true
     // The remaining keys are sent when there is space, with their content at that time.
     const pending = this.pending.get(name)
-    for (; pending !== undefined && index < changes.length && pending.size < maxPending; index++) {
-      const change = changes[index]
-      if (change !== undefined) pending.add(change.key)
-    }
+    for (const { key } of changes.slice(index)) if (pending !== undefined && pending.size < maxPending) pending.add(key)
     return false
   }
 
@@ -241,6 +241,17 @@ export class Replica<A> implements BusPart {
   }
 
   // --- in ----------------------------------------------------------------------------------------------------------
+
+  private onChanges(from: BodyReader): void {
+    const { codec, now } = this.options
+    const at = now()
+    while (!from.atEnd) {
+      const time = from.uint64()
+      const node = from.text()
+      const key = from.text()
+      this.onChange({ key, time, node, content: from.uint8() === 0 ? null : codec.read(from, at) })
+    }
+  }
 
   private onChange({ content, key, node, time }: Change<A>): void {
     const { bus, clock, get, rememberMillis, take } = this.options
@@ -294,35 +305,6 @@ interface ContentCodec<A> {
 const deltaBytes = 65_536
 
 const body = new BodyWriter(deltaBytes)
-
-/** Begins a frame with changes. */
-const beginChanges = (): BodyWriter => body.reset()
-
-const writeChange = <A>(
-  to: BodyWriter,
-  { content, key, node, time }: Change<A>,
-  codec: ContentCodec<A>,
-  now: number,
-  peer?: Peer
-): void => {
-  to.uint64(time).text(node).text(key).uint8(content === null ? 0 : 1)
-  if (content !== null) codec.write(to, content, now, peer)
-}
-
-const readChanges = <A>(
-  bytes: Buffer,
-  codec: ContentCodec<A>,
-  now: number,
-  take: (change: Change<A>) => void
-): void => {
-  const from = new BodyReader(bytes)
-  while (!from.atEnd) {
-    const time = from.uint64()
-    const node = from.text()
-    const key = from.text()
-    take({ key, time, node, content: from.uint8() === 0 ? null : codec.read(from, now) })
-  }
-}
 
 const writeDigest = (digest: Uint32Array): Uint8Array => {
   body.reset()

@@ -202,17 +202,13 @@ export class HolderLists implements BusPart, MembersListener {
   private readonly options: HolderListsOptions
   /** The listed filters of this node. The one that was busy last is at the end. */
   private readonly own = new Set<string>()
-  private readonly lists = new Map<string, Map<string, ReadonlyArray<FilterHolder>>>()
+  readonly ofPeers = new Map<string, Map<string, ReadonlyArray<FilterHolder>>>()
   /** By peer, the filters that it has not got yet. */
   private readonly unsent = new Map<string, Set<string>>()
   private readonly body = new BodyWriter()
 
   constructor(options: HolderListsOptions) {
     this.options = options
-  }
-
-  get ofPeers(): ReadonlyMap<string, HolderList> {
-    return this.lists
   }
 
   /** The holders of a filter on this node, whether it is listed or not. Undefined: it has no durable subscription. */
@@ -309,16 +305,16 @@ export class HolderLists implements BusPart, MembersListener {
   }
 
   private forget(peer: string, filter: string): void {
-    if (this.lists.get(peer)?.delete(filter)) this.options.journal.deleteRecordLazily(listedKind, keyOf(peer, filter))
+    if (this.ofPeers.get(peer)?.delete(filter)) this.options.journal.deleteRecordLazily(listedKind, keyOf(peer, filter))
   }
 
   private forgetAll(peer: string): void {
-    for (const filter of this.lists.get(peer)?.keys() ?? []) this.forget(peer, filter)
-    this.lists.delete(peer)
+    for (const filter of this.ofPeers.get(peer)?.keys() ?? []) this.forget(peer, filter)
+    this.ofPeers.delete(peer)
   }
 
   private listOf(peer: string): Map<string, ReadonlyArray<FilterHolder>> {
-    return getOrInsert(this.lists, peer, () => new Map())
+    return getOrInsert(this.ofPeers, peer, () => new Map())
   }
 
   linkUp({ name }: Peer): void {

@@ -18,7 +18,7 @@ const usualBeatMillis = 200
 export class ClientPacer {
   private readonly slowdown: number
   private readonly longestBeatMillis: number
-  private waiting: Array<() => void> = []
+  private readonly waiting: Array<() => void> = []
   private timer: ReturnType<typeof setTimeout> | undefined = undefined
   /** Recent clients, each multiplied by the slowdown. The number falls with the time. */
   private clients = 0
@@ -50,9 +50,7 @@ export class ClientPacer {
   }
 
   private readonly release = (): void => {
-    const { waiting } = this
-    this.waiting = []
     clearTimeout(this.timer)
-    for (const goOn of waiting) goOn()
+    for (const goOn of this.waiting.splice(0)) goOn()
   }
 }

@@ -250,7 +250,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       queues: () => this.router.queues,
       send: (node, key, message, hops) => this.hand(node, message, key, hops),
       knowsAllRoutes: () => [...this.others()].every((name) => routes.isCurrent(name)),
-      touch: (key) => this.touch(key)
+      touch: (key) => this.changed(key)
     })
   }
 
@@ -351,18 +351,19 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     yield* this.groups.keys()
   }
 
-  changed(filter: string): void {
-    this.touch(filter)
+  changed(key: string): void {
+    if (!this.routes.hasChanges) this.options.post(() => this.routes.flush())
+    this.routes.touch(key)
   }
 
   groupChanged(group: SharedGroup): void {
     const { key } = group
     if (group.size === 0) this.groups.delete(key)
     else if (this.groups.get(key) !== group) this.groups.set(key, group)
-    else return this.touch(key)
+    else return this.changed(key)
     this.loads.set(key, { share: group.size === 0 ? 1 : group.capacityShare })
     this.link(key)
-    this.touch(key)
+    this.changed(key)
   }
 
   replaced(): void {
@@ -383,11 +384,6 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     return this.subscribes.holds(goOn, this.options.bus.peers.size, this.options.now())
   }
 
-  private touch(key: string): void {
-    if (!this.routes.hasChanges) this.options.post(() => this.routes.flush())
-    this.routes.touch(key)
-  }
-
   /** Shared groups do not report when a member connects or disconnects. So each tick compares the counts. */
   tick(now: number): void {
     this.filler.work()
@@ -402,7 +398,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       const [key, group] = next.value
       looked += group.size
       this.loads.set(key, { share: group.capacityShare })
-      if (this.stateOf(key) !== this.routes.ownState(key)) this.touch(key)
+      if (this.stateOf(key) !== this.routes.ownState(key)) this.changed(key)
     }
   }
 

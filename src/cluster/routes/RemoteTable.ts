@@ -1,12 +1,12 @@
 // The routes of all peers. It finds the peers that need a message on a topic. Plain code, owned by RouteExchange and read on
 // the packet path. Filters without wildcards are in a hash table, filters with wildcards and shared groups are in
 // tries. Invariant: a cached result is what `match` would compute now.
-import { hasWildcard, isSystemTopic } from "../../mqtt/Topic.ts"
+import { hasWildcard, isSystemTopic, parseSharedFilter } from "../../mqtt/Topic.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { RouteLevel } from "../../router/RemoteRoutes.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
 import { TopicTrie } from "../../router/TopicTrie.ts"
-import { connectedOf, groupOf, isGroupKey, membersOf } from "./routeRows.ts"
+import { connectedOf, isGroupKey, membersOf } from "./routeRows.ts"
 import { FilterHash, TopicHashTable } from "./TopicHashTable.ts"
 
 export interface NodeMembers {
@@ -42,14 +42,6 @@ export class RemoteGroup {
 
   get isEmpty(): boolean {
     return this.nodes.length === 0
-  }
-
-  has(node: number): boolean {
-    return this.nodes.some((one) => one.node === node)
-  }
-
-  isMarked(node: number): boolean {
-    return this.nodes.some((one) => one.node === node && one.marked)
   }
 
   unmark(node: number): void {
@@ -250,7 +242,8 @@ export class RemoteTable {
     for (const { filter } of wildcards) this.countSystem(node, filter, this.setWildcard(node, filter, 0, false), 0)
     gone += wildcards.length
     for (const group of [...this.groupsByKey.values()]) {
-      if (group.has(node) && (all || !group.isMarked(node))) this.setGroup(node, group.key, 0, false)
+      const members = group.nodes.find((one) => one.node === node)
+      if (members !== undefined && (all || !members.marked)) this.setGroup(node, group.key, 0, false)
     }
     if (all) this.systemRoutes.delete(node)
     if (gone > 0) this.forgetAll()
@@ -356,8 +349,8 @@ export class RemoteTable {
     let group = this.groupsByKey.get(key)
     if (group === undefined) {
       if (state === 0) return 0
-      const parsed = groupOf(key)
-      if (parsed === undefined) return 0
+      const parsed = parseSharedFilter(key)
+      if (parsed?.group === undefined) return 0
       group = new RemoteGroup(key, parsed.filter)
       this.groupsByKey.set(key, group)
       const of = this.groupsByFilter.get(parsed.filter)

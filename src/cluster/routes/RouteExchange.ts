@@ -141,7 +141,7 @@ export class RouteExchange implements BusPart, MembersListener {
 
   /** All rows may have changed. */
   touchAll(): void {
-    for (const key of this.own.keys()) this.changed.add(key)
+    for (const key of this.own.rows.keys()) this.changed.add(key)
     for (const key of this.options.own.keys()) this.changed.add(key)
   }
 
@@ -388,7 +388,8 @@ export class RouteExchange implements BusPart, MembersListener {
     const { own } = this
     const keys = epoch === own.epoch ? own.changedSince(version) : undefined
     if (keys !== undefined && keys.size * 2 <= own.size + 64) return this.sendChanges(peer, version, keys)
-    peer.transfer = { rows: own.entries(), version: own.version, changed: new Set(), offset: 0, waiting: undefined }
+    const rows = own.rows.entries()
+    peer.transfer = { rows, version: own.version, changed: new Set(), offset: 0, waiting: undefined }
     this.transfer(peer, peer.transfer)
   }
 
@@ -519,7 +520,8 @@ export class AnnouncedFilters {
   /** The number of changes so far. */
   version = 0
   readonly digest = new Digest()
-  private readonly rows = new Map<string, number>()
+  /** In the order in which they were added. Rows may change during an iteration, and new ones come at the end. */
+  readonly rows = new Map<string, number>()
   /** The key of change n is at n % logLength. */
   private readonly log: Array<string> = []
 
@@ -545,18 +547,6 @@ export class AnnouncedFilters {
     else this.rows.set(key, state)
     this.log[++this.version % logLength] = key
     return true
-  }
-
-  /**
-   * Returns the rows in the order in which they were added. Rows may change during the iteration, and new ones come at
-   * the end.
-   */
-  entries(): IterableIterator<[string, number]> {
-    return this.rows.entries()
-  }
-
-  keys(): IterableIterator<string> {
-    return this.rows.keys()
   }
 
   /** Returns the keys that have changed since this version, each once. Undefined: the log does not go back so far. */

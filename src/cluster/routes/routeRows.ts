@@ -3,16 +3,9 @@
 // row.
 // Invariant: equal sets have equal digests on every node.
 import { Buffer } from "node:buffer"
-import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import * as Layout from "../Layout.ts"
 
 export const isGroupKey = (key: string): boolean => key.startsWith("$share/") || key.startsWith("$queue/")
-
-/** Parses a key for which `isGroupKey` is true. Returns undefined if it is malformed. */
-export const groupOf = (key: string): { readonly name: string; readonly filter: string } | undefined => {
-  const parsed = parseSharedFilter(key)
-  return parsed?.group === undefined ? undefined : { name: parsed.group, filter: parsed.filter }
-}
 
 const most = 0x7fff
 /** A count from here on may stand for a larger one. */

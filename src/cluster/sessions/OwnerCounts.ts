@@ -5,6 +5,7 @@
 import { type Owner, parseOwner } from "../../ledger/Owner.ts"
 import type { ClusterResource } from "../../session/Admission.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
+import { forNext } from "../../std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 
@@ -123,11 +124,9 @@ export class OwnerCounts implements BusPart {
   private send(peer: string, unsent: Unsent): void {
     const { body, hasQuota, options: { bus, tallies } } = this
     const { changed } = unsent
-    for (let left = ownersPerFrame - changed.size; unsent.all !== null && left > 0; left--) {
-      const { done, value } = unsent.all.next()
-      if (done === true) unsent.all = null
-      else if (this.isLimited(value)) changed.add(value)
-    }
+    unsent.all = forNext(unsent.all, ownersPerFrame - changed.size, (owner) => {
+      if (this.isLimited(owner)) changed.add(owner)
+    })
     body.reset().uint8(unsent.isFirst ? 1 : 0)
     const written: Array<Owner> = []
     for (const owner of changed) {

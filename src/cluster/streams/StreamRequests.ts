@@ -67,21 +67,17 @@ export class StreamRequests {
   }
 
   sourceOf(node: string): LogSource {
+    const { local, requests } = this
     return {
-      ask: <Kind extends Question>(kind: Kind, question: Questions[Kind]) => {
+      ask: Effect.fnUntraced(function* <Kind extends Question>(kind: Kind, question: Questions[Kind]) {
         const limitMillis = responseMillis + ("millis" in question ? question.millis : 0)
-        return Effect.flatMap(
-          Effect.promise((signal) =>
-            this.requests.ask(streamRequest, node, { kind, question, now: this.local.now() }, { limitMillis, signal })
-          ),
-          (result) => {
-            if ("error" in result) return Effect.fail({ reason: result.reason })
-            return "answer" in result.response
-              ? Effect.succeed(result.response.answer as Responses[Kind]) // It has the kind that was asked.
-              : Effect.fail(result.response.absence)
-          }
+        const result = yield* Effect.promise((signal) =>
+          requests.ask(streamRequest, node, { kind, question, now: local.now() }, { limitMillis, signal })
         )
-      }
+        if ("error" in result) return yield* Effect.fail({ reason: result.reason })
+        if (!("answer" in result.response)) return yield* Effect.fail(result.response.absence)
+        return result.response.answer as Responses[Kind] // It has the kind that was asked.
+      })
     }
   }
 }

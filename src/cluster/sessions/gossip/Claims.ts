@@ -176,7 +176,7 @@ interface Waiting {
  */
 export class WaitingClaims {
   private readonly options: WaitingClaimsOptions
-  private waiting: Array<Waiting> = []
+  private readonly waiting: Array<Waiting> = []
   private heardAt = -Infinity
 
   constructor(options: WaitingClaimsOptions) {
@@ -204,9 +204,7 @@ export class WaitingClaims {
     // The response has to arrive before the claimant stops waiting.
     const most = at - this.heardAt < progressMillis ? Math.max(waitMillis, claimMillis * 0.9) : waitMillis
     const isComplete = this.haveAllAnnounced
-    const { waiting } = this
-    this.waiting = []
-    for (const one of waiting) {
+    for (const one of this.waiting.splice(0)) {
       if (isComplete || at - one.since >= most || this.isKnown(one.clientId, one.claimant)) one.run()
       else this.waiting.push(one)
     }

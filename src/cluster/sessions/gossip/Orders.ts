@@ -146,7 +146,7 @@ interface ConfirmationsOptions {
 export class Confirmations {
   private readonly options: ConfirmationsOptions
   /** Questions that wait for the response to a claim of this node. The claim's time limit ends this wait too. */
-  private waiting: Array<readonly [peer: string, question: WantedQuestion]> = []
+  private readonly waiting: Array<readonly [peer: string, question: WantedQuestion]> = []
 
   constructor(options: ConfirmationsOptions) {
     this.options = options
@@ -172,9 +172,7 @@ export class Confirmations {
 
   /** Checks the waiting questions again. Call this after the response to a claim, and at each tick. */
   look(): void {
-    const { waiting } = this
-    if (waiting.length === 0) return
-    this.waiting = []
-    for (const [peer, question] of waiting) this.onQuestion(peer, question)
+    if (this.waiting.length === 0) return
+    for (const [peer, question] of this.waiting.splice(0)) this.onQuestion(peer, question)
   }
 }

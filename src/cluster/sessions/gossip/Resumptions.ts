@@ -50,7 +50,7 @@ export interface ResumptionsOptions extends Omit<ClusterContext, "members"> {
 export class Resumptions {
   private readonly options: ResumptionsOptions
   /** The claims that the next tick looks at again. */
-  private postponed: Array<ConnectClaim> = []
+  private readonly postponed: Array<ConnectClaim> = []
 
   constructor(options: ResumptionsOptions) {
     this.options = options
@@ -103,9 +103,7 @@ export class Resumptions {
   }
 
   tick(now: number): void {
-    const { postponed } = this
-    this.postponed = []
-    for (const claim of postponed) this.lookAgain(claim, now)
+    for (const claim of this.postponed.splice(0)) this.lookAgain(claim, now)
   }
 
   /** `member` is the absent member that the claim waits for. Undefined: the session may be on a running node. */

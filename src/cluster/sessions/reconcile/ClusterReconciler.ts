@@ -221,7 +221,7 @@ export class Resync implements BusPart {
   private readonly responded = new Set<string>()
   /** The responses that wait until their peers have all connection records. */
   private readonly owed = new Map<string, () => void>()
-  private waiting: Array<() => void> = []
+  private readonly waiting: Array<() => void> = []
 
   constructor(options: ResyncOptions) {
     this.options = options
@@ -252,10 +252,8 @@ export class Resync implements BusPart {
   }
 
   end(): void {
-    const { waiting } = this
     this.endsAt = 0
-    this.waiting = []
-    for (const run of waiting) run()
+    for (const run of this.waiting.splice(0)) run()
   }
 
   linkUp(peer: Peer): void {
