@@ -4,7 +4,6 @@
 // 2248.
 // Invariant: each new timestamp is greater than all that this clock has created or observed.
 
-/** Number of timestamps in one millisecond. */
 const perMillisecond = 1024
 /** Timestamps further ahead than this are ignored, in ms. Otherwise a wrong one would change all nodes' clocks. */
 const maximumLead = 24 * 60 * 60 * 1000

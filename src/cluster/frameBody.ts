@@ -13,7 +13,6 @@ export class BodyWriter {
     this.view = new DataView(this.bytes.buffer)
   }
 
-  /** Begins a new body. */
   reset(): this {
     this.length = 0
     return this

@@ -27,7 +27,6 @@ export interface Ending {
   readonly because: string
   /** For the log. Undefined: the client has sent DISCONNECT. */
   readonly reason: string | undefined
-  /** The reason code of the DISCONNECT that the client has sent. */
   readonly reasonCode?: number
 }
 

@@ -175,7 +175,6 @@ export class Message implements Frame, PublishBytes {
     return typeof this.origin === "string" ? undefined : this.origin.userName
   }
 
-  /** The address of the publisher. */
   get address(): string | undefined {
     return typeof this.origin === "string" ? undefined : this.origin.address
   }

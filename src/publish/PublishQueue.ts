@@ -44,7 +44,6 @@ export class PublishQueue implements Task {
     this.capacity = capacity
   }
 
-  /** How many messages wait. */
   get size(): number {
     return this.waiting.length
   }

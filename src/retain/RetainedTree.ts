@@ -11,7 +11,6 @@ export class RetainedTree {
   size = 0
   payloadBytes = 0
   readonly tallies: RetainedTallies
-  /** Number of messages with an expiry. */
   expiring = 0
   /** Number of nodes below the root. */
   nodes = 0
@@ -268,7 +267,6 @@ export class RetainedCursor {
     this.clock = clock
   }
 
-  /** True when no message is left. */
   get done(): boolean {
     return this.walk.done
   }
@@ -309,7 +307,6 @@ const dollar = 36
  * not visited, and new nodes may or may not be visited.
  */
 class RetainedWalk {
-  /** True when no node is left. */
   done = false
   private readonly levels: ReadonlyArray<string>
   /**

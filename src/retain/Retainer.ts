@@ -129,7 +129,6 @@ export class Retainer extends MailboxActor<Message> {
     return this.system.root
   }
 
-  /** All topics with a retained message. */
   topics(): Iterable<string> {
     return this.tree.topics()
   }
@@ -198,7 +197,6 @@ export class Retainer extends MailboxActor<Message> {
     return this.limitFor(message)
   }
 
-  /** Called by the timer wheel. */
   onTimer(): void {
     this.sweepScheduled = false
     this.sweepDue = true

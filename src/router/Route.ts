@@ -24,7 +24,6 @@ export interface Subscriber {
   deliver(message: Message, route: Route): void
 }
 
-/** The shared group of a route. */
 export interface Share {
   readonly name: string
 }

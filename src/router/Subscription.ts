@@ -44,5 +44,4 @@ export const isForBridge = (
   { noLocal, retainAsPublished }: Pick<SubscriptionRequest, "noLocal" | "retainAsPublished">
 ): boolean => noLocal && retainAsPublished
 
-/** Returns true if the topic filter is that of a shared subscription. */
 export const isShared = (topicFilter: string): boolean => /^(\$local\/)?\$(share|queue)\//.test(topicFilter)

@@ -44,7 +44,6 @@ export class DurableState {
     this.sequence = lastSequence
   }
 
-  /** The sequence of the newest delivery. */
   get lastSequence(): number {
     return this.sequence
   }

@@ -73,7 +73,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
     return this.byClientId.size
   }
 
-  /** The number of sessions of clients. */
   get clientCount(): number {
     return this.byClientId.size - this.ownIds.size
   }

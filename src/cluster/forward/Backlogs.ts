@@ -47,7 +47,6 @@ export class Backlogs implements BusPart {
     this.options = options
   }
 
-  /** True if the member is sending its backlog to this node. */
   comesFrom(member: string): boolean {
     return this.isFresh(this.heard.get(this.options.bus.self.name)?.get(member))
   }

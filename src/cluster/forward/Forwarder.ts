@@ -207,7 +207,6 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     return seen !== undefined && !isAfter(this.reached(origin), seen)
   }
 
-  /** Returns the stream of a peer if there is one. */
   known(peer: string): PeerStream | undefined {
     return this.streams.get(peer)
   }

@@ -21,7 +21,6 @@ export interface GapFillerOptions extends ForwardContext {
   readonly names: NodeNames
   /** Returns true if this node knows the current routes of the peer. */
   readonly isCurrent: (peer: string) => boolean
-  /** Returns true if the peer has a subscription that matches this message. */
   readonly matches: (peer: string, message: Message) => boolean
   /** Delivers a message to these sessions of this node, if they have a matching subscription. */
   readonly deliverTo: (message: Message, clientIds: ReadonlySet<string>, position: Position) => void

@@ -15,7 +15,6 @@ export interface OutboxOwner {
   subscriptionsOf(peer: string, entry: Entry): string
   /** These subscriptions have lost their first message since the outbox had room. */
   onLoss(peer: string, subscriptions: string): void
-  /** The outbox has room again. */
   onRoom(peer: string, losses: OutboxDrops): void
 }
 
@@ -51,7 +50,6 @@ export class Outbox {
     return this.messages > this.limits.outboxMessages || this.bytes > this.limits.outboxBytes
   }
 
-  /** True if some entries are in shares. */
   get hasShares(): boolean {
     return this.shares !== undefined
   }

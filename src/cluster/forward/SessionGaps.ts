@@ -125,7 +125,6 @@ export class SessionGaps implements BusPart, MembersListener {
     return sumOf(this.gaps.values(), ({ size }) => size)
   }
 
-  /** Returns the client ids that belong to these keys. */
   clientsOf(keys: ReadonlyArray<string>): ReadonlySet<string> {
     const [first = ""] = keys
     if (keys.length === 1) return this.clients.get(first) ?? new Set()

@@ -136,7 +136,6 @@ export class Dialer {
     for (const target of this.members.values()) this.consider(target, now)
   }
 
-  /** Cancels all attempts. */
   close(): void {
     for (const target of this.targets) target.attempt?.()
   }

@@ -101,7 +101,6 @@ export class Link {
   hint = ""
   /** Set when the link is up. */
   peer: Peer | undefined = undefined
-  /** When the link came up. */
   upAt = 0
   /** Why the link was closed. */
   reason = ""

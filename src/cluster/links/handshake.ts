@@ -161,7 +161,6 @@ export const agreedVersion = (ours: Versions, theirs: Versions): number | undefi
   return highest >= Math.max(ours.lowest, theirs.lowest) ? highest : undefined
 }
 
-/** A version range for the log. */
 export const versionsText = ({ highest, lowest }: Versions): string =>
   lowest === highest ? `${lowest}` : `${lowest} to ${highest}`
 

@@ -22,7 +22,6 @@ import {
   withMarks
 } from "./Provenance.ts"
 
-/** Information about this node. */
 export interface OwnData {
   readonly provenance: Provenance
   /** True if the node belongs to the cluster of its settings, whatever its marks say. */

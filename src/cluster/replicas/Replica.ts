@@ -323,7 +323,6 @@ const differingBuckets = (bytes: Buffer, digest: Uint32Array): ReadonlyArray<num
   return differing
 }
 
-/** Encodes the keys and timestamps of one bucket. */
 const writeBucket = (bucket: number, timestamps: Iterable<readonly [string, Timestamp]>): Uint8Array => {
   body.reset().uint8(bucket)
   for (const [key, { node, time }] of timestamps) body.text(key).uint64(time).text(node)

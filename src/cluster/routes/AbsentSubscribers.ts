@@ -218,7 +218,6 @@ export class HolderLists implements BusPart, MembersListener {
     return holders.length === 0 ? undefined : holders
   }
 
-  /** Subscriptions of these filters have changed. */
   changed(filters: Iterable<string>): void {
     const { own } = this
     for (const filter of filters) {

@@ -141,7 +141,6 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   private readonly subscribes: ClientPacer
   private router = noRouter
   private readonly streams: Array<PeerStream | undefined> = []
-  /** The shared groups of this node, by key. */
   private readonly groups = new Map<string, SharedGroup>()
   private walk: IterableIterator<[string, SharedGroup]> | undefined = undefined
   /** Members from before the start that have given no sign of life yet. */

@@ -86,7 +86,6 @@ export interface RemoteRow {
   readonly filter: string
 }
 
-/** The groups of one filter. */
 interface GroupsOfFilter {
   groups: ReadonlyArray<RemoteGroup>
 }

@@ -11,7 +11,6 @@ import { backlogBit, connectedOf, membersOf } from "./routeRows.ts"
 /** The number that stands for this node. */
 export const here = -1
 
-/** Looks up nodes by their numbers. */
 export interface Nodes {
   nameOf(number: number): string
   /** True if there is a link to the node, so that messages arrive at once. */

@@ -113,7 +113,6 @@ export interface RowsHead {
 
 const headBytes = 25
 
-/** Writes the rows of one frame, one by one. */
 export class RowsWriter {
   private buffer = Buffer.allocUnsafe(4096)
   private end = headBytes

@@ -74,7 +74,6 @@ export class Departures {
     return [...this.moves.all].filter(isActive).length
   }
 
-  /** The number of copies that relay messages. */
   get relaying(): number {
     return [...this.moves.all].filter(({ relaysUntil }) => relaysUntil > 0).length
   }

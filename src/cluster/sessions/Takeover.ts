@@ -33,7 +33,6 @@ const nobody: ReadonlySet<string> = new Set()
 export interface TakeoverOptions extends MoveNeeds {
   /** Runs the task in a turn of the cluster. Returns false if the mailbox is full. */
   readonly post: (task: () => void) => boolean
-  /** Returns true if this node knows this version of a peer's routes. */
   readonly knowsRoutes: (peer: string, routes: SetVersion) => boolean
   /** True if this node takes no sessions without their clients. */
   readonly isFull?: () => boolean
@@ -173,12 +172,10 @@ export class Takeover implements BusPart {
     return this.arrivals.isReceiving(clientId) || this.departures.isSending(clientId)
   }
 
-  /** The number of sessions that are arriving or leaving. */
   get moving(): number {
     return this.arrivals.size + this.departures.size
   }
 
-  /** The number of sessions that have arrived on this node. */
   get arrived(): number {
     return this.arrivals.arrived
   }

@@ -16,7 +16,6 @@ import type { TcpSocket } from "../../platform/Tcp.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import { EnhancedAuth, type EnhancedStep } from "./EnhancedAuth.ts"
 
-/** The connection that has sent the CONNECT. */
 export interface Connecting {
   readonly services: ConnectionServices
   readonly socket: Pick<TcpSocket, "remoteAddress" | "peerCertificate">
@@ -61,7 +60,6 @@ export class ConnectAttempt {
   mountpoint = ""
   expiryMillis = 0
   keepAliveSeconds = 0
-  /** The number of checks that have passed. */
   passed = 0
   /** Set for a client that names an authentication method. The connection keeps it after CONNACK. */
   enhanced: EnhancedAuth | null = null

@@ -13,7 +13,6 @@ export const delayedKind = "delayed"
 
 const format = 1
 
-/** The decoded record of a delayed message. */
 export interface DelayedContent {
   /** On the broker's clock, in ms. */
   readonly dueAt: number

@@ -81,7 +81,6 @@ const digits = (value: number, length: number): string => (value % 36 ** length)
 
 export class DelayedMessages {
   settings: DelayedSettings
-  /** Called when a message has been added. */
   onAdded = (): void => {}
   private readonly parts: DelayedMessagesParts
   private readonly byId = new Map<string, DelayedMessage>()
@@ -303,7 +302,6 @@ export class DelayedMessages {
     retainer.promised.add(delayed.owner, sign, delayed.bytes, overhead)
   }
 
-  /** Returns the limit that the message would exceed. */
   private limitFor(delayed: DelayedMessage): string | undefined {
     const { byPublisher, parts: { ledger }, settings } = this
     const { bytes, owner } = delayed

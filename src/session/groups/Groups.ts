@@ -15,9 +15,7 @@ export interface QueueStatus {
 }
 
 export interface Groups {
-  /** The number of queues. */
   readonly size: number
-  /** How many messages wait in all queues. */
   readonly waiting: number
   values(): Iterable<QueueStatus>
 

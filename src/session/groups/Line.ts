@@ -20,7 +20,6 @@ import type { Limits, Member, Members } from "./Members.ts"
 
 const zone = ruleZone("$group")
 
-/** Returns the key of the group if the row is that of a line. */
 export const groupOfRow = (row: SessionRow): string | undefined =>
   row.zone === zone ? /^[^ ]+ \d+ (.*)$/s.exec(row.clientId)?.[1] : undefined
 

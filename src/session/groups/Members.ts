@@ -138,7 +138,6 @@ export class Members {
   readonly elsewhere: Limits = { capacity: 0, maxBytes: 0 }
   /** A line may always hold this much. So a restart or a lost member drops nothing that was acknowledged. */
   readonly floor: Limits = { capacity: 0, maxBytes: 0 }
-  /** True if some member had a durable subscription. */
   hadDurable = false
   private readonly members = new Map<Subscriber, Member>()
   private listed: ReadonlyArray<Member> | null = null

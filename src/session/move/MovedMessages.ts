@@ -383,7 +383,6 @@ export class MovedMessages {
     if (this.taken?.all.length === 0) this.taken = null
   }
 
-  /** The session has ended. */
   end(): void {
     this.endDedup()
     const { durable } = this.session

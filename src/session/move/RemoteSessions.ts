@@ -135,7 +135,6 @@ export interface WillOrigin {
  * Invariant: each connection has a token, and the later connection of a client id has the greater one.
  */
 export interface Reconciler {
-  /** The name of this node. */
   readonly node: string
   /** True while a member is absent, and for a while afterwards. */
   readonly isUnsettled: boolean

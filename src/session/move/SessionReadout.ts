@@ -140,7 +140,6 @@ export class SessionReadout {
     departing.services.router.unsubscribe(departing, shared, () => departing.services.groups.bequeath(departing, goOn))
   }
 
-  /** True if the session has deliveries that were not read out. */
   get hasUnread(): boolean {
     const { durable, outgoing } = this.departing
     return durable === null

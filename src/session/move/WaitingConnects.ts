@@ -63,7 +63,6 @@ export class WaitingConnects {
     return this.claims.has(clientId)
   }
 
-  /** The connection that waits for this client id. */
   connectionOf(clientId: string): ClientConnection | undefined {
     return this.claims.get(clientId)?.last.connection
   }
@@ -72,7 +71,6 @@ export class WaitingConnects {
     return this.claims.keys()
   }
 
-  /** The owner that is charged for this connection. */
   chargedOwner(clientId: string): Owner | undefined {
     return this.claims.get(clientId)?.reserved.owner
   }

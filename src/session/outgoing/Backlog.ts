@@ -55,7 +55,6 @@ export interface Range {
 
 const isIn = ({ after, before }: Range, sequence: number): boolean => after < sequence && sequence < before
 
-/** Returns a new range that has the sequence too. */
 export const widened = (range: Range | null, sequence: number): Range => ({
   after: Math.min(range?.after ?? Infinity, sequence - 1),
   before: Math.max(range?.before ?? 0, sequence + 1)

@@ -9,7 +9,6 @@ import type { Message } from "../../mqtt/Message.ts"
 export const messageOverhead = 300
 export const deliveryOverhead = 200
 
-/** A packet is large from this size on. */
 export const largePacket = 64 * 1024
 
 /** A session that holds up to this many bytes holds little. */

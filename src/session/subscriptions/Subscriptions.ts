@@ -89,7 +89,6 @@ export class Subscriptions {
     return this.map === null ? this.list.map((one) => one.topicFilter) : this.map.keys()
   }
 
-  /** The subscriptions that read streams. */
   get ofStreams(): ReadonlyMap<string, Subscription> {
     return this.streams ?? noStreams
   }

@@ -215,7 +215,6 @@ interface Grants {
   readonly before: ReadonlyArray<Subscription | undefined>
 }
 
-/** Adds the granted subscriptions to `subscriptions`. */
 export const grantSubscriptions = (
   services: SessionServices,
   clientId: string,

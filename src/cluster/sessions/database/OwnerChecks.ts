@@ -32,7 +32,6 @@ export class OwnerChecks {
     this.options = options
   }
 
-  /** True if all checks are done. */
   get isIdle(): boolean {
     return this.due.size === 0 && this.open.size === 0 && this.sweep === null
   }

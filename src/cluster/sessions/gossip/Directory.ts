@@ -108,7 +108,6 @@ export class Directory implements BusPart, ClaimRoutes, DirectoryOrders {
 
   // --- this node's sessions ----------------------------------------------------------------------------------------
 
-  /** Returns true if this node holds the client id. */
   holds(clientId: string): boolean {
     return this.held.has(clientId)
   }

@@ -36,7 +36,6 @@ export class FrameQueue {
     return true
   }
 
-  /** The queue of the peer has room again. */
   writable(peer: string): void {
     const waiting = this.waiting.get(peer)
     if (waiting === undefined) return

@@ -129,7 +129,6 @@ export const WantedQuestion = Layout.struct({
 export type WantedQuestion = Layout.Type<typeof WantedQuestion>
 
 interface ConfirmationsOptions {
-  /** The name of this node. */
   readonly self: string
   readonly respond: (peer: string, question: WantedQuestion, isWanted: boolean) => void
   readonly sessions: Pick<Sessions, "get">

@@ -133,7 +133,6 @@ export class ConnectionRecords implements BusPart {
     }
   }
 
-  /** True if all records for this peer have been sent. */
   hasSentAll(peer: string): boolean {
     this.flush()
     return !this.backlogs.has(peer)
