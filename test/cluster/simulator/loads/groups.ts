@@ -1,6 +1,6 @@
 // A shared group whose members are slow, and often all asleep. So its messages wait in the queues of several nodes.
 // Some member has to get each message, and only one member gets a message with QoS 2.
-import { breaksOf, checkGroup, checkSession, type Finding } from "../check.ts"
+import { breaksOf, checkGroup, checkSession, type Finding, hasLostDisk } from "../check.ts"
 import type { Run } from "../Run.ts"
 import type { Load } from "./Load.ts"
 
@@ -33,6 +33,15 @@ export const groups = (run: Run): Load => {
     })
   }
 
+  /**
+   * The subscriptions of all members are on a lost disk, so the queue has to wait. A client does not subscribe again if
+   * it has missed the CONNACK of its new session.
+   */
+  const hasLostMembers = (key: string): boolean =>
+    run.mode.limits.includes("lost disk") &&
+    run.clients.every((client) => client.topicFilter !== key || hasLostDisk(run, client)) &&
+    run.brokers.every(({ services }) => services.router.share(key) === undefined)
+
   return {
     beforeFault: (millis) => {
       const allSleep = world.chance(0.4)
@@ -46,7 +55,9 @@ export const groups = (run: Run): Load => {
       })
     },
     unrest: () => {
-      const busy = run.running.find(({ broker }) => broker.sessions.services.groups.waiting > 0)
+      const busy = run.running.find(({ broker }) =>
+        [...broker.sessions.services.groups.values()].some(({ key, lines }) => lines.size > 0 && !hasLostMembers(key))
+      )
       return busy && `messages of a shared group wait on ${busy.name}`
     },
     check: () => [
