@@ -1,6 +1,5 @@
-// The common part of parseToml.ts and parseYaml.ts: a cursor that knows its line, the lines of the keys found so far,
-// and advice for syntax errors. Pure.
-// `steps` grows linearly with the length of the text. Tests check this.
+// The common part of parseToml.ts and parseYaml.ts: the lines of the keys, and advice for syntax errors. Pure.
+import { Scanner } from "../std/Scanner.ts"
 
 /** Limit of nested tables and lists. The deepest setting has four levels. */
 export const maxDepth = 32
@@ -17,57 +16,11 @@ export interface ParseError {
   readonly message: string
 }
 
-export class SettingsScan {
-  readonly text: string
-  at = 0
-  line = 1
-  steps = 0
+export class SettingsScan extends Scanner {
   /** Key path (joined by dots; list items by their index) → line. The first line is 1. */
   readonly positions = new Map<string, number>()
   /** The first limit that the text exceeds. The scan ends there. */
   refusal: ParseError | undefined
-
-  constructor(text: string) {
-    this.text = text
-  }
-
-  get done(): boolean {
-    return this.at >= this.text.length
-  }
-
-  peek(ahead = 0): string {
-    return this.text[this.at + ahead] ?? ""
-  }
-
-  startsWith(part: string): boolean {
-    return this.text.startsWith(part, this.at)
-  }
-
-  advance(count = 1): void {
-    for (let i = 0; i < count && this.at < this.text.length; i++, this.at++, this.steps++) {
-      if (this.text[this.at] === "\n") this.line++
-    }
-  }
-
-  /** Skips all characters that are in `set`, and returns their number. */
-  skip(set: string): number {
-    const start = this.at
-    while (this.at < this.text.length && set.includes(this.peek())) this.advance()
-    return this.at - start
-  }
-
-  /** Skips all characters that are not in `set`. */
-  skipUntil(set: string): void {
-    while (this.at < this.text.length && !set.includes(this.peek())) this.advance()
-  }
-
-  /** Skips to the end of this line. */
-  skipLine(): void {
-    const end = this.text.indexOf("\n", this.at)
-    const next = end === -1 ? this.text.length : end
-    this.steps += next - this.at
-    this.at = next
-  }
 
   /** Stores the line of a path, if the path has none yet. */
   record(path: string, line: number): void {

@@ -93,9 +93,7 @@ class TomlScanner extends SettingsScan {
 
   #assignment(table: Location): void {
     const location = this.#keyPath(table)
-    if (this.peek() !== "=") return
-    this.advance()
-    this.#value(location)
+    if (this.take("=")) this.#value(location)
   }
 
   /** Each part of a dotted key gets the line of its first occurrence. */
@@ -117,8 +115,7 @@ class TomlScanner extends SettingsScan {
       if (this.isTooDeep(location.depth)) return location
       this.record(location.path, line)
       this.skip(" \t")
-      if (this.peek() !== ".") return location
-      this.advance()
+      if (!this.take(".")) return location
     }
   }
 
@@ -166,7 +163,7 @@ class TomlScanner extends SettingsScan {
         this.#value(item)
       }
       this.#skipBlank()
-      if (this.peek() === ",") this.advance()
+      this.take(",")
       if (this.at === before) return
     }
   }

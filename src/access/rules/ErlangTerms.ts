@@ -1,6 +1,7 @@
 // Reads the part of Erlang's term notation that the original emqttd's files use: tuples, lists, atoms, strings,
 // binaries and integers. A full stop ends each term, and "%" begins a comment. An error affects only its own term.
 // Reading continues after the next full stop.
+import { Scanner } from "../../std/Scanner.ts"
 import type { RuleError } from "./Rule.ts"
 
 export type Term =
@@ -35,20 +36,12 @@ const escapes: ReadonlyMap<string, string> = new Map([
   ["v", "\v"]
 ])
 
-class TermReader {
-  private readonly text: string
-  private at = 0
-  private line = 1
-
-  constructor(text: string) {
-    this.text = text
-  }
-
+class TermReader extends Scanner {
   /** Returns false if nothing but white space and comments is left. */
   skipBlank(): boolean {
-    for (; this.at < this.text.length; this.advance()) {
-      const c = this.peek
-      if (c === "%") { while (this.at < this.text.length && this.peek !== "\n") this.at++ }
+    for (; !this.done; this.advance()) {
+      const c = this.peek()
+      if (c === "%") this.skipLine()
       else if (!/\s/.test(c)) return true
     }
     return false
@@ -69,7 +62,7 @@ class TermReader {
     this.skipBlank()
     if (depth > maxDepth) return this.error("nested too deeply")
     const line = this.line
-    const c = this.peek
+    const c = this.peek()
     if (c === "{") return this.sequence("Tuple", "}", depth)
     if (c === "[") return this.sequence("List", "]", depth)
     if (c === `"`) return this.strings()
@@ -77,7 +70,7 @@ class TermReader {
       const name = this.quoted("'")
       return typeof name === "string" ? { _tag: "Atom", name, line } : name
     }
-    if (this.text.startsWith("<<", this.at)) return this.binary()
+    if (this.take("<<")) return this.binary()
     const word = this.match(/[a-z][\p{L}\p{N}_@]*/uy)
     if (word !== undefined) return { _tag: "Atom", name: word, line }
     const number = this.match(/[+-]?\d+/y)
@@ -97,7 +90,9 @@ class TermReader {
       items.push(item)
       this.skipBlank()
       if (this.take(end)) return { _tag: tag, items, line }
-      if (!this.take(",")) return this.error(`expected "," or "${end}"${this.peek === "" ? ", but the file ends" : ""}`)
+      if (!this.take(",")) {
+        return this.error(`expected "," or "${end}"${this.peek() === "" ? ", but the file ends" : ""}`)
+      }
     }
   }
 
@@ -105,7 +100,7 @@ class TermReader {
   private strings(): Term | TermError {
     const line = this.line
     let text = ""
-    while (this.peek === `"`) {
+    while (this.peek() === `"`) {
       const part = this.quoted(`"`)
       if (typeof part !== "string") return part
       text += part
@@ -117,18 +112,16 @@ class TermReader {
   /** `<<"text">>`, also with `/utf8`. */
   private binary(): Term | TermError {
     const line = this.line
-    this.at += 2
     this.skipBlank()
     let text = ""
-    if (this.peek === `"`) {
+    if (this.peek() === `"`) {
       const part = this.quoted(`"`)
       if (typeof part !== "string") return part
       text = part
       this.match(/\/utf8/y)
       this.skipBlank()
     }
-    if (!this.text.startsWith(">>", this.at)) return this.error(`expected <<"text">>`, line)
-    this.at += 2
+    if (!this.take(">>")) return this.error(`expected <<"text">>`, line)
     return { _tag: "Text", text, line }
   }
 
@@ -137,13 +130,13 @@ class TermReader {
     this.at++
     let text = ""
     for (;;) {
-      const c = this.peek
+      const c = this.peek()
       if (c === "") {
         // An unclosed string would swallow the rest of the file. So reading goes back, because the following lines may
         // be correct.
         this.at = start
         this.line = line
-        while (this.at < this.text.length && this.peek !== "\n") this.at++
+        this.skipLine()
         return { _tag: "Error", line, message: `${quote} is never closed` }
       }
       this.advance()
@@ -159,14 +152,13 @@ class TermReader {
     if (octal !== undefined) return codePoint(Number.parseInt(octal, 8))
     const control = this.match(/\^[@-_a-z]/y)
     if (control !== undefined) return codePoint(control.charCodeAt(1) & 0x1f)
-    const c = this.peek
-    this.advance()
+    const c = this.next()
     return escapes.get(c) ?? c
   }
 
   /** A full stop ends a term if white space, a comment or the end of the file follows. */
   private get atFullStop(): boolean {
-    return this.peek === "." && /^(?:[\s%]|$)/.test(this.text.slice(this.at + 1, this.at + 2))
+    return this.peek() === "." && /^(?:[\s%]|$)/.test(this.peek(1))
   }
 
   /** Skips to the next full stop outside a string. A line that begins with "{" also begins a new rule. */
@@ -175,15 +167,15 @@ class TermReader {
       ? found
       : { ...found, message: `${found.message} (the rule begins on line ${begin})` }
     let unclosedIn = 0
-    while (this.at < this.text.length) {
+    while (!this.done) {
       if (this.atFullStop) {
         this.at++
         return error
       }
-      const c = this.peek
-      if (c === "{" && this.line > begin && this.text[this.at - 1] === "\n") return error
+      const c = this.peek()
+      if (c === "{" && this.line > begin && this.peek(-1) === "\n") return error
       if (c === "%") {
-        while (this.at < this.text.length && this.peek !== "\n") this.at++
+        this.skipLine()
       } else if (c === `"`) {
         // Skips a string that ends on its line. An unclosed string is not reported again. Later strings on that line
         // are not closed either.
@@ -200,29 +192,6 @@ class TermReader {
 
   private error(message: string, line = this.line): TermError {
     return { _tag: "Error", line, message }
-  }
-
-  private get peek(): string {
-    return this.text[this.at] ?? ""
-  }
-
-  private advance(): void {
-    if (this.text[this.at] === "\n") this.line++
-    this.at++
-  }
-
-  private take(character: string): boolean {
-    if (this.peek !== character) return false
-    this.at++
-    return true
-  }
-
-  private match(pattern: RegExp): string | undefined {
-    pattern.lastIndex = this.at
-    const found = pattern.exec(this.text)
-    if (found === null) return undefined
-    this.at += found[0].length
-    return found[0]
   }
 }
 

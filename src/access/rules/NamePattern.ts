@@ -10,6 +10,7 @@ import { RegexSearch } from "../../platform/regex/RegexSearch.ts"
 import { ascending, getOrInsert, sumOf } from "../../std/collections.ts"
 import { InputError } from "../../std/InputError.ts"
 import { invariant } from "../../std/invariant.ts"
+import { Scanner } from "../../std/Scanner.ts"
 import { firstWhere } from "../../std/SortedMap.ts"
 
 /** Names up to this length are checked, in UTF-16 units. For a longer one the result is unknown. */
@@ -116,22 +117,16 @@ const exactly = (character: string): Accepts => {
 
 const refused = (reason: string): RegexRefused => new RegexRefused(reason, true)
 
-class PatternParser {
+class PatternParser extends Scanner {
   /** The sets of the tree are empty. They get their bytes when all characters of the expression are known. */
   readonly sets: Array<{ readonly at: number; readonly set: ByteSet; readonly accepts: Accepts }> = []
-  private readonly source: string
-  private at = 0
-
-  constructor(source: string) {
-    this.source = source
-  }
 
   /** Throws RegexRefused. */
   whole(): Item {
-    if (this.source.length > maxPatternLength) throw refused(`longer than ${maxPatternLength} characters`)
+    if (this.text.length > maxPatternLength) throw refused(`longer than ${maxPatternLength} characters`)
     this.take("^")
     const item = this.choice(0)
-    if (this.peek !== "") throw refused(`")" without "("`)
+    if (this.peek() !== "") throw refused(`")" without "("`)
     if (sizeOf(item) > maxSize) throw refused(`its repetitions expand to more than ${maxSize} characters`)
     return { _tag: "Sequence", items: [{ _tag: "Anchor", anchor: "start" }, item, { _tag: "Anchor", anchor: "end" }] }
   }
@@ -145,8 +140,8 @@ class PatternParser {
 
   private sequence(depth: number): Item {
     const items: Array<Item> = []
-    while (!["", "|", ")"].includes(this.peek)) {
-      if (this.peek === "$" && this.at === this.source.length - 1) this.at++
+    while (!["", "|", ")"].includes(this.peek())) {
+      if (this.peek() === "$" && this.at === this.text.length - 1) this.at++
       else items.push(this.repeated(this.atom(depth)))
     }
     return { _tag: "Sequence", items }
@@ -185,29 +180,28 @@ class PatternParser {
     if (this.take("*")) [least, most] = [0, Infinity]
     else if (this.take("+")) [least, most] = [1, Infinity]
     else if (this.take("?")) [least, most] = [0, 1]
-    else if (this.peek === "{") {
-      const counted = /^\{(\d{1,4})(?:(,)(\d{1,4})?)?\}/.exec(this.source.slice(this.at))
-      if (counted === null) throw refused(`"{" that is not {n}, {n,} or {n,m}`)
-      this.at += counted[0].length
+    else if (this.peek() === "{") {
+      const counted = this.exec(/\{(\d{1,4})(?:(,)(\d{1,4})?)?\}/y)
+      if (counted === undefined) throw refused(`"{" that is not {n}, {n,} or {n,m}`)
       least = Number(counted[1])
       most = counted[2] === undefined ? least : counted[3] === undefined ? Infinity : Number(counted[3])
       if (most < least) throw refused(`${counted[0]} counts backwards`)
     } else return item
-    if (this.peek !== "" && "*+?{".includes(this.peek)) throw refused(`"${this.peek}" after a repetition`)
+    if (this.peek() !== "" && "*+?{".includes(this.peek())) throw refused(`"${this.peek()}" after a repetition`)
     return { _tag: "Repeat", item, least, most, isGreedy: true }
   }
 
   private characterClass(): Accepts {
     const negated = this.take("^")
     const parts: Array<Accepts> = []
-    for (let first = true; first || this.peek !== "]"; first = false) {
-      if (this.peek === "") throw refused(`"[" without "]"`)
+    for (let first = true; first || this.peek() !== "]"; first = false) {
+      if (this.peek() === "") throw refused(`"[" without "]"`)
       const low = this.next()
       if (low === "\\") {
         parts.push(this.escaped())
         continue
       }
-      if (this.peek !== "-" || this.source[this.at + 1] === "]") {
+      if (this.peek() !== "-" || this.peek(1) === "]") {
         parts.push(exactly(low))
         continue
       }
@@ -231,22 +225,8 @@ class PatternParser {
   }
 
   private one(accepts: Accepts): Item {
-    const set = new Uint8Array(this.source.length)
+    const set = new Uint8Array(this.text.length)
     this.sets.push({ at: this.at, set, accepts })
     return { _tag: "Byte", set }
-  }
-
-  private get peek(): string {
-    return this.source[this.at] ?? ""
-  }
-
-  private next(): string {
-    return this.source[this.at++] ?? ""
-  }
-
-  private take(character: string): boolean {
-    if (this.peek !== character) return false
-    this.at++
-    return true
   }
 }

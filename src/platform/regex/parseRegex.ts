@@ -1,5 +1,6 @@
 // Reads a regular expression in the syntax of PCRE into a tree. The expression is a row of bytes, as in EMQX. Pure. A
 // form has the meaning that it has in PCRE, or it is refused with a RegexRefused.
+import { Scanner } from "../../std/Scanner.ts"
 import {
   addTo,
   allButNewline,
@@ -69,34 +70,28 @@ const withoutQuotes = (source: string): string =>
     return quoted.replace(/[^]/g, (character) => `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`)
   })
 
-class RegexParser {
+class RegexParser extends Scanner {
   groups = 0
-  private readonly source: string
-  private at = 0
   /** The letters of the options that are on, such as "i". */
   private options: ReadonlySet<string> = new Set()
 
-  constructor(source: string) {
-    this.source = source
-  }
-
   whole(): Item {
     const item = this.choice(0)
-    if (this.peek !== "") throw malformed(`")" without "("`)
+    if (this.peek() !== "") throw malformed(`")" without "("`)
     return item
   }
 
   private choice(depth: number): Item {
     if (depth > deepest) throw unknown(`groups that are nested more than ${deepest} levels deep`)
     const items = [this.sequence(depth)]
-    while (this.take(/\|/y)) items.push(this.sequence(depth))
+    while (this.exec(/\|/y)) items.push(this.sequence(depth))
     return { _tag: "Choice", items }
   }
 
   private sequence(depth: number): Item {
     const items: Array<Item> = []
-    for (this.skipComments(); !["", "|", ")"].includes(this.peek); this.skipComments()) {
-      const options = this.take(/\(\?([imsxnU]*)(?:-([imsxnU]*))?\)/y)
+    for (this.skipComments(); !["", "|", ")"].includes(this.peek()); this.skipComments()) {
+      const options = this.exec(/\(\?([imsxnU]*)(?:-([imsxnU]*))?\)/y)
       if (options) this.setOptions(options)
       else items.push(this.repeated(this.atom(depth)))
     }
@@ -105,7 +100,7 @@ class RegexParser {
 
   private skipComments(): void {
     const comment = this.options.has("x") ? /\(\?#[^)]*\)|[\t-\r \x85]|#[^\n]*/y : /\(\?#[^)]*\)/y
-    while (this.take(comment));
+    while (this.exec(comment));
   }
 
   private setOptions([, on = "", off = ""]: RegExpExecArray): void {
@@ -135,19 +130,19 @@ class RegexParser {
   }
 
   private group(depth: number): Item {
-    if (this.take(/\?<?[=!]/y)) throw notLinear("a look-ahead or look-behind")
-    if (this.take(/\?P=/y)) throw notLinear("a back reference")
-    if (this.take(/\?(?:[R&(]|[+-]?\d|P>)/y)) throw notLinear("a recursion or a condition")
-    if (this.take(/\?>/y)) throw unknown("an atomic group")
+    if (this.exec(/\?<?[=!]/y)) throw notLinear("a look-ahead or look-behind")
+    if (this.exec(/\?P=/y)) throw notLinear("a back reference")
+    if (this.exec(/\?(?:[R&(]|[+-]?\d|P>)/y)) throw notLinear("a recursion or a condition")
+    if (this.exec(/\?>/y)) throw unknown("an atomic group")
     const outer = this.options
-    const options = this.take(/\?([imsxnU]*)(?:-([imsxnU]*))?:/y)
+    const options = this.exec(/\?([imsxnU]*)(?:-([imsxnU]*))?:/y)
     if (options) this.setOptions(options)
-    const isNamed = !options && this.take(/\?(?:P?<[A-Za-z_]\w*>|'[A-Za-z_]\w*')/y) !== undefined
-    const other = options || isNamed ? undefined : this.take(/\?[^]?|\*\w+/y)
+    const isNamed = !options && this.exec(/\?(?:P?<[A-Za-z_]\w*>|'[A-Za-z_]\w*')/y) !== undefined
+    const other = options || isNamed ? undefined : this.exec(/\?[^]?|\*\w+/y)
     if (other) throw unknown(`"(${other[0]}"`)
     const number = isNamed || (!options && !this.options.has("n")) ? ++this.groups : undefined
     const item = this.choice(depth + 1)
-    if (!this.take(/\)/y)) throw malformed(`"(" without ")"`)
+    if (!this.exec(/\)/y)) throw malformed(`"(" without ")"`)
     this.options = outer
     return number === undefined ? item : { _tag: "Group", number, item }
   }
@@ -158,16 +153,16 @@ class RegexParser {
     if (counts === undefined) return item
     if (item._tag === "Anchor") throw malformed("a repetition of an anchor")
     this.skipComments()
-    if (this.take(/\+/y)) throw unknown("a possessive repetition")
-    const isGreedy = (this.take(/\?/y) === undefined) !== this.options.has("U")
+    if (this.exec(/\+/y)) throw unknown("a possessive repetition")
+    const isGreedy = (this.exec(/\?/y) === undefined) !== this.options.has("U")
     return { _tag: "Repeat", item, ...counts, isGreedy }
   }
 
   /** Reads `*`, `+`, `?` or `{m,n}`. Other braces are ordinary characters. */
   private counts(): { readonly least: number; readonly most: number } | undefined {
-    const sign = this.take(/[*+?]/y)?.[0]
+    const sign = this.exec(/[*+?]/y)?.[0]
     if (sign !== undefined) return { least: sign === "+" ? 1 : 0, most: sign === "?" ? 1 : Infinity }
-    const braces = this.take(/\{ *(?=\d|, *\d)(\d*) *(?:(,) *(?:(\d+) *)?)?\}/y)
+    const braces = this.exec(/\{ *(?=\d|, *\d)(\d*) *(?:(,) *(?:(\d+) *)?)?\}/y)
     if (!braces) return undefined
     const [text, from, comma, to] = braces
     const least = Number(from)
@@ -178,19 +173,19 @@ class RegexParser {
   }
 
   private escapedAtom(): Item {
-    const anchor = escapedAnchors.get(this.peek)
+    const anchor = escapedAnchors.get(this.peek())
     if (anchor !== undefined) {
       this.at++
       return { _tag: "Anchor", anchor }
     }
-    if (this.take(/N/y)) return { _tag: "Byte", set: allButNewline }
-    if (this.take(/[1-9gk]/y)) throw notLinear("a back reference")
+    if (this.exec(/N/y)) return { _tag: "Byte", set: allButNewline }
+    if (this.exec(/[1-9gk]/y)) throw notLinear("a back reference")
     return { _tag: "Byte", set: this.setOf(this.escaped()) }
   }
 
   /** Reads the part after a backslash, as one byte or a set. */
   private escaped(): number | ByteSet {
-    const coded = this.take(/x\{([\dA-Fa-f]+)\}|x([\dA-Fa-f]{1,2})|o\{([0-7]+)\}|([0-7]{1,3})|c([ -~])/y)
+    const coded = this.exec(/x\{([\dA-Fa-f]+)\}|x([\dA-Fa-f]{1,2})|o\{([0-7]+)\}|([0-7]{1,3})|c([ -~])/y)
     if (coded) {
       const [text, longHex, hex = longHex, longOctal, octal = longOctal, control = ""] = coded
       if (control !== "") return control.toUpperCase().charCodeAt(0) ^ 0x40
@@ -198,7 +193,7 @@ class RegexParser {
       if (byte > 255) throw malformed(`"\\${text}", which is more than a byte`)
       return byte
     }
-    const property = this.take(/([pP])(?:\{(\^?)([^}]*)\}|([A-Za-z]))/y)
+    const property = this.exec(/([pP])(?:\{(\^?)([^}]*)\}|([A-Za-z]))/y)
     if (property) {
       const [text, letter, caret, longName, name = longName ?? ""] = property
       const set = this.options.has("i") && /^L[ult]$/.test(name) ? undefined : categoryOf(name)
@@ -214,22 +209,22 @@ class RegexParser {
   }
 
   private byteClass(): ByteSet {
-    if (this.take(/:[a-z]+:\]/y)) throw malformed("a class such as [:alpha:] outside of brackets")
-    const isNegated = this.take(/\^/y) !== undefined
+    if (this.exec(/:[a-z]+:\]/y)) throw malformed("a class such as [:alpha:] outside of brackets")
+    const isNegated = this.exec(/\^/y) !== undefined
     const set = new Uint8Array(256)
     do {
       const low = this.classMember()
-      if (typeof low === "number" && this.take(/-(?!\])/y)) {
+      if (typeof low === "number" && this.exec(/-(?!\])/y)) {
         const high = this.classMember()
         if (typeof high !== "number" || high < low) throw malformed("a range that has no order")
         addTo(set, this.cased(rangeOf(low, high)))
       } else addTo(set, this.setOf(low))
-    } while (!this.take(/\]/y))
+    } while (!this.exec(/\]/y))
     return isNegated ? oppositeOf(set) : set
   }
 
   private classMember(): number | ByteSet {
-    const posix = this.take(/\[:(\^?)([a-z<>]+):\]/y)
+    const posix = this.exec(/\[:(\^?)([a-z<>]+):\]/y)
     if (posix) {
       const set = posixClasses.get(posix[2] ?? "")
       if (set === undefined) throw unknown(posix[0])
@@ -246,22 +241,5 @@ class RegexParser {
 
   private cased(set: ByteSet): ByteSet {
     return this.options.has("i") ? inBothCases(set) : set
-  }
-
-  private get peek(): string {
-    return this.source[this.at] ?? ""
-  }
-
-  private next(): string {
-    return this.source[this.at++] ?? ""
-  }
-
-  /** `form` must be sticky. */
-  private take(form: RegExp): RegExpExecArray | undefined {
-    form.lastIndex = this.at
-    const found = form.exec(this.source)
-    if (found === null) return undefined
-    this.at = form.lastIndex
-    return found
   }
 }

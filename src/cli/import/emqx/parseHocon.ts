@@ -1,5 +1,6 @@
 // Parses HOCON as EMQX 5 reads and writes it. Every value knows its file and line. Plain code without I/O. A text is
 // read completely or not at all. An error names its line and quotes no value.
+import { Scanner } from "../../../std/Scanner.ts"
 
 export interface HoconTable {
   readonly _tag: "Table"
@@ -91,30 +92,27 @@ const unindent = (text: string): string => {
   return lines.map((line) => line.slice(indent)).join("\n")
 }
 
-class Reader {
+class Reader extends Scanner {
   readonly #file: string
-  readonly #text: string
   readonly #include: Include
   /** The values of the outermost table so far, for substitutions. */
   #known: HoconTable | undefined
-  #at = 0
-  #line = 1
 
   constructor(file: string, text: string, include: Include) {
+    super(text)
     this.#file = file
-    this.#text = text
     this.#include = include
   }
 
   root(): HoconTable {
     this.#skipBlank()
-    const table = this.#table(this.#match(/\{/y) !== undefined, 0)
+    const table = this.#table(this.take("{"), 0)
     this.#skipBlank()
-    return this.#at < this.#text.length ? this.#fail("expected the end of the file") : table
+    return this.done ? table : this.#fail("expected the end of the file")
   }
 
   get #location(): string {
-    return `${this.#file}:${this.#line}`
+    return `${this.#file}:${this.line}`
   }
 
   #table(hasBrace: boolean, depth: number): HoconTable {
@@ -123,19 +121,19 @@ class Reader {
     this.#known ??= table
     for (;;) {
       this.#skipBlank()
-      if (hasBrace && this.#match(/\}/y) !== undefined) return table
-      if (this.#at >= this.#text.length) return hasBrace ? this.#fail("this { is not closed", table.location) : table
+      if (hasBrace && this.take("}")) return table
+      if (this.done) return hasBrace ? this.#fail("this { is not closed", table.location) : table
       mergeInto(
         entries,
-        this.#match(/include[ \t]+(?="|required\()/y) === undefined ? this.#entry(depth) : this.#included()
+        this.match(/include[ \t]+(?="|required\()/y) === undefined ? this.#entry(depth) : this.#included()
       )
     }
   }
 
   #included(): HoconTable {
-    const isRequired = this.#match(/required\(/y) !== undefined
-    const path = unquote(this.#match(quoted) ?? this.#fail("expected the name of a file"))
-    if (isRequired) this.#match(/\)/y)
+    const isRequired = this.match(/required\(/y) !== undefined
+    const path = unquote(this.match(quoted) ?? this.#fail("expected the name of a file"))
+    if (isRequired) this.match(/\)/y)
     return this.#include(path) ?? this.#fail(`cannot read the included file ${path}. Put it there, or remove this line`)
   }
 
@@ -144,11 +142,11 @@ class Reader {
     const location = this.#location
     const keys: Array<string> = []
     do {
-      const text = this.#match(quoted)
-      keys.push(text === undefined ? this.#match(keyPart) ?? this.#fail("expected a key") : unquote(text))
-    } while (this.#match(/\./y) !== undefined)
+      const text = this.match(quoted)
+      keys.push(text === undefined ? this.match(keyPart) ?? this.#fail("expected a key") : unquote(text))
+    } while (this.take("."))
     this.#skipBlank()
-    if (this.#match(/[=:]|(?=[{[])/y) === undefined) this.#fail("expected =, : or { after a key", location)
+    if (this.match(/[=:]|(?=[{[])/y) === undefined) this.#fail("expected =, : or { after a key", location)
     this.#skipBlank()
     return nestedTable(location, keys, this.#value(depth + keys.length, true))
   }
@@ -156,12 +154,12 @@ class Reader {
   #value(depth: number, isOfKey: boolean): Hocon {
     const location = this.#location
     if (depth > deepest) return this.#fail(`the settings have more than ${deepest} levels`)
-    if (this.#match(/\{/y) !== undefined) return this.#table(true, depth)
-    if (this.#match(/null(?![^\s,}\]#])/y) !== undefined) return { _tag: "Null", location }
-    if (this.#match(/\[/y) === undefined) return this.#scalar(isOfKey)
+    if (this.take("{")) return this.#table(true, depth)
+    if (this.match(/null(?![^\s,}\]#])/y) !== undefined) return { _tag: "Null", location }
+    if (!this.take("[")) return this.#scalar(isOfKey)
     const items: Array<Hocon> = []
-    while (this.#skipBlank(), this.#match(/\]/y) === undefined) {
-      if (this.#at >= this.#text.length) this.#fail("this [ is not closed", location)
+    while (this.#skipBlank(), !this.take("]")) {
+      if (this.done) this.#fail("this [ is not closed", location)
       items.push(this.#value(depth + 1, false))
     }
     return { _tag: "List", location, items }
@@ -174,41 +172,32 @@ class Reader {
     if (typeof first !== "string") return first
     let text = first
     for (;;) {
-      const wasQuoted = this.#text[this.#at - 1] === `"`
-      if (isOfKey && wasQuoted) this.#match(beforeContinuation)
-      const space = this.#match(/[ \t]*/y) ?? ""
-      nextKey.lastIndex = this.#at
-      const piece = nextKey.test(this.#text) ? undefined : this.#piece()
+      const wasQuoted = this.peek(-1) === `"`
+      if (isOfKey && wasQuoted) this.match(beforeContinuation)
+      const space = this.match(/[ \t]*/y) ?? ""
+      nextKey.lastIndex = this.at
+      const piece = nextKey.test(this.text) ? undefined : this.#piece()
       if (typeof piece !== "string") return { _tag: "Text", location, text }
       text += (wasQuoted ? "" : space) + piece
     }
   }
 
   #piece(): Hocon | string | undefined {
-    const long = this.#match(/"""[^]*?"{3,}/y)
+    const long = this.match(/"""[^]*?"{3,}/y)
     if (long !== undefined) return unindent(long.slice(3, -3))
-    if (this.#text[this.#at] === `"`) {
-      const text = this.#text.startsWith(`"""`, this.#at) ? undefined : this.#match(quoted)
+    if (this.peek() === `"`) {
+      const text = this.startsWith(`"""`) ? undefined : this.match(quoted)
       return unquote(text ?? this.#fail("the text that begins here has no closing quotes"))
     }
-    const name = this.#match(/\$\{[^}\n]*\}/y)
-    if (name === undefined) return this.#match(/(?!\/\/)(?:[^\s,{}[\]#"$]|\$(?!\{))+/y)
+    const name = this.match(/\$\{[^}\n]*\}/y)
+    if (name === undefined) return this.match(/(?!\/\/)(?:[^\s,{}[\]#"$]|\$(?!\{))+/y)
     const value = hoconAt(this.#known, name.slice(2, -1).replace(/^\?/, "").split("."))
     if (value === undefined) return this.#fail(`${name} is not set before this line. A placeholder needs quotes`)
     return value._tag === "Text" ? value.text : value
   }
 
   #skipBlank(): void {
-    while (this.#match(/[\s,]+|(?:#|\/\/)[^\n]*/y) !== undefined);
-  }
-
-  #match(pattern: RegExp): string | undefined {
-    pattern.lastIndex = this.#at
-    const found = pattern.exec(this.#text)?.[0]
-    if (found === undefined) return undefined
-    this.#at += found.length
-    this.#line += found.split("\n").length - 1
-    return found
+    while (this.match(/[\s,]+|(?:#|\/\/)[^\n]*/y) !== undefined);
   }
 
   #fail(message: string, location = this.#location): never {
