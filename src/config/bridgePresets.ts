@@ -2,6 +2,7 @@
 // their host names, and adds what these services need. Pure.
 // It adds only keys that the user did not write.
 import { dialAddress } from "../platform/outbound/dialAddress.ts"
+import { tryOr } from "../std/errors.ts"
 import { InputError } from "../std/InputError.ts"
 import { remoteLimits } from "./remoteLimits.ts"
 import { type BridgePreset, presetNames } from "./sections/bridges.ts"
@@ -35,12 +36,8 @@ const azureUserName = (host: string, device: string): string => `${host}/${devic
 /** In the environment and in flags, topics are JSON. Any other text stays unchanged and is reported as an error. */
 const readTopics = (topics: unknown): unknown => {
   if (typeof topics !== "string") return topics
-  try {
-    const read: unknown = JSON.parse(topics)
-    return isTree(read) ? [read] : read
-  } catch {
-    return topics
-  }
+  const read: unknown = tryOr(() => JSON.parse(topics), topics)
+  return isTree(read) ? [read] : read
 }
 
 const textsOf = (list: unknown): ReadonlyArray<string> =>

@@ -3,6 +3,7 @@
 // into the settings of a bridge. Pure.
 import { createHash } from "node:crypto"
 import { dialAddress } from "../platform/outbound/dialAddress.ts"
+import { tryOr } from "../std/errors.ts"
 import { InputError } from "../std/InputError.ts"
 import { brokerLimitsOf } from "./guard/dialLimitsOf.ts"
 import { bridgeDefaults, type BridgeSettings, bridgeTopicDefaults } from "./sections/bridges.ts"
@@ -67,12 +68,8 @@ export const encodeMade = (made: MadeBridge): string => JSON.stringify(made)
 
 /** Returns undefined for a text that a later version has written. */
 export const decodeMade = (text: string): MadeBridge | undefined => {
-  try {
-    const read: unknown = JSON.parse(text)
-    return isMade(read) ? read : undefined
-  } catch {
-    return undefined
-  }
+  const read: unknown = tryOr(() => JSON.parse(text), undefined)
+  return isMade(read) ? read : undefined
 }
 
 const isMade = (value: unknown): value is MadeBridge => {

@@ -4,7 +4,7 @@
 // its files itself, after `checkDataFile`. SQLite follows no link for its log and its journal.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { errorCode } from "../std/errors.ts"
+import { errorCode, tryOr } from "../std/errors.ts"
 import { processInfo } from "./processInfo.ts"
 
 /** O_NONBLOCK: a pipe must not block the process. O_NOFOLLOW: no link is followed. Windows has neither. */
@@ -22,13 +22,7 @@ const kindOf = (found: fs.Stats): string =>
   found.isSymbolicLink() ? "a symbolic link" : found.isDirectory() ? "a directory" : "a special file"
 
 /** Returns undefined on Windows, and if the runtime is not allowed to ask. */
-export const ownUser = (): number | undefined => {
-  try {
-    return process.geteuid?.()
-  } catch {
-    return undefined
-  }
-}
+export const ownUser = (): number | undefined => tryOr(() => process.geteuid?.(), undefined)
 
 /**
  * Fails if the path exists and is not a regular file. A link is accepted if it was made by root, by this process's user
@@ -51,14 +45,7 @@ const canOpen = (file: string): boolean => {
   }
 }
 
-const canList = (folder: string): boolean => {
-  try {
-    fs.readdirSync(folder)
-    return true
-  } catch {
-    return false
-  }
-}
+const canList = (folder: string): boolean => tryOr(() => fs.readdirSync(folder), undefined) !== undefined
 
 /**
  * Commands such as `emqttd store restore` may run as root, while the service runs as another user and must read the

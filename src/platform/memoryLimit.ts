@@ -3,15 +3,10 @@
 import { readFileSync } from "node:fs"
 import { totalmem } from "node:os"
 import { dirname, join } from "node:path"
+import { tryOr } from "../std/errors.ts"
 import { isWindows } from "./windows/isWindows.ts"
 
-const textOf = (file: string): string => {
-  try {
-    return readFileSync(file, "latin1")
-  } catch {
-    return ""
-  }
-}
+const textOf = (file: string): string => tryOr(() => readFileSync(file, "latin1"), "")
 
 /** "max" and an empty file mean no limit. Version 1 writes a huge number instead. */
 const limitIn = (file: string): number => Number(textOf(file).trim() || NaN) || Infinity

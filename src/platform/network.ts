@@ -4,6 +4,7 @@ import { Result } from "effect"
 import * as IpNetwork from "effect/net/IpNetwork"
 import * as NetAddress from "effect/net/NetAddress"
 import { networkInterfaces } from "node:os"
+import { tryOr } from "../std/errors.ts"
 
 /** Returns undefined if the text is not a network. */
 export const networkOf = (text: string): IpNetwork.IpNetwork | undefined => {
@@ -34,13 +35,7 @@ export const admitsBy = (listener: { readonly allow: ReadonlyArray<string>; read
 /**
  * The network interfaces of this machine. None if the process may not ask for them, as in a sandbox without AF_NETLINK.
  */
-export const machineInterfaces = (): ReturnType<typeof networkInterfaces> => {
-  try {
-    return networkInterfaces()
-  } catch {
-    return {}
-  }
-}
+export const machineInterfaces = (): ReturnType<typeof networkInterfaces> => tryOr(() => networkInterfaces(), {})
 
 export const machineAddresses = (): ReadonlyArray<string> =>
   Object.values(machineInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address))

@@ -6,6 +6,7 @@ import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../access/rule
 import { unmountedTopic } from "../access/rules/Rule.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { Will } from "../mqtt/Packet.ts"
+import { tryOr } from "../std/errors.ts"
 
 type Published = Pick<Will, "aclTopics" | "qos" | "retain" | "topic">
 
@@ -92,10 +93,6 @@ const decided = (allowed: boolean): RuleFile => ({
 
 const fieldsOf = (text: string): ReadonlyArray<unknown> => {
   if (text === "") return []
-  try {
-    const fields: unknown = JSON.parse(text)
-    return Array.isArray(fields) ? fields : []
-  } catch {
-    return []
-  }
+  const fields: unknown = tryOr(() => JSON.parse(text), [])
+  return Array.isArray(fields) ? fields : []
 }

@@ -1,4 +1,23 @@
-// Reads errors of the runtime and of libraries, which may throw any value.
+// Catches and reads errors of the runtime and of libraries, which may throw any value.
+
+/** Returns an error of the class `expected` in place of the result. Other errors are thrown. */
+export const catching = <A, E>(expected: new (...parts: never) => E, run: () => A): A | E => {
+  try {
+    return run()
+  } catch (error) {
+    if (error instanceof expected) return error
+    throw error
+  }
+}
+
+/** Only for a call whose errors all mean the same, as those of a parser do. It would also hide a defect. */
+export const tryOr = <A, B>(run: () => A, fallback: B): A | B => {
+  try {
+    return run()
+  } catch {
+    return fallback
+  }
+}
 
 export const errorMessage = (error: unknown): string => error instanceof Error ? error.message : String(error)
 

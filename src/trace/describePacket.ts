@@ -7,6 +7,7 @@ import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import { parsePacket } from "../mqtt/PacketParser.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
+import { tryOr } from "../std/errors.ts"
 import type { PayloadForm } from "./PayloadForm.ts"
 
 export type Fields = Readonly<Record<string, string | number | boolean>>
@@ -52,11 +53,7 @@ const parsed = (frame: Buffer, version: ProtocolVersion): Packet | undefined => 
   const type = (frame[0] ?? 0) >> 4
   const command = commands.get(type)
   if (command === undefined) return undefined
-  try {
-    return parsePacket(type === PacketType.Connect ? 1 : version, command, frame)
-  } catch {
-    return undefined
-  }
+  return tryOr(() => parsePacket(type === PacketType.Connect ? 1 : version, command, frame), undefined)
 }
 
 export const describePacket = (frame: Buffer, version: ProtocolVersion, form: PayloadForm): Described => {

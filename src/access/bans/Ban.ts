@@ -1,5 +1,6 @@
 // A ban, and its record in the store. Plain data. Every address has only one written form, so it can be banned only
 // once and its ban can be found again.
+import { tryOr } from "../../std/errors.ts"
 import { latestTime } from "../latestTime.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
 
@@ -57,12 +58,7 @@ export const encodeBan = ({ by, kind, reason, since, until, value }: Ban): Uint8
 
 /** Returns undefined if the bytes are not a ban. */
 export const decodeBan = (bytes: Uint8Array): Ban | undefined => {
-  let read: unknown
-  try {
-    read = JSON.parse(Buffer.from(bytes).toString("utf8"))
-  } catch {
-    return undefined
-  }
+  const read: unknown = tryOr(() => JSON.parse(Buffer.from(bytes).toString("utf8")), undefined)
   if (typeof read !== "object" || read === null) return undefined
   const { by, kind: given, reason, since, until, value: written } = read as Record<string, unknown>
   const kind = banKinds.find((one) => one === given)

@@ -8,6 +8,7 @@ import { compileTree, type Regex } from "../../platform/regex/compileRegex.ts"
 import { type Item, RegexRefused } from "../../platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../platform/regex/RegexSearch.ts"
 import { ascending, getOrInsert, sumOf } from "../../std/collections.ts"
+import { catching } from "../../std/errors.ts"
 import { InputError } from "../../std/InputError.ts"
 import { invariant } from "../../std/invariant.ts"
 import { Scanner } from "../../std/Scanner.ts"
@@ -56,12 +57,8 @@ export class NamePattern {
   }
 
   static parse(source: string): NamePattern | InputError {
-    try {
-      return new NamePattern(source)
-    } catch (error) {
-      if (error instanceof RegexRefused) return new InputError(error.message)
-      throw error
-    }
+    const pattern = catching(RegexRefused, () => new NamePattern(source))
+    return pattern instanceof RegexRefused ? new InputError(pattern.message) : pattern
   }
 
   /** Returns undefined if the name is too long. */

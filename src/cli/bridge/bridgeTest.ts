@@ -16,6 +16,7 @@ import type { BridgeSettings, Settings } from "../../config/Settings.ts"
 import { shownAddress } from "../../config/shownAddress.ts"
 import { nearest } from "../../config/suggest.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
+import { tryOr } from "../../std/errors.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { plain } from "../../terminal/render.ts"
 
@@ -99,13 +100,7 @@ const unknownBridge = ({ bridges }: Settings, name: string): string => {
 }
 
 /** The part of the bridge's client id that the broker has made. */
-const identityIn = (dataDir: string): string | undefined => {
-  try {
-    return savedIdentity(dataDir)?.name
-  } catch {
-    return undefined
-  }
-}
+const identityIn = (dataDir: string): string | undefined => tryOr(() => savedIdentity(dataDir)?.name, undefined)
 
 /** Returns undefined if the test needs the client id of the bridge and cannot know it. */
 const clientIdOf = ({ node }: Settings, bridge: BridgeSettings, sameId: boolean): string | undefined => {

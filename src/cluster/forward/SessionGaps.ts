@@ -9,6 +9,7 @@ import { createHash } from "node:crypto"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { BoundedMap } from "../../std/BoundedMap.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
+import { tryOr } from "../../std/errors.ts"
 import { type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
 import { BodyWriter } from "../frameBody.ts"
 import * as Layout from "../Layout.ts"
@@ -59,13 +60,8 @@ export const filledKind = "cluster_gap_filled"
 const GapRecord = Layout.struct({ origin: Layout.text, clientId: Layout.text, stays: Stays })
 
 /** Returns undefined if the record is damaged. */
-export const gapOf = (id: string, value: Uint8Array): Gap | undefined => {
-  try {
-    return { id, ...GapRecord.read(Buffer.from(value)) }
-  } catch {
-    return undefined
-  }
-}
+export const gapOf = (id: string, value: Uint8Array): Gap | undefined =>
+  tryOr(() => ({ id, ...GapRecord.read(Buffer.from(value)) }), undefined)
 
 export interface SessionGapsOptions extends ForwardContext {
   /** The last position of a peer that has arrived here. */

@@ -3,6 +3,7 @@
 // the peer. Plain functions. Invariant: the keys of one peer sort in the order of its stream.
 import { Buffer } from "node:buffer"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
+import { tryOr } from "../../std/errors.ts"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import type { RouteLevel } from "../../router/RemoteRoutes.ts"
@@ -62,7 +63,7 @@ export const outboxEntry = (
   topics: TopicTable,
   now: number,
   names: NodeNames
-): Entry | undefined => readable(() => readEntry(position, new RecordReader(value), topics, now, names))
+): Entry | undefined => tryOr(() => readEntry(position, new RecordReader(value), topics, now, names), undefined)
 
 const readEntry = (
   position: Position,
@@ -103,15 +104,7 @@ export const positionValue = ({ epoch, sequence }: Position): Uint8Array => {
 }
 
 export const positionOf = (value: Uint8Array): Position | undefined =>
-  readable(() => {
+  tryOr(() => {
     const reader = new RecordReader(value)
     return { epoch: reader.float64(), sequence: reader.float64() }
-  })
-
-const readable = <A>(read: () => A): A | undefined => {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
-}
+  }, undefined)

@@ -1,5 +1,6 @@
 // Guesses what the bytes of a payload are, and compares two payloads.
 import type { SparkplugPayload, ValuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
+import { tryOr } from "../../std/errors.ts"
 
 type Guessed =
   | { readonly kind: "empty" | "text" | "number" | "binary"; readonly text: string }
@@ -31,15 +32,6 @@ const images = [["image/png", /^\x89PNG\r\n\x1a\n/], ["image/jpeg", /^\xff\xd8\x
 
 const hexOf = (bytes: Uint8Array): string => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ")
 
-/** Undefined if `read` throws, as a parser does for a text in another format. */
-export const attempt = <A>(read: () => A): A | undefined => {
-  try {
-    return read()
-  } catch {
-    return undefined
-  }
-}
-
 /** JavaScript would round long integers, such as ids. Throws if a bigint cannot hold such a number either. */
 const withBigints = (_name: string, value: unknown, context?: { readonly source?: string }): unknown => {
   if (typeof value !== "number" || Math.abs(value) < 1e15) return value
@@ -63,11 +55,12 @@ export const contentOf = (bytes: Uint8Array, isCut = false): Guessed => {
   if (bytes.length === 0) return { kind: "empty", text: "" }
   const [type] = images.find(([, start]) => start.test(latin1(bytes.subarray(0, 12)))) ?? []
   if (type !== undefined) return { kind: "image", type, text: `${hexOf(bytes.subarray(0, 32))} …` }
-  const text = attempt(() =>
-    new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isCut })
+  const text = tryOr(
+    () => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isCut }),
+    undefined
   )
   if (text === undefined || /[\0-\x06]/.test(text)) return { kind: "binary", text: hexOf(bytes) }
-  const value: unknown = isCut ? undefined : attempt(() => parseExactly(text))
+  const value: unknown = isCut ? undefined : tryOr(() => parseExactly(text), undefined)
   if (Number.isFinite(value)) return { kind: "number", text }
   return typeof value === "object" && value !== null ? { kind: "json", text, value } : { kind: "text", text }
 }
@@ -79,7 +72,7 @@ const fieldsOf = (content: Content): ReadonlyMap<string, unknown> => {
   const fields = new Map<string, unknown>()
   const add = (value: unknown, path: ReadonlyArray<string>): void => {
     if (typeof value !== "object" || value === null) fields.set(path.join("."), value)
-    else if (path.length >= deepest) fields.set(path.join("."), attempt(() => jsonText(value)))
+    else if (path.length >= deepest) fields.set(path.join("."), tryOr(() => jsonText(value), undefined))
     else for (const [name, inner] of Object.entries(value)) add(inner, [...path, name])
   }
   add("value" in content ? content.value : content.kind === "number" ? Number(content.text) : content.text, [])

@@ -2,7 +2,7 @@
 // whose entries differ from the store. So it never sends a hidden secret back.
 import type { Config, FixedSetting, SettingDeclaration, TableDeclaration } from "../../manage/config/api.ts"
 import type { ListedSetting } from "../../manage/support/api.ts"
-import { attempt } from "../format/payload.ts"
+import { tryOr } from "../../std/errors.ts"
 
 export type Value = ListedSetting["value"]
 
@@ -114,7 +114,7 @@ export const valueOf = ({ choices, fields = [], kind }: SettingDeclaration, entr
   if (kind === "text" || kind === "path") return entry === `""` ? "" : entry
   if (kind === "choice") return choices?.find((one) => textOf(one) === entry) ?? entry
   // Explanations write values as in the file, so users may type "30s" with its quotes, or a list with brackets.
-  const value = attempt((): Value => JSON.parse(entry))
+  const value = tryOr((): Value => JSON.parse(entry), undefined)
   if (kind === "list") return Array.isArray(value) ? value : linesOf(entry)
   if (kind === "other" && value === undefined && entry.includes("\n")) return linesOf(entry)
   return value ?? entry.trim()

@@ -1,4 +1,5 @@
 // Chooses the light or the dark theme. The page follows the system, until the user chooses the other theme.
+import { tryOr } from "../../std/errors.ts"
 import { Shared } from "./Shared.ts"
 
 const system = matchMedia("(prefers-color-scheme: dark)")
@@ -7,13 +8,7 @@ const storageKey = "emqttd-dark"
 export const isDark = new Shared(false)
 
 /** Browsers may deny the storage to a page in a frame. */
-const storage = (): Storage | undefined => {
-  try {
-    return localStorage
-  } catch {
-    return undefined
-  }
-}
+const storage = (): Storage | undefined => tryOr(() => localStorage, undefined)
 
 const show = (dark: boolean): void => {
   document.documentElement.dataset["theme"] = dark ? "dark" : "light"

@@ -7,6 +7,7 @@ import { FetchHttpClient, HttpClient, HttpClientError, HttpClientRequest, type H
 import { remoteEnvironment } from "../../config/environment.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
 import { fetchTrusting } from "../../platform/outbound/fetchTrusting.ts"
+import { tryOr } from "../../std/errors.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
 import { plain } from "../../terminal/render.ts"
 import type { Missing } from "../combining.ts"
@@ -141,10 +142,4 @@ export const checked = (
     })
   })
 
-const listIn = <A>(header: string | undefined): ReadonlyArray<A> => {
-  try {
-    return JSON.parse(header ?? "[]")
-  } catch {
-    return []
-  }
-}
+const listIn = <A>(header: string | undefined): ReadonlyArray<A> => tryOr(() => JSON.parse(header ?? "[]"), [])

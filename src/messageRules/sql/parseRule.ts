@@ -2,6 +2,7 @@
 // and the rules of the broker use it.
 import { messageRuleDefaults } from "../../config/sections/messageRules.ts"
 import { atOnce, type Work } from "../../otp/inSlices.ts"
+import { catching } from "../../std/errors.ts"
 import { RuleLimit } from "./Budget.ts"
 import { Compiler, type Select } from "./compile.ts"
 import { findWarnings, type Warning } from "./findWarnings.ts"
@@ -46,12 +47,8 @@ export const parseRule = (sql: string): ParsedRule | RuleError => {
   if (sql.length > longestRule) {
     return { line: 1, column: 1, message: `the rule is longer than ${longestRule} characters` }
   }
-  try {
-    return ruleOf(new Parser(sql).statement(), sql)
-  } catch (error) {
-    if (error instanceof RuleSyntaxError) return errorAt(sql, error.at, error.message)
-    throw error
-  }
+  const rule = catching(RuleSyntaxError, () => ruleOf(new Parser(sql).statement(), sql))
+  return rule instanceof RuleSyntaxError ? errorAt(sql, rule.at, rule.message) : rule
 }
 
 const withinLoop = (each: Each | undefined) =>

@@ -1,6 +1,7 @@
 // Reads a message of Protocol Buffers by a table of its fields, as far as Sparkplug needs it. It runs in browsers too.
 // No integer is rounded, and any bytes give either a result or a ProtobufError.
 import { getOrInsert } from "../../std/collections.ts"
+import { catching } from "../../std/errors.ts"
 import { isValidUtf8 } from "../scanUtf8.ts"
 
 /** An integer is a `number` up to 2^53 and a `bigint` above. */
@@ -226,11 +227,4 @@ export const readProtobuf = <A extends object>(bytes: Uint8Array, fields: Fields
   new Reader(bytes, values).message(fields) as A
 
 /** Returns the error instead of throwing it. */
-export const orError = <A>(read: () => A): A | ProtobufError => {
-  try {
-    return read()
-  } catch (thrown) {
-    if (thrown instanceof ProtobufError) return thrown
-    throw thrown
-  }
-}
+export const orError = <A>(read: () => A): A | ProtobufError => catching(ProtobufError, read)

@@ -3,6 +3,7 @@
 // of a chunk is one range. Payload does not move at all if it has no mask and comes first in its chunk.
 // Invariant: it keeps bytes only if a chunk ends in the middle of a header or control frame.
 import { copyBytes } from "../../mqtt/copyBytes.ts"
+import { tryOr } from "../../std/errors.ts"
 
 /** From RFC 6455 section 7.4.1. */
 export const CloseCode = {
@@ -210,13 +211,7 @@ const isCloseCode = (code: number): boolean =>
   code >= 1000 && code <= 1014 && code !== 1004 && code !== 1005 && code !== 1006 || code >= 3000 && code <= 4999
 
 const utf8 = new TextDecoder("utf-8", { fatal: true })
-const decodedText = (bytes: Buffer): string | undefined => {
-  try {
-    return utf8.decode(bytes)
-  } catch {
-    return undefined
-  }
-}
+const decodedText = (bytes: Buffer): string | undefined => tryOr(() => utf8.decode(bytes), undefined)
 
 /** The mask after this number of bytes. */
 const turned = (mask: number, bytes: number): number => {

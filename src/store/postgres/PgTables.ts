@@ -1,6 +1,7 @@
 // The tables of the LogStore in PostgreSQL. The caller says how statements and transactions run.
 import * as PgTypes from "@effect/sql-pg/PgTypes"
 import { Effect } from "effect"
+import { catching } from "../../std/errors.ts"
 import { type LogRecord, Operation } from "../log/LogRecord.ts"
 import { recordKeyOf, topicOf } from "../log/packBatch.ts"
 import {
@@ -322,13 +323,8 @@ type Decode<A> = (from: RecordReader) => A | undefined
 /** A row counts as damaged if it cannot be decoded, or if its body has another key than its columns. */
 const decoded = <A>(body: Uint8Array, decode: Decode<A>): A | undefined => {
   const from = new RecordReader(body)
-  try {
-    const value = decode(from)
-    return from.offset === body.length ? value : undefined
-  } catch (error) {
-    if (error instanceof RangeError) return undefined
-    throw error
-  }
+  const value = catching(RangeError, () => decode(from))
+  return value instanceof Error || from.offset !== body.length ? undefined : value
 }
 
 const retainedTopic = (column: string): Decode<string> => (from) => {

@@ -1,5 +1,6 @@
 // Reads and writes chunks and shared messages in PostgreSQL: in the tables of today, or in those of the formats 1 and 2.
 import { Effect } from "effect"
+import { catching } from "../../std/errors.ts"
 import { recordsIn } from "../log/checksums.ts"
 import { chunkOf, messageRecordOf, oldDeliveryOf, oldMessageOf } from "../log/format2.ts"
 import {
@@ -151,12 +152,8 @@ export const queueTables = (run: Query, schema: string): PgQueueTables => {
 
 /** The old rows have no checksums. So damage shows only if a row is shorter than its sizes say. */
 const converted = (convert: () => Uint8Array): Uint8Array => {
-  try {
-    return convert()
-  } catch (error) {
-    if (error instanceof RangeError) return unreadable
-    throw error
-  }
+  const row = catching(RangeError, convert)
+  return row instanceof Error ? unreadable : row
 }
 
 export const oldQueueTables = (run: Query, schema: string): PgQueueTables => {

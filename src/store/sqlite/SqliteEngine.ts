@@ -8,7 +8,7 @@ import type { Worker } from "node:worker_threads"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { missingSqlite } from "../../platform/sqlite.ts"
 import { threads } from "../../platform/threads.ts"
-import { errorMessage } from "../../std/errors.ts"
+import { errorMessage, tryOr } from "../../std/errors.ts"
 import { invariant } from "../../std/invariant.ts"
 import {
   type Changes,
@@ -236,9 +236,5 @@ export const networkFileSystemOf = (type: number): string | undefined => network
  */
 export const networkFileSystem = (folder: string): string | undefined => {
   if (process.platform !== "linux") return undefined
-  try {
-    return networkFileSystemOf(statfsSync(folder).type)
-  } catch {
-    return undefined
-  }
+  return tryOr(() => networkFileSystemOf(statfsSync(folder).type), undefined)
 }

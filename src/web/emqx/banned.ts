@@ -9,6 +9,7 @@ import type { Work } from "../../otp/inSlices.ts"
 import { compileRegex, type Regex } from "../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../platform/regex/RegexSearch.ts"
+import { catching } from "../../std/errors.ts"
 import { badRequest, EmqxError, type EmqxRoute, noContent, notFound, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter, timeOf } from "./parameters.ts"
@@ -133,14 +134,8 @@ const filteredBans = (
     return found ?? (yield* badRequest(`${filter}: the expression needs too much work.`))
   })
 
-const regexOf = (pattern: string): Regex | RegexRefused => {
-  try {
-    return compileRegex(Buffer.from(pattern).toString("latin1"), false)
-  } catch (error) {
-    if (error instanceof RegexRefused) return error
-    throw error
-  }
-}
+const regexOf = (pattern: string): Regex | RegexRefused =>
+  catching(RegexRefused, () => compileRegex(Buffer.from(pattern).toString("latin1"), false))
 
 /** The limit for one name, in steps of the search. A step of otp/inSlices.ts is about a hundred of these. */
 const mostSteps = 5_000_000

@@ -3,6 +3,7 @@
 // The same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect, Schema } from "effect"
 import { Author, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
+import { tryOr } from "../../std/errors.ts"
 import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { askApi } from "./askApi.ts"
 import { bannedRoutes } from "./banned.ts"
@@ -70,13 +71,8 @@ const isMethod = (method: string): method is keyof EmqxRoute["methods"] =>
   method === "GET" || method === "POST" || method === "PUT" || method === "DELETE"
 
 /** Returns undefined if the path is not valid. A slash at its end does not matter. */
-const segmentsOf = (path: string): ReadonlyArray<string> | undefined => {
-  try {
-    return path.replace(/\/$/, "").split("/").map(decodeURIComponent)
-  } catch {
-    return undefined
-  }
-}
+const segmentsOf = (path: string): ReadonlyArray<string> | undefined =>
+  tryOr(() => path.replace(/\/$/, "").split("/").map(decodeURIComponent), undefined)
 
 const matches = (route: ReadonlyArray<string>, path: ReadonlyArray<string>): boolean =>
   route.length === path.length &&

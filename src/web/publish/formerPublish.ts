@@ -24,6 +24,7 @@ import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { BodyError, deepestMessages, type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
+import { catching } from "../../std/errors.ts"
 import { textResponse } from "../responses.ts"
 import type { SiteRequest } from "../SiteRequest.ts"
 
@@ -152,13 +153,8 @@ const tooMany = (maxList: number): string => `the list has more than ${maxList} 
 /** Version 4.3 has only the user properties, and names them beside the payload. */
 const propertiesIn = ({ properties, user_properties }: Fields): RequestedMessage["properties"] | FieldInvalid => {
   const body = properties ?? (user_properties === undefined ? undefined : { user_properties })
-  try {
-    const invalid = (field: string, expected: string) => new FieldInvalid(`${field} has to be ${expected}`)
-    return propertiesOf(isObject(body) ? asProperties(body) : body, invalid)
-  } catch (error) {
-    if (error instanceof FieldInvalid) return error
-    throw error
-  }
+  const invalid = (field: string, expected: string) => new FieldInvalid(`${field} has to be ${expected}`)
+  return catching(FieldInvalid, () => propertiesOf(isObject(body) ? asProperties(body) : body, invalid))
 }
 
 const publishOne = async (body: Fields, publish: Publish, hasRoom: HasRoom): Promise<CodedError | undefined> => {
@@ -196,13 +192,8 @@ const publishEmqx = async (body: unknown, publish: Publish, isList: boolean, max
   }
   const list: ReadonlyArray<unknown> = Array.isArray(body) ? body : [body]
   if (list.length > maxList) return badRequest(tooMany(maxList))
-  let read: ReadonlyArray<RequestedMessage>
-  try {
-    read = list.map((one) => readMessage(isObject(one) ? asMessage(one) : one))
-  } catch (error) {
-    if (!(error instanceof FieldInvalid)) throw error
-    return badRequest(error.message)
-  }
+  const read = catching(FieldInvalid, () => list.map((one) => readMessage(isObject(one) ? asMessage(one) : one)))
+  if (read instanceof FieldInvalid) return badRequest(read.message)
   const { refused, results } = await publish(read)
   if (refused !== undefined && results.length === 0) {
     return Response.json(resultOf(refused), {

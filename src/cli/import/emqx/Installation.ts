@@ -1,6 +1,7 @@
 // Describes an installation of EMQX. Its release and the paths of its files affect the meaning of its settings.
 import { statSync } from "node:fs"
 import { basename, dirname, isAbsolute, resolve } from "node:path"
+import { tryOr } from "../../../std/errors.ts"
 
 export interface Binding {
   /** "" means all addresses. */
@@ -26,13 +27,8 @@ export interface Installation {
 }
 
 /** A file behind a closed directory counts as present, so reading it reports the error. */
-export const mayExist = (path: string): boolean => {
-  try {
-    return statSync(path, { throwIfNoEntry: false }) !== undefined
-  } catch {
-    return true
-  }
-}
+export const mayExist = (path: string): boolean =>
+  tryOr(() => statSync(path, { throwIfNoEntry: false }) !== undefined, true)
 
 const ofEtc = /^(?:(?:\.\/|\/opt\/emqx\/)?etc|\/etc\/emqx)\//
 

@@ -1,5 +1,6 @@
 // Parses HOCON as EMQX 5 reads and writes it. Every value knows its file and line. Plain code without I/O. A text is
 // read completely or not at all. An error names its line and quotes no value.
+import { catching } from "../../../std/errors.ts"
 import { Scanner } from "../../../std/Scanner.ts"
 
 export interface HoconTable {
@@ -22,14 +23,8 @@ export class HoconError extends Error {}
 export type Include = (path: string) => HoconTable | undefined
 
 /** `file` is the name in locations. */
-export const parseHocon = (file: string, text: string, include: Include = () => undefined): HoconTable | HoconError => {
-  try {
-    return new Reader(file, text, include).root()
-  } catch (error) {
-    if (error instanceof HoconError) return error
-    throw error
-  }
-}
+export const parseHocon = (file: string, text: string, include: Include = () => undefined): HoconTable | HoconError =>
+  catching(HoconError, () => new Reader(file, text, include).root())
 
 /** Later values replace earlier ones, and tables are joined. The keys 1, 2, … of a table change the items of a list. */
 export const mergeHocon = (earlier: Hocon | undefined, later: Hocon): Hocon => {

@@ -3,6 +3,7 @@ import { NamePattern } from "../../../access/rules/NamePattern.ts"
 import { compileRegex, longestPattern, mostStates, type Regex } from "../../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../../platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../../platform/regex/RegexSearch.ts"
+import { catching } from "../../../std/errors.ts"
 import { type Budget, partSteps, RuleLimit } from "../Budget.ts"
 import { bytesOf, textOrBytes } from "../Value.ts"
 import { type Binary, byteString } from "./binary.ts"
@@ -17,14 +18,8 @@ let cachedBytes = 0
 const compileSteps = { perPattern: 2000, perByte: 200, perState: 50 }
 const searchSteps = 200
 
-const tryCompiling = (source: string, keepsGroups: boolean): Regex | RegexRefused => {
-  try {
-    return compileRegex(source, keepsGroups)
-  } catch (error) {
-    if (error instanceof RegexRefused) return error
-    throw error
-  }
-}
+const tryCompiling = (source: string, keepsGroups: boolean): Regex | RegexRefused =>
+  catching(RegexRefused, () => compileRegex(source, keepsGroups))
 
 const compiled = (pattern: Binary, keepsGroups: boolean, budget?: Budget): Regex | RegexRefused => {
   const source = byteString(pattern)

@@ -15,6 +15,7 @@ import { type AuthJwtSettings, keyAlgorithms, secretAlgorithms } from "../../../
 import { ReasonCode } from "../../../../mqtt/ReasonCode.ts"
 import { isLoopback } from "../../../../platform/addresses.ts"
 import { JsonError, readJson } from "../../../../platform/json/readJson.ts"
+import { tryOr } from "../../../../std/errors.ts"
 import { InputError } from "../../../../std/InputError.ts"
 import { HttpBackend } from "../../../http/HttpBackend.ts"
 import { readPem, readText } from "../../../readText.ts"
@@ -171,13 +172,8 @@ const isShallow = (encoded: string): boolean => {
   return !(value instanceof JsonError && value.isTooDeep)
 }
 
-const headerOf = (token: string): ProtectedHeaderParameters | undefined => {
-  try {
-    return decodeProtectedHeader(token)
-  } catch {
-    return undefined
-  }
-}
+const headerOf = (token: string): ProtectedHeaderParameters | undefined =>
+  tryOr(() => decodeProtectedHeader(token), undefined)
 
 const wrong = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `jwt: ${reason}`)
 
