@@ -10,7 +10,7 @@ import { parseSharedFilter, validateTopicFilter } from "../mqtt/Topic.ts"
 import { inputOf } from "../plugin/HookMessage.ts"
 import type { Message } from "../plugin/PluginApi.ts"
 import { shown } from "../plugin/readOutcome.ts"
-import type { Subscription } from "../router/Subscription.ts"
+import { ownSubscription, type Subscription } from "../router/Subscription.ts"
 import { isStreamFilter } from "../stream/streamFilter.ts"
 import { brokerError, type Calls } from "./Calls.ts"
 import { hostMessage } from "./hostFunctions.ts"
@@ -81,13 +81,5 @@ const subscriptionOf = (topicFilter: unknown): Subscription => {
     throw new TypeError(`subscribe: ${shown(topicFilter)} is not one topic filter, such as "plant/#"`)
   }
   if (isStreamFilter(parsed.filter)) throw new TypeError("subscribe: only an MQTT client can read a stream")
-  return {
-    ...parsed,
-    topicFilter,
-    qos: 2,
-    noLocal: false,
-    retainAsPublished: false,
-    retainHandling: 0,
-    subscriptionIdentifier: 0
-  }
+  return ownSubscription(topicFilter, { ...parsed, qos: 2, retainHandling: 0 })
 }

@@ -3,7 +3,7 @@
 import { ruleZone } from "../config/sessionIds.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { Route } from "../router/Route.ts"
-import type { Subscription } from "../router/Subscription.ts"
+import { ownSubscription } from "../router/Subscription.ts"
 import { ExchangeState, type InflightEntry } from "../session/outgoing/InflightWindow.ts"
 import { Session, type SessionRegistry } from "../session/Session.ts"
 import type { Sessions } from "../session/Sessions.ts"
@@ -12,17 +12,7 @@ import type { SessionServices } from "../session/SessionServices.ts"
 /** The results of a session's rule for one message. */
 export type ResultsOf = (session: RuleSession, message: Message) => ReadonlyArray<Message>
 
-const events: Subscription = {
-  topicFilter: "$events",
-  filter: "$events",
-  group: undefined,
-  local: true,
-  qos: 1,
-  noLocal: false,
-  retainAsPublished: false,
-  retainHandling: 2,
-  subscriptionIdentifier: 0
-}
+const events = ownSubscription("$events", { local: true, qos: 1 })
 
 /**
  * Finds out when all results that a message rule's session has now are gone from it, although later results keep coming

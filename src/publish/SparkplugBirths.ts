@@ -14,7 +14,7 @@ import type { Retainer } from "../retain/Retainer.ts"
 import { noRemoteRoutes } from "../router/RemoteRoutes.ts"
 import type { Subscriber } from "../router/Route.ts"
 import type { Router } from "../router/Router.ts"
-import type { Subscription } from "../router/Subscription.ts"
+import { ownSubscription } from "../router/Subscription.ts"
 import { type Birth, Births } from "./Births.ts"
 import type { BirthKeeper } from "./MessageHooks.ts"
 import { PublishQueue, type PublishQueueParts } from "./PublishQueue.ts"
@@ -34,18 +34,6 @@ export interface SparkplugBirthsParts extends PublishQueueParts {
 const queueCapacity = 10_000
 /** A copy from another node may seem this much later than its birth. */
 const copyLeewayMillis = 1_000
-
-const subscriptionTo = (filter: string): Subscription => ({
-  topicFilter: filter,
-  filter,
-  group: undefined,
-  local: false,
-  qos: 0,
-  noLocal: false,
-  retainAsPublished: false,
-  retainHandling: 2,
-  subscriptionIdentifier: 0
-})
 
 export class SparkplugBirths implements BirthKeeper {
   private readonly parts: SparkplugBirthsParts
@@ -103,7 +91,7 @@ export class SparkplugBirths implements BirthKeeper {
   follow(filters: ReadonlyArray<string>): void {
     const { followed, parts: { log, router }, subscriber } = this
     if (router.remote === noRemoteRoutes || filters.length + followed.length === 0) return
-    const subscriptions = filters.map(subscriptionTo)
+    const subscriptions = filters.map((filter) => ownSubscription(filter))
     this.followed = filters
     router.others.set(subscriber, subscriptions)
     router.unsubscribe(subscriber, followed.filter((filter) => !filters.includes(filter)), () => {})

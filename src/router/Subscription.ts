@@ -35,6 +35,20 @@ export interface StreamBookmark {
   position: string
 }
 
+/** A subscription of the broker itself. By default it is not shared, and gets no retained messages. */
+export const ownSubscription = (filter: string, options: Partial<Subscription> = {}): Subscription => ({
+  topicFilter: filter,
+  filter,
+  group: undefined,
+  local: false,
+  qos: 0,
+  noLocal: false,
+  retainAsPublished: false,
+  retainHandling: 2,
+  subscriptionIdentifier: 0,
+  ...options
+})
+
 /** The filter that access rules and plugins check. */
 export const aclFilter = ({ filter, stream, topicFilter }: Subscription): string =>
   stream === undefined ? topicFilter : filter

@@ -7,7 +7,7 @@ import type { Owner } from "../ledger/Owner.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { covers, overlaps } from "../mqtt/topicRelations.ts"
 import type { Router } from "../router/Router.ts"
-import type { Subscription } from "../router/Subscription.ts"
+import { ownSubscription, type Subscription } from "../router/Subscription.ts"
 import { getOrInsert, sumOf } from "../std/collections.ts"
 import { invariant } from "../std/invariant.ts"
 import { firstWhere } from "../std/SortedMap.ts"
@@ -256,17 +256,8 @@ export class Streams {
 }
 
 /** `$local/` leaves out the messages of other nodes, which keep them in their own logs. */
-const subscriptionOf = (filter: string): Subscription => ({
-  topicFilter: `$local/${filter}`,
-  filter,
-  group: undefined,
-  local: true,
-  qos: 2,
-  noLocal: false,
-  retainAsPublished: true,
-  retainHandling: 2,
-  subscriptionIdentifier: 0
-})
+const subscriptionOf = (filter: string): Subscription =>
+  ownSubscription(filter, { topicFilter: `$local/${filter}`, local: true, qos: 2, retainAsPublished: true })
 
 /**
  * Deletes the blocks whose segment the store has lost. It runs once after the start, beside the traffic, and reads one
