@@ -1,5 +1,6 @@
 // Reads headers of the PROXY protocol, version 1 (text) and 2 (binary), in which a proxy names its client. Pure.
 // Bytes that cannot become a header are rejected at once, and no header may exceed its maximum length.
+import { formatIp, ipv6FromBytesUnsafe } from "effect/net/NetAddress"
 import { isIPv4, isIPv6 } from "node:net"
 import type { PrefaceRead } from "../platform/Tcp.ts"
 import { InputError } from "../std/InputError.ts"
@@ -69,23 +70,5 @@ const readV2 = (bytes: Buffer): PrefaceRead | InputError | undefined => {
   return { length, client: { address: ipv6Of(bytes.subarray(16, 32)), port: bytes.readUInt16BE(48) } }
 }
 
-/**
- * Writes an address as a socket does: `::` replaces the longest run of zero groups, and an IPv4 address in IPv6 keeps
- * its dots.
- */
-const ipv6Of = (bytes: Buffer): string => {
-  if (bytes.subarray(0, 10).every((byte) => byte === 0) && bytes.readUInt16BE(10) === 0xffff) {
-    return `::ffff:${bytes.subarray(12).join(".")}`
-  }
-  const groups: Array<number> = []
-  for (let at = 0; at < 16; at += 2) groups.push(bytes.readUInt16BE(at))
-  let best = { start: -1, length: 1 }
-  for (let start = 0; start < 8; start++) {
-    let length = 0
-    while (start + length < 8 && groups[start + length] === 0) length++
-    if (length > best.length) best = { start, length }
-  }
-  const text = (some: ReadonlyArray<number>) => some.map((group) => group.toString(16)).join(":")
-  if (best.start < 0) return text(groups)
-  return `${text(groups.slice(0, best.start))}::${text(groups.slice(best.start + best.length))}`
-}
+/** Writes an address as a socket does (RFC 5952). */
+const ipv6Of = (bytes: Buffer): string => formatIp(ipv6FromBytesUnsafe(bytes))

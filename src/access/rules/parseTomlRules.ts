@@ -1,8 +1,9 @@
 // Parses the broker's own form of access rules: TOML with a list of tables `[[rules]]`. All conditions of a table have
 // to hold. If a condition is a list, one of its values has to match. Every error is found, with its line. An unknown
 // key is an error, because a misspelled condition would otherwise be ignored.
-import { Predicate, Result } from "effect"
+import { Result } from "effect"
 import { parseToml } from "../../config/parseToml.ts"
+import { isTree } from "../../config/SettingsSource.ts"
 import { nearest } from "../../config/suggest.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../otp/inSlices.ts"
@@ -12,9 +13,6 @@ import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, showValue, type TopicSpec, type Who } from "./Rule.ts"
 
 type Table = { readonly [key: string]: unknown }
-
-const isTable = (value: unknown): value is Table =>
-  Predicate.isObject(value) && !Array.isArray(value) && !(value instanceof Date)
 
 /** Parses one table at a time. The TOML parser takes a text as a whole, and a large one would block all clients. */
 export function* parseTomlRules(file: string, text: string): Steps<ParsedRules> {
@@ -90,7 +88,7 @@ const readPart = (
     else {
       for (const [index, table] of value.entries()) {
         const path = `rules.${index}`
-        if (!isTable(table)) {
+        if (!isTree(table)) {
           errors.push({ line: lineOf(path) ?? line, message: "expected a table: [[rules]]" })
           continue
         }
@@ -220,7 +218,7 @@ class TableReader {
         }
         return [{ filter: one, exact: false, placeholders: "levels" }]
       }
-      if (isTable(one) && Object.keys(one).length === 1 && typeof one["eq"] === "string" && one["eq"] !== "") {
+      if (isTree(one) && Object.keys(one).length === 1 && typeof one["eq"] === "string" && one["eq"] !== "") {
         return [{ filter: one["eq"], exact: true, placeholders: "none" }]
       }
       this.error("topics", `expected a topic filter or { eq = "text" }, got ${showValue(one)}`)
