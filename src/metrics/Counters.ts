@@ -1,29 +1,13 @@
 // The counters of the broker. The code that causes an event adds to a plain integer, so a counter costs one addition on
 // the packet path. The names are those of the metrics, without the prefix `emqttd_`.
-import { PacketType } from "../mqtt/Packet.ts"
+import { packetNames, PacketType } from "../mqtt/Packet.ts"
 import { getOrInsert, sum } from "../std/collections.ts"
 import type { EventFollower } from "./EventFollower.ts"
 import { Histogram } from "./Histogram.ts"
 import { PublishTimes } from "./PublishTimes.ts"
 
-/** Packet types, and whether clients and the broker send them. */
-const packets: ReadonlyArray<readonly [name: string, type: number, byClients: boolean, byBroker: boolean]> = [
-  ["connect", PacketType.Connect, true, false],
-  ["connack", PacketType.Connack, false, true],
-  ["publish", PacketType.Publish, true, true],
-  ["puback", PacketType.Puback, true, true],
-  ["pubrec", PacketType.Pubrec, true, true],
-  ["pubrel", PacketType.Pubrel, true, true],
-  ["pubcomp", PacketType.Pubcomp, true, true],
-  ["subscribe", PacketType.Subscribe, true, false],
-  ["suback", PacketType.Suback, false, true],
-  ["unsubscribe", PacketType.Unsubscribe, true, false],
-  ["unsuback", PacketType.Unsuback, false, true],
-  ["pingreq", PacketType.Pingreq, true, false],
-  ["pingresp", PacketType.Pingresp, false, true],
-  ["disconnect", PacketType.Disconnect, true, true],
-  ["auth", PacketType.Auth, true, true]
-]
+const onlyReceived = new Set(["connect", "subscribe", "unsubscribe", "pingreq"])
+const onlySent = new Set(["connack", "suback", "unsuback", "pingresp"])
 
 /** Totals since the start. Each is a number of events unless its name says bytes. */
 export class Counters {
@@ -317,10 +301,10 @@ export class Counters {
       ["packets_received_total", this.packets_received_total],
       ["packets_sent_total", this.packets_sent_total]
     ]
-    for (const [name, type, byClients, byBroker] of packets) {
-      if (byClients) byType.push([`packets_received_${name}_total`, this.received[type] ?? 0])
+    for (const [type, name] of packetNames) {
+      if (!onlySent.has(name)) byType.push([`packets_received_${name}_total`, this.received[type] ?? 0])
       const sent = type === PacketType.Publish ? this.publishesSent : this.sent[type] ?? 0
-      if (byBroker) byType.push([`packets_sent_${name}_total`, sent])
+      if (!onlyReceived.has(name)) byType.push([`packets_sent_${name}_total`, sent])
       if (type >= PacketType.Puback && type <= PacketType.Pubcomp) {
         byType.push([`packets_missed_${name}_total`, this.missed[type] ?? 0])
       }

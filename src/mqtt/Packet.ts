@@ -157,5 +157,10 @@ export const PacketType = {
   Auth: 15
 } as const
 
+/** The name of each packet type in lower case, in the order of the types. */
+export const packetNames: ReadonlyMap<number, Lowercase<keyof typeof PacketType>> = new Map(
+  Object.entries(PacketType).map(([name, type]) => [type, name.toLowerCase() as Lowercase<keyof typeof PacketType>])
+)
+
 /** The packets that acknowledge a PUBLISH, by type number. */
 export type AcknowledgementType = 4 | 5 | 6 | 7

@@ -2,9 +2,8 @@
 // The result contains no password and no authentication data. It contains payloads and user properties only
 // if the trace asks for payloads. Every text has a limit.
 import { Buffer } from "node:buffer"
-import type { Packet, PacketCmd } from "mqtt-packet"
-import type { ProtocolVersion } from "../mqtt/Packet.ts"
-import { PacketType } from "../mqtt/Packet.ts"
+import type { Packet } from "mqtt-packet"
+import { packetNames, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import { parsePacket } from "../mqtt/PacketParser.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
 import { tryOr } from "../std/errors.ts"
@@ -18,24 +17,6 @@ const longestText = 300
 const shownPayload = 1_024
 /** Topic filters of one packet that are shown. */
 const shownFilters = 20
-
-const commands: ReadonlyMap<number, PacketCmd> = new Map([
-  [PacketType.Connect, "connect"],
-  [PacketType.Connack, "connack"],
-  [PacketType.Publish, "publish"],
-  [PacketType.Puback, "puback"],
-  [PacketType.Pubrec, "pubrec"],
-  [PacketType.Pubrel, "pubrel"],
-  [PacketType.Pubcomp, "pubcomp"],
-  [PacketType.Subscribe, "subscribe"],
-  [PacketType.Suback, "suback"],
-  [PacketType.Unsubscribe, "unsubscribe"],
-  [PacketType.Unsuback, "unsuback"],
-  [PacketType.Pingreq, "pingreq"],
-  [PacketType.Pingresp, "pingresp"],
-  [PacketType.Disconnect, "disconnect"],
-  [PacketType.Auth, "auth"]
-])
 
 export const shortened = (text: string): string =>
   text.length <= longestText ? text : `${text.slice(0, longestText)}… (${text.length} characters)`
@@ -51,14 +32,14 @@ export interface Described {
 /** Returns undefined if the bytes are not a packet that the library can read. */
 const parsed = (frame: Buffer, version: ProtocolVersion): Packet | undefined => {
   const type = (frame[0] ?? 0) >> 4
-  const command = commands.get(type)
+  const command = packetNames.get(type)
   if (command === undefined) return undefined
   return tryOr(() => parsePacket(type === PacketType.Connect ? 1 : version, command, frame), undefined)
 }
 
 export const describePacket = (frame: Buffer, version: ProtocolVersion, form: PayloadForm): Described => {
   const packet = parsed(frame, version)
-  const name = (commands.get((frame[0] ?? 0) >> 4) ?? "unknown packet").toUpperCase()
+  const name = (packetNames.get((frame[0] ?? 0) >> 4) ?? "unknown packet").toUpperCase()
   if (packet === undefined) return { name, fields: { bytes: frame.length, fault: "this is not a valid packet" } }
   const properties = "properties" in packet && packet.properties !== undefined ? packet.properties : {}
   const fields = defined({ ...fieldsOf(packet, form), ...propertyFields(properties, form) })
