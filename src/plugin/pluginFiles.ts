@@ -10,13 +10,6 @@ const isPlugin = /^([A-Za-z0-9][A-Za-z0-9_-]*)\.(?:ts|js|mjs)$/
 
 export const isPluginName = (name: string): boolean => isPlugin.test(`${name}.ts`)
 
-export interface PluginFiles {
-  /** The paths by name, in the order of the names. */
-  readonly files: ReadonlyMap<string, string>
-  /** An error does not affect the files that were found. */
-  readonly errors: ReadonlyArray<PluginError>
-}
-
 const readDirectory = (directory: string): Effect.Effect<ReadonlyArray<string>, PluginError> =>
   Effect.tryPromise({
     try: () => readdir(directory),
@@ -26,7 +19,13 @@ const readDirectory = (directory: string): Effect.Effect<ReadonlyArray<string>, 
     }
   })
 
-const pluginsAmong = (directory: string, entries: ReadonlyArray<string>): PluginFiles => {
+/**
+ * Returns the paths in the order of their names. An error does not affect the files that were found. Fails if the
+ * directory cannot be read. That is not the same as a directory without plugins.
+ */
+export const findPlugins = Effect.fnUntraced(function* (setting: string) {
+  const directory = resolve(setting)
+  const entries = setting === "" ? [] : yield* readDirectory(directory)
   const files = new Map<string, string>()
   const errors: Array<PluginError> = []
   for (const entry of entries.toSorted()) {
@@ -36,11 +35,4 @@ const pluginsAmong = (directory: string, entries: ReadonlyArray<string>): Plugin
     else files.set(name, join(directory, entry))
   }
   return { files, errors }
-}
-
-/** Fails if the directory cannot be read. That is not the same as a directory without plugins. */
-export const findPlugins = (directory: string): Effect.Effect<PluginFiles, PluginError> =>
-  Effect.map(
-    directory === "" ? Effect.succeed([]) : readDirectory(resolve(directory)),
-    (entries) => pluginsAmong(resolve(directory), entries)
-  )
+})

@@ -96,7 +96,7 @@ const maxBackoffMillis = 30_000
 const failuresOfARow = 3
 
 /** Never ends. */
-export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptions): Effect.Effect<never> => {
+export const reading = Effect.fnUntraced(function* (reads: StoreReads, engine: Engine, options: ReadingOptions) {
   const { onFailure, onSkipped, retryMillis } = options
   const page = ({ failures, wanted: { after, limit, session } }: Asked) => {
     const read = (from: number, count: number) => caught(() => engine.readDeliveries(session, from, count))
@@ -143,14 +143,10 @@ export const reading = (reads: StoreReads, engine: Engine, options: ReadingOptio
           : readTogether([asked, ...reads.takeMore(sessionsInARead - 1)])
     )
   )
-  return Effect.andThen(
-    Effect.sync(() => reads.begin()),
-    Effect.flatMap(
-      Effect.all(Array.from({ length: readsAtATime }, () => worker), { concurrency: "unbounded", discard: true }),
-      () => Effect.never
-    )
-  )
-}
+  reads.begin()
+  yield* Effect.all(Array.from({ length: readsAtATime }, () => worker), { concurrency: "unbounded", discard: true })
+  return yield* Effect.never
+})
 
 /** A defect of the engine counts as a failure, so that it does not end the reader. */
 const caught = <A>(ask: () => Effect.Effect<A, StoreFailure>): Effect.Effect<A, StoreFailure> =>

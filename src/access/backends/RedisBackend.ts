@@ -121,16 +121,15 @@ export class RedisBackend implements Backend {
   }
 }
 
-export const makeRedisBackend: MakeBackend<AuthRedisSettings> = (settings, host) =>
-  Effect.gen(function* () {
-    const { aclCmd: acl_cmd, authCmd: auth_cmd, superCmd: super_cmd } = settings
-    const templates = yield* parseTemplates("auth_redis", { auth_cmd, super_cmd, acl_cmd }, parseCommandTemplate)
-    const reach = yield* readReachSettings("auth_redis", settings)
-    const open = Effect.flatMap(
-      Effect.promise(() => import("./openRedis.ts")),
-      ({ openRedis }) => openRedis("redis", reach)
-    )
-    const pool = new BackendPool({ name: "redis", settings, open, host })
-    yield* Effect.addFinalizer(() => pool.close)
-    return new RedisBackend(pool, templates, settings.maxRules)
-  })
+export const makeRedisBackend: MakeBackend<AuthRedisSettings> = Effect.fnUntraced(function* (settings, host) {
+  const { aclCmd: acl_cmd, authCmd: auth_cmd, superCmd: super_cmd } = settings
+  const templates = yield* parseTemplates("auth_redis", { auth_cmd, super_cmd, acl_cmd }, parseCommandTemplate)
+  const reach = yield* readReachSettings("auth_redis", settings)
+  const open = Effect.flatMap(
+    Effect.promise(() => import("./openRedis.ts")),
+    ({ openRedis }) => openRedis("redis", reach)
+  )
+  const pool = new BackendPool({ name: "redis", settings, open, host })
+  yield* Effect.addFinalizer(() => pool.close)
+  return new RedisBackend(pool, templates, settings.maxRules)
+})

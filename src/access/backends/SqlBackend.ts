@@ -123,8 +123,7 @@ export const makeSqlBackend = (
   dialect: SqlDialect,
   open: (reach: ReachSettings) => Effect.Effect<SqlConnection, BackendFailure, Scope.Scope>
 ): MakeBackend<AuthSqlSettings> =>
-(settings, host) =>
-  Effect.gen(function* () {
+  Effect.fnUntraced(function* (settings, host) {
     const table = `auth_${dialect}`
     const { aclQuery, authQuery, superQuery: super_query } = settings
     const { query: auth_query, spellsUserName } = withNameColumns(authQuery, dialect)

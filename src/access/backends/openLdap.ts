@@ -37,79 +37,78 @@ export interface LdapConnection extends DatabaseConnection {
 /**
  * Accepts ldap://host:389, ldaps://host:636 or ldapi://%2Frun%2Fslapd%2Fldapi. With ldap://, `tls` turns on StartTLS.
  */
-export const openLdap = (
+export const openLdap = Effect.fnUntraced(function* (
   name: string,
   settings: Omit<ReachSettings, "password">
-): Effect.Effect<LdapConnection, BackendFailure, Scope.Scope> =>
-  Effect.gen(function* () {
-    const { timeoutMillis } = settings
-    const database = yield* readDatabase("ldap", name, settings)
-    const { dialer, tls } = yield* backendDialer(name, database)
-    const secure = new URL(settings.url).protocol === "ldaps:"
-    // The library copies the whole response for each chunk, so a long response would block the event loop. The
-    // connection is closed if a response gets too long.
-    let received = 0
-    const bounded = <S extends net.Socket>(socket: S): S => {
-      socket.on("data", (chunk: Buffer) => {
-        received += chunk.length
-        if (received > maxResponse) socket.destroy(new Error(`a response of more than ${maxResponse} bytes`))
+): Effect.fn.Return<LdapConnection, BackendFailure, Scope.Scope> {
+  const { timeoutMillis } = settings
+  const database = yield* readDatabase("ldap", name, settings)
+  const { dialer, tls } = yield* backendDialer(name, database)
+  const secure = new URL(settings.url).protocol === "ldaps:"
+  // The library copies the whole response for each chunk, so a long response would block the event loop. The
+  // connection is closed if a response gets too long.
+  let received = 0
+  const bounded = <S extends net.Socket>(socket: S): S => {
+    socket.on("data", (chunk: Buffer) => {
+      received += chunk.length
+      if (received > maxResponse) socket.destroy(new Error(`a response of more than ${maxResponse} bytes`))
+    })
+    return socket
+  }
+  const ask = <A>(request: () => A): A => {
+    received = 0
+    return request()
+  }
+  const client = yield* Effect.acquireRelease(
+    Effect.sync(() =>
+      new Client({
+        // The library takes only the scheme from this, because it gets its sockets below.
+        url: secure ? "ldaps://localhost" : "ldap://localhost",
+        connectTimeout: timeoutMillis,
+        timeout: timeoutMillis,
+        ...(secure && tls !== undefined ? { tlsOptions: { ...tls } } : {}),
+        createConnection: () => bounded(dialer.plain()),
+        createSecureConnection: ((upgrade: number | ConnectionOptions) => {
+          if (typeof upgrade !== "object" || upgrade.socket === undefined) return bounded(dialer.secure(tls))
+          // After StartTLS, the response comes from the TLS socket, so the bytes of the plain socket no longer count.
+          upgrade.socket.removeAllListeners("data")
+          return bounded(startTls(upgrade.socket, upgrade))
+        }) as typeof connectTls
       })
-      return socket
-    }
-    const ask = <A>(request: () => A): A => {
-      received = 0
-      return request()
-    }
-    const client = yield* Effect.acquireRelease(
-      Effect.sync(() =>
-        new Client({
-          // The library takes only the scheme from this, because it gets its sockets below.
-          url: secure ? "ldaps://localhost" : "ldap://localhost",
-          connectTimeout: timeoutMillis,
-          timeout: timeoutMillis,
-          ...(secure && tls !== undefined ? { tlsOptions: { ...tls } } : {}),
-          createConnection: () => bounded(dialer.plain()),
-          createSecureConnection: ((upgrade: number | ConnectionOptions) => {
-            if (typeof upgrade !== "object" || upgrade.socket === undefined) return bounded(dialer.secure(tls))
-            // After StartTLS, the response comes from the TLS socket, so the bytes of the plain socket no longer count.
-            upgrade.socket.removeAllListeners("data")
-            return bounded(startTls(upgrade.socket, upgrade))
-          }) as typeof connectTls
-        })
-      ),
-      (made) => Effect.ignore(Effect.tryPromise(() => made.unbind()))
+    ),
+    (made) => Effect.ignore(Effect.tryPromise(() => made.unbind()))
+  )
+  const away = (error: unknown) => connectFailure(name, database, error)
+  const failed = (error: unknown) =>
+    error instanceof ResultCodeError ? backendFailure("refused", `${name}: ${nameOf(error)}`) : away(error)
+  if (!secure && tls !== undefined) {
+    yield* Effect.tryPromise({ try: () => client.startTLS({ ...tls }), catch: away })
+  }
+  const bound = (dn: string, password: string) =>
+    Effect.tryPromise({
+      try: () => ask(() => client.bind(dn, password)),
+      catch: (error) => isNobody(error) ? nobody : failed(error)
+    }).pipe(
+      Effect.as(true),
+      Effect.catch((failure) => failure === nobody ? Effect.succeed(false) : Effect.fail(failure))
     )
-    const away = (error: unknown) => connectFailure(name, database, error)
-    const failed = (error: unknown) =>
-      error instanceof ResultCodeError ? backendFailure("refused", `${name}: ${nameOf(error)}`) : away(error)
-    if (!secure && tls !== undefined) {
-      yield* Effect.tryPromise({ try: () => client.startTLS({ ...tls }), catch: away })
-    }
-    const bound = (dn: string, password: string) =>
+  return {
+    // The library connects with the first request. Later requests need that connection.
+    isOpen: () => client.isConnected,
+    // [RFC 4513, 5.1.2] Some servers accept a name without a password as an anonymous bind.
+    bind: (dn, password) => password === "" ? Effect.succeed(false) : bound(dn, password),
+    bindNobody: bound("", ""),
+    whoAmI: Effect.tryPromise({ try: () => ask(() => client.exop(whoAmI)), catch: failed }).pipe(
+      Effect.map(({ value }) => value === undefined || value === "" ? undefined : value),
+      Effect.catch((failure) => failure.kind === "refused" ? Effect.succeed(undefined) : Effect.fail(failure))
+    ),
+    search: ({ attributes, base, filter, scope }) =>
       Effect.tryPromise({
-        try: () => ask(() => client.bind(dn, password)),
-        catch: (error) => isNobody(error) ? nobody : failed(error)
-      }).pipe(
-        Effect.as(true),
-        Effect.catch((failure) => failure === nobody ? Effect.succeed(false) : Effect.fail(failure))
-      )
-    return {
-      // The library connects with the first request. Later requests need that connection.
-      isOpen: () => client.isConnected,
-      // [RFC 4513, 5.1.2] Some servers accept a name without a password as an anonymous bind.
-      bind: (dn, password) => password === "" ? Effect.succeed(false) : bound(dn, password),
-      bindNobody: bound("", ""),
-      whoAmI: Effect.tryPromise({ try: () => ask(() => client.exop(whoAmI)), catch: failed }).pipe(
-        Effect.map(({ value }) => value === undefined || value === "" ? undefined : value),
-        Effect.catch((failure) => failure.kind === "refused" ? Effect.succeed(undefined) : Effect.fail(failure))
-      ),
-      search: ({ attributes, base, filter, scope }) =>
-        Effect.tryPromise({
-          try: () => ask(() => client.search(base, { scope, filter, attributes: [...attributes], sizeLimit: 2 })),
-          catch: failed
-        }).pipe(Effect.map(({ searchEntries }) => searchEntries))
-    }
-  })
+        try: () => ask(() => client.search(base, { scope, filter, attributes: [...attributes], sizeLimit: 2 })),
+        catch: failed
+      }).pipe(Effect.map(({ searchEntries }) => searchEntries))
+  }
+})
 
 /** The most bytes in all responses to one request. Two entries with a few short attributes need far less. */
 const maxResponse = 262_144

@@ -17,27 +17,26 @@ const onBun = runtime === "bun"
 export type MysqlConnection = SqlConnection<string | Buffer | null>
 
 /** mysql://user@host:3306/database, or ?socket=/run/mysqld/mysqld.sock for a socket file */
-export const openMysql = (
+export const openMysql = Effect.fnUntraced(function* (
   name: string,
   settings: ReachSettings
-): Effect.Effect<MysqlConnection, BackendFailure, Scope.Scope> =>
-  Effect.gen(function* () {
-    const { connection, isOpen } = yield* logIn(name, settings)
-    return {
-      isOpen,
-      query: (sql, parameters, most, isKept = true) =>
-        Effect.callback<ReadonlyArray<SqlRow>, BackendFailure>((resume) => {
-          const onResult = (error: QueryError | null, rows: unknown) =>
-            resume(
-              error === null
-                ? Effect.succeed(Array.isArray(rows) ? rows.slice(0, most).map(plainRow) : [])
-                : Effect.fail(failureOf(name, error))
-            )
-          if (isKept) connection.execute(sql, [...parameters], onResult)
-          else connection.query(sql, onResult)
-        })
-    }
-  })
+): Effect.fn.Return<MysqlConnection, BackendFailure, Scope.Scope> {
+  const { connection, isOpen } = yield* logIn(name, settings)
+  return {
+    isOpen,
+    query: (sql, parameters, most, isKept = true) =>
+      Effect.callback<ReadonlyArray<SqlRow>, BackendFailure>((resume) => {
+        const onResult = (error: QueryError | null, rows: unknown) =>
+          resume(
+            error === null
+              ? Effect.succeed(Array.isArray(rows) ? rows.slice(0, most).map(plainRow) : [])
+              : Effect.fail(failureOf(name, error))
+          )
+        if (isKept) connection.execute(sql, [...parameters], onResult)
+        else connection.query(sql, onResult)
+      })
+  }
+})
 
 /** ER_SECURE_TRANSPORT_REQUIRED */
 const demandsTls = 3159

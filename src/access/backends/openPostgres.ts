@@ -15,43 +15,42 @@ import { type ReachSettings, readDatabase } from "./transport.ts"
  * postgres://user@host:5432/database, or ?host=/run/postgresql for a socket file. `maxMessageSize` is the highest number
  * of bytes in one row or error.
  */
-export const openPostgres = (
+export const openPostgres = Effect.fnUntraced(function* (
   name: string,
   settings: ReachSettings,
   maxMessageSize = 16 * 1024 * 1024
-): Effect.Effect<SqlConnection, BackendFailure, Scope.Scope> =>
-  Effect.gen(function* () {
-    const connection = yield* connectFirst(name, settings, maxMessageSize)
-    /** The server cannot infer the parameter types of these queries, as in concat($1, $2). */
-    const asText = new Set<string>()
-    const ask = (sql: string, parameters: ReadonlyArray<string | null>, isKept: boolean) =>
-      // Without a type, the server converts each value to the type of its column: uuid, integer, citext.
-      connection.query(sql, asText.has(sql) ? parameters.map(PgTypes.text) : parameters, isKept)
-    let isOpen = true
-    return {
-      // A connection that the server has closed fails at its next query, which is then repeated on a new one.
-      isOpen: () => isOpen,
-      query: (sql, parameters, most, isKept = true) =>
-        ask(sql, parameters, isKept).pipe(
-          Effect.catch((error) => {
-            if (asText.has(sql) || !needsType.has(stateOf(error) ?? "")) return Effect.fail(error)
-            asText.add(sql)
-            // The table may be repaired meanwhile, so only types that work are remembered.
-            return Effect.tapError(
-              ask(sql, parameters, isKept),
-              (again) => Effect.sync(() => stateOf(again)?.startsWith("42") === true && asText.delete(sql))
-            )
-          }),
-          Effect.map(({ rows }) => rows.slice(0, most)),
-          Effect.tapError((error) => Effect.sync(() => isOpen &&= kindOf(error) !== "away")),
-          Effect.mapError((error) => ({
-            ...backendFailure(kindOf(error), `${name}: ${messageOf(error)}`),
-            isBadValue: badValue.has(stateOf(error) ?? ""),
-            ...reportOf(error)
-          }))
-        )
-    }
-  })
+): Effect.fn.Return<SqlConnection, BackendFailure, Scope.Scope> {
+  const connection = yield* connectFirst(name, settings, maxMessageSize)
+  /** The server cannot infer the parameter types of these queries, as in concat($1, $2). */
+  const asText = new Set<string>()
+  const ask = (sql: string, parameters: ReadonlyArray<string | null>, isKept: boolean) =>
+    // Without a type, the server converts each value to the type of its column: uuid, integer, citext.
+    connection.query(sql, asText.has(sql) ? parameters.map(PgTypes.text) : parameters, isKept)
+  let isOpen = true
+  return {
+    // A connection that the server has closed fails at its next query, which is then repeated on a new one.
+    isOpen: () => isOpen,
+    query: (sql, parameters, most, isKept = true) =>
+      ask(sql, parameters, isKept).pipe(
+        Effect.catch((error) => {
+          if (asText.has(sql) || !needsType.has(stateOf(error) ?? "")) return Effect.fail(error)
+          asText.add(sql)
+          // The table may be repaired meanwhile, so only types that work are remembered.
+          return Effect.tapError(
+            ask(sql, parameters, isKept),
+            (again) => Effect.sync(() => stateOf(again)?.startsWith("42") === true && asText.delete(sql))
+          )
+        }),
+        Effect.map(({ rows }) => rows.slice(0, most)),
+        Effect.tapError((error) => Effect.sync(() => isOpen &&= kindOf(error) !== "away")),
+        Effect.mapError((error) => ({
+          ...backendFailure(kindOf(error), `${name}: ${messageOf(error)}`),
+          isBadValue: badValue.has(stateOf(error) ?? ""),
+          ...reportOf(error)
+        }))
+      )
+  }
+})
 
 /** Tries the servers of the URL in their order. Each gets its part of the time. */
 const connectFirst = Effect.fnUntraced(function* (name: string, settings: ReachSettings, maxMessageSize: number) {

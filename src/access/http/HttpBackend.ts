@@ -173,20 +173,17 @@ export class HttpBackend {
 
 const connectionLost: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE"])
 
-const textOf = <E>(stream: Stream.Stream<Uint8Array, E>, atMost: number): Effect.Effect<string, E | string> =>
-  Effect.suspend(() => {
-    const chunks: Array<Uint8Array> = []
-    let length = 0
-    return Effect.andThen(
-      Stream.runForEach(stream, (chunk) => {
-        length += chunk.length
-        if (length > atMost) return Effect.fail(`a response of more than ${atMost} bytes`)
-        chunks.push(chunk)
-        return Effect.void
-      }),
-      Effect.sync(() => Buffer.concat(chunks).toString("utf8"))
-    )
+const textOf = Effect.fnUntraced(function* <E>(stream: Stream.Stream<Uint8Array, E>, atMost: number) {
+  const chunks: Array<Uint8Array> = []
+  let length = 0
+  yield* Stream.runForEach(stream, (chunk) => {
+    length += chunk.length
+    if (length > atMost) return Effect.fail(`a response of more than ${atMost} bytes`)
+    chunks.push(chunk)
+    return Effect.void
   })
+  return Buffer.concat(chunks).toString("utf8")
+})
 
 /** Describes a failure without its URL, which may contain a secret. */
 const errorOf = ({ reason }: HttpClientError.HttpClientError): string => {

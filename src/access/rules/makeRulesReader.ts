@@ -14,34 +14,33 @@ import { loadRules, type RulesInvalid } from "./loadRules.ts"
 export type ReadRules = (settings: Settings) => Effect.Effect<Authorization, RulesInvalid>
 
 /** `accessRules` are those of a host program. They come before all sources. */
-export const makeRulesReader = (
+export const makeRulesReader = Effect.fnUntraced(function* (
   parts: Omit<SourceParts, "fork">,
   accessRules?: AskedSource
-): Effect.Effect<ReadRules, never, Scope.Scope> =>
-  Effect.gen(function* () {
-    const run = Effect.runForkWith(yield* Effect.context<never>())
-    const fork = (effect: Effect.Effect<void>) => {
-      const fiber = run(effect)
-      return () => fiber.interruptUnsafe()
-    }
-    const known = forEachDatabase(() => new WeakMap())
-    let inForce = Scope.makeUnsafe()
-    yield* Effect.addFinalizer((exit) => Scope.close(inForce, exit))
-    return (settings) =>
-      Effect.suspend(() => {
-        const next = Scope.makeUnsafe()
-        return loadRules(settings, { ...parts, fork }, known).pipe(
-          Effect.map((loaded) => accessRules === undefined ? loaded : loaded.behind(accessRules)),
-          Effect.provide(NodeFileSystem.layer),
-          Scope.provide(next),
-          Effect.onExit((exit) => {
-            const former = Exit.isSuccess(exit) ? inForce : next
-            if (Exit.isSuccess(exit)) inForce = next
-            return Scope.close(former, Exit.void)
-          })
-        )
-      })
-  })
+): Effect.fn.Return<ReadRules, never, Scope.Scope> {
+  const run = Effect.runForkWith(yield* Effect.context<never>())
+  const fork = (effect: Effect.Effect<void>) => {
+    const fiber = run(effect)
+    return () => fiber.interruptUnsafe()
+  }
+  const known = forEachDatabase(() => new WeakMap())
+  let inForce = Scope.makeUnsafe()
+  yield* Effect.addFinalizer((exit) => Scope.close(inForce, exit))
+  return (settings) =>
+    Effect.suspend(() => {
+      const next = Scope.makeUnsafe()
+      return loadRules(settings, { ...parts, fork }, known).pipe(
+        Effect.map((loaded) => accessRules === undefined ? loaded : loaded.behind(accessRules)),
+        Effect.provide(NodeFileSystem.layer),
+        Scope.provide(next),
+        Effect.onExit((exit) => {
+          const former = Exit.isSuccess(exit) ? inForce : next
+          if (Exit.isSuccess(exit)) inForce = next
+          return Scope.close(former, Exit.void)
+        })
+      )
+    })
+})
 
 /** For commands that evaluate access rules without a running node. `sink` gets the warnings about them. */
 export const makeRulesReaderWith = (sink: LogSink): Effect.Effect<ReadRules, never, Scope.Scope> =>

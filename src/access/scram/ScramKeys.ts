@@ -35,27 +35,25 @@ export const digest = (hash: string, bytes: Uint8Array): Uint8Array =>
   new Uint8Array(createHash(hash).update(bytes).digest())
 
 /** Tests give the `salt`. Otherwise it is new. */
-export const makeScramKeys = (
+export const makeScramKeys = Effect.fnUntraced(function* (
   mechanism: ScramMechanism,
   password: string,
   iterations: number,
   salt: Uint8Array = new Uint8Array(randomBytes(saltSize))
-): Effect.Effect<ScramKeys> => {
+): Effect.fn.Return<ScramKeys> {
   const { name, size } = hashOf[mechanism]
-  return Effect.map(
-    Effect.callback<Uint8Array>((resume) => {
-      pbkdf2(prepared(password), salt, iterations, size, name, (error, key) => {
-        resume(error === null ? Effect.succeed(new Uint8Array(key)) : Effect.die(error))
-      })
-    }),
-    (salted) => ({
-      salt,
-      iterations,
-      storedKey: digest(name, hmac(name, salted, "Client Key")),
-      serverKey: hmac(name, salted, "Server Key")
+  const salted = yield* Effect.callback<Uint8Array>((resume) => {
+    pbkdf2(prepared(password), salt, iterations, size, name, (error, key) => {
+      resume(error === null ? Effect.succeed(new Uint8Array(key)) : Effect.die(error))
     })
-  )
-}
+  })
+  return {
+    salt,
+    iterations,
+    storedKey: digest(name, hmac(name, salted, "Client Key")),
+    serverKey: hmac(name, salted, "Server Key")
+  }
+})
 
 /**
  * Returns fake keys for an unknown user. No password fits them. The salt is the same each time, so asking twice reveals

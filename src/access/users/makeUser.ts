@@ -28,18 +28,17 @@ export const userError = (name: string, password: string): string | undefined =>
   return Buffer.byteLength(password) > longestPassword ? "a password has at most 1,024 bytes" : undefined
 }
 
-export const makeUser = (
+export const makeUser = Effect.fnUntraced(function* (
   name: string,
   password: string,
   superuser: boolean,
   scram: ScramSettings
-): Effect.Effect<User, AuthenticatorFailure> =>
-  Effect.gen(function* () {
-    const passwordHash = yield* hashPassword("pbkdf2-sha256", new TextEncoder().encode(password), iterations)
-    const keys = yield* Effect.forEach(
-      scram.mechanisms,
-      (mechanism) =>
-        Effect.map(makeScramKeys(mechanism, password, scram.iterations), (made) => [mechanism, made] as const)
-    ).pipe(Effect.catchDefect((defect) => Effect.fail(authenticatorFailure(String(defect)))))
-    return { name, passwordHash, superuser, scram: new Map(keys) }
-  })
+): Effect.fn.Return<User, AuthenticatorFailure> {
+  const passwordHash = yield* hashPassword("pbkdf2-sha256", new TextEncoder().encode(password), iterations)
+  const keys = yield* Effect.forEach(
+    scram.mechanisms,
+    (mechanism) =>
+      Effect.map(makeScramKeys(mechanism, password, scram.iterations), (made) => [mechanism, made] as const)
+  ).pipe(Effect.catchDefect((defect) => Effect.fail(authenticatorFailure(String(defect)))))
+  return { name, passwordHash, superuser, scram: new Map(keys) }
+})

@@ -84,41 +84,39 @@ export const copyRetained = Effect.fnUntraced(function* (settings: Settings, ask
     ? undefined
     : yield* brokerOf("--to", named, undefined, asked.toUser, asked.toPasswordFile)
 
-  yield* Effect.scoped(Effect.gen(function* () {
-    const source = yield* connected(from)
-    const found = yield* talking(() => findRetained(source, topic))
-    const messages = yield* talking(() => withOwnQoS(source, found.messages))
-    const target = yield* node === undefined ? stoppedNode(settings) : runningNode(node, topic)
-    const chosen = [...messages.values()].filter((message) => replace || !target.topics.has(message.topic))
-    const refused = yield* target.put(chosen)
-    const summary = {
-      copied: chosen.length - refused.length,
-      already_there: messages.size - chosen.length,
-      refused: refused.length,
-      missing: found.missing
-    }
-    if (json) yield* Console.log(JSON.stringify({ ...summary, refusals: refused }, null, 2))
-    else {
-      yield* Console.log(`retained messages from ${hostPort(from.host, from.port)} to ${target.name}:`)
-      yield* Console.log(`copied         ${summary.copied}`)
-      yield* Console.log(
-        `already there  ${summary.already_there}${
-          summary.already_there === 0 ? "" : ", not replaced (use --replace to replace them)"
-        }`
-      )
-      if (summary.refused > 0) yield* Console.log(`refused        ${summary.refused}`)
-    }
-    const errors = refused.slice(0, shownRefusals).map(({ reason, topic }) => `not copied: ${plain(topic)}: ${reason}`)
-    if (refused.length > shownRefusals) errors.push(`not copied: ${refused.length - shownRefusals} more`)
-    if (found.missing > 0) {
-      errors.push(
-        `the other broker has about ${found.missing} more retained messages, but did not send them. Run the command again, ` +
-          "copy fewer topics at a time with --topic, or raise max_queued_messages in mosquitto.conf."
-      )
-    }
-    if (errors.length > 0) return yield* exitWith(ExitCode.Refused, errors.map((error) => `emqttd: ${error}`))
-  }))
-})
+  const source = yield* connected(from)
+  const found = yield* talking(() => findRetained(source, topic))
+  const messages = yield* talking(() => withOwnQoS(source, found.messages))
+  const target = yield* node === undefined ? stoppedNode(settings) : runningNode(node, topic)
+  const chosen = [...messages.values()].filter((message) => replace || !target.topics.has(message.topic))
+  const refused = yield* target.put(chosen)
+  const summary = {
+    copied: chosen.length - refused.length,
+    already_there: messages.size - chosen.length,
+    refused: refused.length,
+    missing: found.missing
+  }
+  if (json) yield* Console.log(JSON.stringify({ ...summary, refusals: refused }, null, 2))
+  else {
+    yield* Console.log(`retained messages from ${hostPort(from.host, from.port)} to ${target.name}:`)
+    yield* Console.log(`copied         ${summary.copied}`)
+    yield* Console.log(
+      `already there  ${summary.already_there}${
+        summary.already_there === 0 ? "" : ", not replaced (use --replace to replace them)"
+      }`
+    )
+    if (summary.refused > 0) yield* Console.log(`refused        ${summary.refused}`)
+  }
+  const errors = refused.slice(0, shownRefusals).map(({ reason, topic }) => `not copied: ${plain(topic)}: ${reason}`)
+  if (refused.length > shownRefusals) errors.push(`not copied: ${refused.length - shownRefusals} more`)
+  if (found.missing > 0) {
+    errors.push(
+      `the other broker has about ${found.missing} more retained messages, but did not send them. Run the command again, ` +
+        "copy fewer topics at a time with --topic, or raise max_queued_messages in mosquitto.conf."
+    )
+  }
+  if (errors.length > 0) return yield* exitWith(ExitCode.Refused, errors.map((error) => `emqttd: ${error}`))
+}, Effect.scoped)
 
 interface Refusal {
   readonly topic: string
@@ -170,20 +168,19 @@ const runningNode = Effect.fnUntraced(function* (broker: BrokerAccess, topicFilt
   const target: CopyTarget = {
     name: `the node on ${hostPort(broker.host, broker.port)}`,
     topics: new Set(before.messages.keys()),
-    put: (messages) =>
-      Effect.gen(function* () {
-        const now = yield* Clock.currentTimeMillis
-        const refused = yield* talking(() => publishAll(writer, messages, now))
-        // A broker cannot refuse a QoS 0 or MQTT 3 message. So read the retained messages again, and find the missing
-        // ones.
-        const after = yield* talking(() => findRetained(reader, topicFilter))
-        const reported = new Set(refused.map(({ topic }) => topic))
-        const lost = messages.filter(({ topic }) => !reported.has(topic) && !after.messages.has(topic))
-        return [
-          ...refused,
-          ...lost.map(({ topic }) => ({ topic, reason: "the node did not retain it. Its log may name the reason." }))
-        ]
-      })
+    put: Effect.fnUntraced(function* (messages) {
+      const now = yield* Clock.currentTimeMillis
+      const refused = yield* talking(() => publishAll(writer, messages, now))
+      // A broker cannot refuse a QoS 0 or MQTT 3 message. So read the retained messages again, and find the missing
+      // ones.
+      const after = yield* talking(() => findRetained(reader, topicFilter))
+      const reported = new Set(refused.map(({ topic }) => topic))
+      const lost = messages.filter(({ topic }) => !reported.has(topic) && !after.messages.has(topic))
+      return [
+        ...refused,
+        ...lost.map(({ topic }) => ({ topic, reason: "the node did not retain it. Its log may name the reason." }))
+      ]
+    })
   }
   return target
 })
@@ -212,21 +209,20 @@ const stoppedNode = Effect.fnUntraced(function* (settings: Settings) {
   const target: CopyTarget = {
     name: engine.description,
     topics,
-    put: (messages) =>
-      Effect.gen(function* () {
-        const now = yield* Clock.currentTimeMillis
-        let group = growingChanges()
-        let bytes = 0
-        for (const [index, message] of messages.entries()) {
-          group.retained.push({ topic: message.topic, message: contentOf(message) })
-          bytes += message.end - message.start
-          if (bytes < groupBytes && index < messages.length - 1) continue
-          yield* orExit(engine.commit(group, now))
-          group = growingChanges()
-          bytes = 0
-        }
-        return []
-      })
+    put: Effect.fnUntraced(function* (messages) {
+      const now = yield* Clock.currentTimeMillis
+      let group = growingChanges()
+      let bytes = 0
+      for (const [index, message] of messages.entries()) {
+        group.retained.push({ topic: message.topic, message: contentOf(message) })
+        bytes += message.end - message.start
+        if (bytes < groupBytes && index < messages.length - 1) continue
+        yield* orExit(engine.commit(group, now))
+        group = growingChanges()
+        bytes = 0
+      }
+      return []
+    })
   }
   return target
 })

@@ -16,7 +16,6 @@ import {
   statementsFor,
   storeVersion
 } from "./schema.ts"
-import type { PgStep } from "./sql.ts"
 
 export interface WriterOptions {
   readonly schema: string
@@ -34,101 +33,91 @@ const lockKeys = "hashtext($1), 1883"
 const lockName = (schema: string) => [PgTypes.text(`emqttd ${schema}`)]
 
 /** The lock lasts as long as the connection. */
-const lock = (connection: PgConnection, { name, schema }: WriterOptions): PgStep =>
-  Effect.gen(function* () {
-    // With these settings, the server closes the connection of a machine that lost power, and releases its lock.
-    yield* connection.query("SET tcp_keepalives_idle = 10")
-    yield* connection.query("SET tcp_keepalives_interval = 5")
-    yield* connection.query("SET tcp_keepalives_count = 3")
-    yield* connection.query(`SET lock_timeout = '${lockWithin}'`)
-    yield* connection.query(`SELECT pg_advisory_lock(${lockKeys})`, lockName(schema)).pipe(
-      Effect.catchIf(
-        ({ reason }) => reason._tag === "LockTimeoutError",
-        () => inUse(name)
-      )
+const lock = Effect.fnUntraced(function* (connection: PgConnection, { name, schema }: WriterOptions) {
+  // With these settings, the server closes the connection of a machine that lost power, and releases its lock.
+  yield* connection.query("SET tcp_keepalives_idle = 10")
+  yield* connection.query("SET tcp_keepalives_interval = 5")
+  yield* connection.query("SET tcp_keepalives_count = 3")
+  yield* connection.query(`SET lock_timeout = '${lockWithin}'`)
+  yield* connection.query(`SELECT pg_advisory_lock(${lockKeys})`, lockName(schema)).pipe(
+    Effect.catchIf(
+      ({ reason }) => reason._tag === "LockTimeoutError",
+      () => inUse(name)
     )
-    yield* connection.query("SET lock_timeout = 0")
-  })
+  )
+  yield* connection.query("SET lock_timeout = 0")
+})
 
 /** Returns the server process that has the lock. */
-const lockHolder = (connection: PgConnection, schema: string): PgStep<number | undefined> =>
-  Effect.gen(function* () {
-    const { rows: [row] } = yield* connection.query(
-      "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND granted AND objid = 1883 " +
-        "AND classid = (hashtext($1)::bigint & 4294967295)::oid " +
-        "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())",
-      lockName(schema)
-    )
-    return row === undefined ? undefined : Number(row["pid"])
-  })
+const lockHolder = Effect.fnUntraced(function* (connection: PgConnection, schema: string) {
+  const { rows: [row] } = yield* connection.query(
+    "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND objsubid = 2 AND granted AND objid = 1883 " +
+      "AND classid = (hashtext($1)::bigint & 4294967295)::oid " +
+      "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())",
+    lockName(schema)
+  )
+  return row === undefined ? undefined : Number(row["pid"])
+})
 
 /** A frozen broker keeps its connection and so its lock. This closes the connection, if that broker has no right to it. */
-const evictHolder = (connection: PgConnection, { adopts, lease, schema }: WriterOptions): PgStep =>
-  Effect.gen(function* () {
-    const pid = yield* lockHolder(connection, schema)
-    if (pid === undefined) return
-    if (!(yield* lease.isGranted(connection))) {
-      if (!adopts) return
-      yield* lease.requireSilence(connection)
-    }
-    // Another member may have adopted the store in the meantime.
-    if ((yield* lockHolder(connection, schema)) !== pid) return
-    yield* connection.query("SELECT pg_terminate_backend($1)", [PgTypes.int4(pid)])
-  })
+const evictHolder = Effect.fnUntraced(function* (connection: PgConnection, { adopts, lease, schema }: WriterOptions) {
+  const pid = yield* lockHolder(connection, schema)
+  if (pid === undefined) return
+  if (!(yield* lease.isGranted(connection))) {
+    if (!adopts) return
+    yield* lease.requireSilence(connection)
+  }
+  // Another member may have adopted the store in the meantime.
+  if ((yield* lockHolder(connection, schema)) !== pid) return
+  yield* connection.query("SELECT pg_terminate_backend($1)", [PgTypes.int4(pid)])
+})
 
 /**
  * A pooler gives the connection to other clients after each transaction. So this only checks that no other broker has
  * the lock.
  */
-const requireUnlocked = (connection: PgConnection, { name, schema }: WriterOptions): PgStep =>
-  Effect.gen(function* () {
-    const pid = yield* lockHolder(connection, schema)
-    if (pid === undefined) return
-    return yield* Effect.fail(storeFailure(
-      "locked",
-      `store ${name}: another emqttd uses this store, through server process ${pid}; if no other emqttd runs, ` +
-        "the pooler has kept the lock of an earlier release, and this statement releases it: " +
-        `SELECT pg_terminate_backend(${pid})`
-    ))
-  })
+const requireUnlocked = Effect.fnUntraced(function* (connection: PgConnection, { name, schema }: WriterOptions) {
+  const pid = yield* lockHolder(connection, schema)
+  if (pid === undefined) return
+  return yield* Effect.fail(storeFailure(
+    "locked",
+    `store ${name}: another emqttd uses this store, through server process ${pid}; if no other emqttd runs, ` +
+      "the pooler has kept the lock of an earlier release, and this statement releases it: " +
+      `SELECT pg_terminate_backend(${pid})`
+  ))
+})
 
-export const versionOf = (connection: PgConnection, schema: string, name: string): PgStep<number> =>
-  Effect.gen(function* () {
-    const { rows } = yield* connection.query(`SELECT version FROM "${schema}".highest`)
-    const version = Number(rows[0]?.["version"] ?? 0)
-    if (version <= storeVersion) return version
-    return yield* Effect.fail(storeFailure(
-      "newer_version",
-      `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion})`
-    ))
-  })
+export const versionOf = Effect.fnUntraced(function* (connection: PgConnection, schema: string, name: string) {
+  const { rows } = yield* connection.query(`SELECT version FROM "${schema}".highest`)
+  const version = Number(rows[0]?.["version"] ?? 0)
+  if (version <= storeVersion) return version
+  return yield* Effect.fail(storeFailure(
+    "newer_version",
+    `store ${name}: written by a newer emqttd (store version ${version}, this version supports ${storeVersion})`
+  ))
+})
 
 /** Keeps tables that an administrator has created. migrate.ts does the step from version 2, when it has the lease. */
-const prepareTables = (connection: PgConnection, options: WriterOptions): PgStep =>
-  Effect.gen(function* () {
-    const { adopts, name, schema } = options
-    const has = (table: string) => hasTable(connection, schema, table)
-    const { first, tables } = statementsFor(schema)
-    const newTables = { name, schema, purpose: `store version ${storeVersion}` }
-    if (!(yield* has("highest"))) yield* createTables(connection, { ...newTables, statements: [...tables, first] })
-    const version = yield* versionOf(connection, schema, name)
-    // An administrator has made the tables, perhaps with the statements of an earlier release.
-    if (version === 0 && (yield* has("log"))) return yield* Effect.asVoid(connection.query(first))
-    if (version === storeVersion || (adopts && version === 2)) return
-    const records = (yield* has("record")) ? [] : recordStatements(schema)
-    const missing = [...records, ...(yield* has("log")) ? [] : queueStatements(schema)]
-    if (missing.length > 0) yield* requireRight(connection, { ...newTables, statements: missing }, true)
-    if (version < 2) {
-      yield* changeTables(connection, schema, [...records, first, `UPDATE "${schema}".highest SET version = 2`])
-    }
-  })
+const prepareTables = Effect.fnUntraced(function* (connection: PgConnection, options: WriterOptions) {
+  const { adopts, name, schema } = options
+  const has = (table: string) => hasTable(connection, schema, table)
+  const { first, tables } = statementsFor(schema)
+  const newTables = { name, schema, purpose: `store version ${storeVersion}` }
+  if (!(yield* has("highest"))) yield* createTables(connection, { ...newTables, statements: [...tables, first] })
+  const version = yield* versionOf(connection, schema, name)
+  // An administrator has made the tables, perhaps with the statements of an earlier release.
+  if (version === 0 && (yield* has("log"))) return yield* Effect.asVoid(connection.query(first))
+  if (version === storeVersion || (adopts && version === 2)) return
+  const records = (yield* has("record")) ? [] : recordStatements(schema)
+  const missing = [...records, ...(yield* has("log")) ? [] : queueStatements(schema)]
+  if (missing.length > 0) yield* requireRight(connection, { ...newTables, statements: missing }, true)
+  if (version < 2) {
+    yield* changeTables(connection, schema, [...records, first, `UPDATE "${schema}".highest SET version = 2`])
+  }
+})
 
 export const prepareWriter = (options: WriterOptions, durability: "fsync" | "process") =>
-(
-  connection: PgConnection,
-  isPooled: boolean
-): PgStep =>
-  Effect.gen(function* () {
+  Effect.fnUntraced(function* (connection: PgConnection, isPooled: boolean) {
     const { wasTaken } = options.lease
     if (!wasTaken) yield* evictHolder(connection, options)
     if (isPooled) yield* requireUnlocked(connection, options)

@@ -83,41 +83,39 @@ export const changeTables = (connection: PgConnection, schema: string, statement
   })
 
 /** Fails with the statements for an administrator, unless the broker's user may run them. */
-export const requireRight = (
+export const requireRight = Effect.fnUntraced(function* (
   connection: PgConnection,
   { name, purpose, schema, statements }: NewTables,
   hasSchema: boolean
-): PgStep =>
-  Effect.gen(function* () {
-    const may = hasSchema
-      ? `has_schema_privilege('${schema}', 'CREATE')`
-      : "has_database_privilege(current_database(), 'CREATE')"
-    const { rows: [row] } = yield* connection.query(`SELECT ${may} AS may, quote_ident(current_user) AS name`)
-    if (row?.["may"] === true) return
-    const user = String(row?.["name"])
-    const all = [
-      ...hasSchema ? [] : [`CREATE SCHEMA "${schema}"`],
-      ...statements,
-      `GRANT USAGE ON SCHEMA "${schema}" TO ${user}`,
-      `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA "${schema}" TO ${user}`
-    ]
-    return yield* Effect.fail(storeFailure(
-      "read_only",
-      `store ${name}: permission denied: the user ${user} may not create the tables of ${purpose}, ` +
-        `so nothing was changed. Let an administrator run this: ${
-          all.map((sql) => `${sql.replace(/\s+/g, " ")};`).join(" ")
-        }`
-    ))
-  })
+) {
+  const may = hasSchema
+    ? `has_schema_privilege('${schema}', 'CREATE')`
+    : "has_database_privilege(current_database(), 'CREATE')"
+  const { rows: [row] } = yield* connection.query(`SELECT ${may} AS may, quote_ident(current_user) AS name`)
+  if (row?.["may"] === true) return
+  const user = String(row?.["name"])
+  const all = [
+    ...hasSchema ? [] : [`CREATE SCHEMA "${schema}"`],
+    ...statements,
+    `GRANT USAGE ON SCHEMA "${schema}" TO ${user}`,
+    `GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA "${schema}" TO ${user}`
+  ]
+  return yield* Effect.fail(storeFailure(
+    "read_only",
+    `store ${name}: permission denied: the user ${user} may not create the tables of ${purpose}, ` +
+      `so nothing was changed. Let an administrator run this: ${
+        all.map((sql) => `${sql.replace(/\s+/g, " ")};`).join(" ")
+      }`
+  ))
+})
 
 /** Creates tables and their schema. Several brokers may do this at the same time. */
-export const createTables = (connection: PgConnection, tables: NewTables): PgStep =>
-  Effect.gen(function* () {
-    const { schema, statements } = tables
-    const hasSchema = yield* isThere(connection, "to_regnamespace", schema)
-    yield* requireRight(connection, tables, hasSchema)
-    yield* changeTables(connection, schema, [
-      ...hasSchema ? [] : [`CREATE SCHEMA IF NOT EXISTS "${schema}"`],
-      ...statements
-    ])
-  })
+export const createTables = Effect.fnUntraced(function* (connection: PgConnection, tables: NewTables) {
+  const { schema, statements } = tables
+  const hasSchema = yield* isThere(connection, "to_regnamespace", schema)
+  yield* requireRight(connection, tables, hasSchema)
+  yield* changeTables(connection, schema, [
+    ...hasSchema ? [] : [`CREATE SCHEMA IF NOT EXISTS "${schema}"`],
+    ...statements
+  ])
+})

@@ -33,23 +33,18 @@ const connect = (file: string, readOnly: boolean): DatabaseSync => {
   return database
 }
 
-export const openDatabase = (file: string, readOnly: boolean) =>
-  Effect.acquireRelease(
-    Effect.andThen(
-      Effect.suspend(() =>
-        fs.existsSync(file) ? Effect.void : Effect.fail(storeFailure("other", `${file}: there is no store`))
-      ),
-      attempt(file, () => connect(file, readOnly))
-    ),
+export const openDatabase = Effect.fnUntraced(function* (file: string, readOnly: boolean) {
+  if (!fs.existsSync(file)) return yield* Effect.fail(storeFailure("other", `${file}: there is no store`))
+  const database = yield* Effect.acquireRelease(
+    attempt(file, () => connect(file, readOnly)),
     (database) => Effect.ignore(attempt(file, () => database.close()))
-  ).pipe(
-    Effect.tap((database) =>
-      attempt(file, () => {
-        requireStore(database, file)
-        database.exec("PRAGMA busy_timeout = 5000")
-      })
-    )
   )
+  yield* attempt(file, () => {
+    requireStore(database, file)
+    database.exec("PRAGMA busy_timeout = 5000")
+  })
+  return database
+})
 
 /** Returns a snapshot of each store, all of the same moment. Brokers may write to the stores. */
 export const openSnapshots = Effect.fnUntraced(function* <Store extends { readonly file: string }>(

@@ -184,26 +184,25 @@ const valuesOfEntry = (entry: LdapEntry): Spelled =>
 const valueIn = (spelled: Spelled, attribute: string): string | undefined =>
   spelled.find(([name]) => name === attribute.toLowerCase())?.[1]
 
-export const makeLdapAuthenticator: AuthenticatorFactory = ({ auth_ldap: settings }, host) =>
-  Effect.gen(function* () {
-    const reach = yield* Effect.mapError(readReachSettings("auth_ldap", settings), (errors) =>
-      new AuthenticationInvalid({ errors }))
-    if (settings.dn === "" && settings.searchBase === "") {
-      return yield* new AuthenticationInvalid({ errors: ["auth_ldap: dn or search_base is needed"] })
-    }
-    if (settings.bindDn !== "" && reach.password === "") {
-      return yield* new AuthenticationInvalid({ errors: ["auth_ldap.password: needed with bind_dn"] })
-    }
-    const open = Effect.flatMap(
-      Effect.promise(() =>
-        import("../../backends/openLdap.ts")
-      ),
-      ({ openLdap }) => openLdap("ldap", reach)
-    )
-    const pool = new BackendPool({ name: "ldap", settings, open, host })
-    yield* Effect.addFinalizer(() => pool.close)
-    return new LdapAuthenticator(settings, reach.password, pool)
-  })
+export const makeLdapAuthenticator: AuthenticatorFactory = Effect.fnUntraced(function* ({ auth_ldap: settings }, host) {
+  const reach = yield* Effect.mapError(
+    readReachSettings("auth_ldap", settings),
+    (errors) => new AuthenticationInvalid({ errors })
+  )
+  if (settings.dn === "" && settings.searchBase === "") {
+    return yield* new AuthenticationInvalid({ errors: ["auth_ldap: dn or search_base is needed"] })
+  }
+  if (settings.bindDn !== "" && reach.password === "") {
+    return yield* new AuthenticationInvalid({ errors: ["auth_ldap.password: needed with bind_dn"] })
+  }
+  const open = Effect.flatMap(
+    Effect.promise(() => import("../../backends/openLdap.ts")),
+    ({ openLdap }) => openLdap("ldap", reach)
+  )
+  const pool = new BackendPool({ name: "ldap", settings, open, host })
+  yield* Effect.addFinalizer(() => pool.close)
+  return new LdapAuthenticator(settings, reach.password, pool)
+})
 
 /** Escapes a value for DNs and filters alike, so it stays the value of one attribute (RFC 4514, RFC 4515). */
 const directoryValue = (value: string): string =>

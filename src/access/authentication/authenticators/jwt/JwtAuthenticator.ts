@@ -221,27 +221,26 @@ const maxKeySetBytes = 262_144
  * Makes the authenticator "jwt" from `[auth_jwt]`: reads the secret and the keys, and reports all their errors. There
  * is always a secret or a key. A secret is accepted only if it is long enough to resist guessing.
  */
-export const makeJwtAuthenticator: AuthenticatorFactory = ({ auth_jwt: authJwt }, parts) =>
-  Effect.gen(function* () {
-    const errors: Array<string> = []
-    const noted = (error: string) => Effect.sync(() => void errors.push(error))
-    const given = [authJwt.publicKeyFile, authJwt.jwksFile, authJwt.jwksUrl].filter((one) => one !== "")
-    if (given.length > 1) errors.push("auth_jwt: give one of public_key_file, jwks_file and jwks_url")
-    if (authJwt.from === "user_name" && authJwt.claimUserName === "") {
-      errors.push(`auth_jwt.claim_user_name: needed with from = "user_name"`)
-    }
-    const secret = yield* Effect.catch(secretOf(authJwt), noted)
-    const keys = yield* Effect.catch(keysOf(authJwt, parts), noted)
-    if (errors.length === 0 && secret === undefined && keys === undefined) {
-      errors.push("auth_jwt: needs secret, public_key_file, jwks_file or jwks_url")
-    }
-    const authenticator = new JwtAuthenticator({ ...authJwt, secret, keys })
-    if (errors.length === 0 && !authenticator.verifiesAny) {
-      errors.push("auth_jwt.algorithms: there is no secret or key for any of them")
-    }
-    if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
-    return authenticator
-  })
+export const makeJwtAuthenticator: AuthenticatorFactory = Effect.fnUntraced(function* ({ auth_jwt: authJwt }, parts) {
+  const errors: Array<string> = []
+  const noted = (error: string) => Effect.sync(() => void errors.push(error))
+  const given = [authJwt.publicKeyFile, authJwt.jwksFile, authJwt.jwksUrl].filter((one) => one !== "")
+  if (given.length > 1) errors.push("auth_jwt: give one of public_key_file, jwks_file and jwks_url")
+  if (authJwt.from === "user_name" && authJwt.claimUserName === "") {
+    errors.push(`auth_jwt.claim_user_name: needed with from = "user_name"`)
+  }
+  const secret = yield* Effect.catch(secretOf(authJwt), noted)
+  const keys = yield* Effect.catch(keysOf(authJwt, parts), noted)
+  if (errors.length === 0 && secret === undefined && keys === undefined) {
+    errors.push("auth_jwt: needs secret, public_key_file, jwks_file or jwks_url")
+  }
+  const authenticator = new JwtAuthenticator({ ...authJwt, secret, keys })
+  if (errors.length === 0 && !authenticator.verifiesAny) {
+    errors.push("auth_jwt.algorithms: there is no secret or key for any of them")
+  }
+  if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
+  return authenticator
+})
 
 const secretOf = Effect.fnUntraced(function* ({ secret, secretBase64, secretFile }: AuthJwtSettings) {
   const read = yield* Effect.mapError(readSecret("auth_jwt.secret", secret, secretFile), ({ message }) => message)

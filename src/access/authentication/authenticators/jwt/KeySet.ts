@@ -56,11 +56,9 @@ export const keySetOfPem = (pem: string): JSONWebKeySet | undefined => {
 
 export class FixedKeySet implements KeySet {
   private readonly find: ReturnType<typeof createLocalJWKSet>
-  readonly size: number
 
   constructor(set: JSONWebKeySet) {
     this.find = createLocalJWKSet(set)
-    this.size = set.keys.length
   }
 
   keyFor(header: JWSHeaderParameters): Effect.Effect<VerifyingKey, NoKey> {
@@ -145,22 +143,19 @@ export class RemoteKeySet implements KeySet {
 
   private fetch(now: number): Effect.Effect<void> {
     const { fetch, onFailure, onFetched } = this.options
-    const failed = (message: string) =>
-      Effect.sync(() => {
-        this.failure = message
-        onFailure(message)
-      })
-    return Effect.matchEffect(fetch, {
+    const failed = (message: string) => {
+      this.failure = message
+      onFailure(message)
+    }
+    return Effect.match(fetch, {
       onFailure: failed,
       onSuccess: (text) => {
         const set = parseKeySet(text)
         if (set === undefined) return failed("the response is not a JWKS")
-        return Effect.sync(() => {
-          this.keys = new FixedKeySet(set)
-          this.fetchedAt = now
-          this.failure = ""
-          onFetched(set.keys.length)
-        })
+        this.keys = new FixedKeySet(set)
+        this.fetchedAt = now
+        this.failure = ""
+        onFetched(set.keys.length)
       }
     })
   }
