@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { copyFile, readFile, rm } from "node:fs/promises"
 import { basename, dirname, extname, join } from "node:path"
 import { withOwnBytes } from "./batch.ts"
-import { failed, type Outcome, type PluginInfo, type PluginStart, type Question } from "./calls.ts"
+import { failed, type PluginStart } from "./calls.ts"
 import type { HostEvents, PluginHost } from "./HostedPlugin.ts"
 import { PluginError } from "./loadPlugin.ts"
 import { PluginRunner } from "./PluginRunner.ts"
@@ -41,32 +41,20 @@ const copyOf = (file: string) => {
   return Effect.as(Effect.acquireRelease(write, () => Effect.promise(() => rm(copy, { force: true }))), copy)
 }
 
-export class InProcessHost implements PluginHost {
-  readonly info: PluginInfo
-  readonly takesBatches = false
-  /** The runner completes its calls even after the end of the host. */
-  readonly drained = Effect.void
-  private readonly runner: PluginRunner
-  private isOver = false
-
-  private constructor(runner: PluginRunner) {
-    this.runner = runner
-    this.info = runner.info
-  }
-
-  static readonly open = Effect.fnUntraced(function* (start: PluginStart, events: HostEvents) {
-    // Only hooks have side effects, and these run when the host exists.
-    const host: InProcessHost = new InProcessHost(yield* loadAgain(start, (deed) => host.isOver || events.deed(deed)))
-    yield* Effect.addFinalizer(() => Effect.sync(() => host.isOver = true))
-    return host
-  })
-
-  ask(question: Question, done: (outcome: Outcome) => void): void {
-    if (this.isOver) return done(failed("it has ended"))
-    // A plugin may keep or change its payload.
-    this.runner.ask(question.hook === "onMessage" ? withOwnBytes(question) : question, done)
-  }
-
-  /** The runner has all calls already. */
-  cancel(): void {}
-}
+export const openInProcess = Effect.fnUntraced(function* (start: PluginStart, events: HostEvents) {
+  let isOver = false
+  const runner = yield* loadAgain(start, (deed) => isOver || events.deed(deed))
+  yield* Effect.addFinalizer(() => Effect.sync(() => isOver = true))
+  return {
+    info: runner.info,
+    takesBatches: false,
+    ask: (question, done) => {
+      if (isOver) return done(failed("it has ended"))
+      // A plugin may keep or change its payload.
+      runner.ask(question.hook === "onMessage" ? withOwnBytes(question) : question, done)
+    },
+    // The runner has all calls already, and completes them even after the end of the host.
+    cancel: () => {},
+    drained: Effect.void
+  } satisfies PluginHost
+})

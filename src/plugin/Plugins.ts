@@ -15,7 +15,7 @@ import { ascending } from "../std/collections.ts"
 import { type Deed, type Question, startOf } from "./calls.ts"
 import { openGuardWarning } from "./checkPlugins.ts"
 import { HostedPlugin, type HostEvents, type PluginHost, type Verdict } from "./HostedPlugin.ts"
-import { InProcessHost } from "./InProcessHost.ts"
+import { openInProcess } from "./InProcessHost.ts"
 import type { PluginError } from "./loadPlugin.ts"
 import { MessagePipeline } from "./MessagePipeline.ts"
 import type { Client } from "./PluginApi.ts"
@@ -198,7 +198,7 @@ export class Plugins implements Extension {
         gone: (reason) => plugin.gone(reason),
         back: () => plugin.back()
       }
-      const host: PluginHost = yield* inProcess ? InProcessHost.open(start(), events) : ThreadHost.open(start, events)
+      const host: PluginHost = yield* inProcess ? openInProcess(start(), events) : ThreadHost.open(start, events)
       const plugin = new HostedPlugin({ name, policies: settings.plugins, tally, log, fork }, host)
       entry.inProcess = inProcess
       return plugin

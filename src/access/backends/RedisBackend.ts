@@ -14,7 +14,6 @@ import {
 } from "./Backend.ts"
 import { commandWords } from "./commandWords.ts"
 import { BackendPool } from "./ConnectionPool.ts"
-import type { RedisConnection } from "./openRedis.ts"
 import {
   cutTemplate,
   fill,
@@ -49,76 +48,30 @@ export const argumentsOf = ({ words }: CommandTemplate, names: Names): ReadonlyA
   return filled.every((word) => word !== undefined) ? filled : undefined
 }
 
-/** A command that is missing is never sent. */
-export type RedisCommands = { readonly [Setting in "auth_cmd" | "super_cmd" | "acl_cmd"]?: CommandTemplate }
+const refused = (message: string) => Effect.fail(backendFailure("refused", `redis: ${message}`))
 
-export class RedisBackend implements Backend {
-  readonly name = "redis"
-  readonly checksPassword = false
-  private readonly pool: BackendPool<RedisConnection>
-  private readonly commands: RedisCommands
-  private readonly maxRules: number
-
-  constructor(pool: BackendPool<RedisConnection>, commands: RedisCommands, maxRules: number) {
-    this.pool = pool
-    this.commands = commands
-    this.maxRules = maxRules
+const userOf = (reply: unknown): Effect.Effect<UserRow | undefined, BackendFailure> => {
+  const [password = null, salt = null] = Array.isArray(reply) ? reply : [reply]
+  if (password === null) return Effect.undefined
+  if (typeof password !== "string" || (typeof salt !== "string" && salt !== null)) {
+    return refused("auth_cmd does not give a password, and a salt where it gives one")
   }
+  return Effect.succeed({ password, salt, userName: undefined })
+}
 
-  findUser(names: Names): Effect.Effect<UserRow | undefined, BackendFailure> {
-    return Effect.flatMap(this.ask("auth_cmd", names), (reply) => {
-      const [password, salt] = Array.isArray(reply) ? reply : [reply]
-      if (password === null || password === undefined) return Effect.succeed(undefined)
-      if (typeof password !== "string" || (typeof salt !== "string" && salt !== null && salt !== undefined)) {
-        return Effect.fail(this.unexpected("auth_cmd", "a password, and a salt where it gives one"))
-      }
-      return Effect.succeed({ password, salt: salt ?? null, userName: undefined })
-    })
-  }
+const isTrue = (reply: unknown): boolean => ["1", 1, "true"].includes(Array.isArray(reply) ? reply[0] : reply)
 
-  isSuperuser(names: Names): Effect.Effect<boolean, BackendFailure> {
-    return Effect.map(this.ask("super_cmd", names), (reply) => {
-      const value: unknown = Array.isArray(reply) ? reply[0] : reply
-      return value === "1" || value === 1 || value === "true"
-    })
-  }
+const noHash = refused("acl_cmd does not give a hash of topics, as HGETALL does")
 
-  findRules(names: Names): Effect.Effect<ReadonlyArray<AclRow>, BackendFailure> {
-    return Effect.flatMap(this.ask("acl_cmd", names), (reply) => {
-      if (reply === null) return Effect.succeed([])
-      if (!Array.isArray(reply) || reply.length % 2 !== 0) {
-        return Effect.fail(this.unexpected("acl_cmd", "a hash of topics, as HGETALL does"))
-      }
-      if (reply.length / 2 > this.maxRules) {
-        return Effect.fail(
-          backendFailure("refused", `${this.name}: acl_cmd gives more than max_rules = ${this.maxRules} topics`)
-        )
-      }
-      if (!reply.every((one) => typeof one === "string" || typeof one === "number")) {
-        return Effect.fail(this.unexpected("acl_cmd", "a hash of topics, as HGETALL does"))
-      }
-      const texts: ReadonlyArray<string> = reply.map(String)
-      return Effect.succeed(
-        rowsOfHash(texts.flatMap((topic, index) => index % 2 === 0 ? [[topic, texts[index + 1] ?? ""] as const] : []))
-      )
-    })
-  }
-
-  get checksUserName(): boolean {
-    return this.commands.auth_cmd?.uses.has("%u") === true
-  }
-
-  private unexpected(setting: string, what: string): BackendFailure {
-    return backendFailure("refused", `${this.name}: ${setting} does not give ${what}`)
-  }
-
-  /** Gives null if there is nothing to ask for. */
-  private ask(setting: keyof RedisCommands, names: Names): Effect.Effect<unknown, BackendFailure> {
-    const template = this.commands[setting]
-    const words = template === undefined ? undefined : argumentsOf(template, names)
-    if (words === undefined) return Effect.succeed(null)
-    return Effect.mapError(this.pool.use((connection) => connection.command(words)), namingSetting(setting))
-  }
+const rowsOf = (reply: unknown, maxRules: number): Effect.Effect<ReadonlyArray<AclRow>, BackendFailure> => {
+  if (reply === null) return Effect.succeed([])
+  if (!Array.isArray(reply) || reply.length % 2 !== 0) return noHash
+  if (reply.length / 2 > maxRules) return refused(`acl_cmd gives more than max_rules = ${maxRules} topics`)
+  if (!reply.every((one) => typeof one === "string" || typeof one === "number")) return noHash
+  const texts: ReadonlyArray<string> = reply.map(String)
+  return Effect.succeed(
+    rowsOfHash(texts.flatMap((topic, index) => index % 2 === 0 ? [[topic, texts[index + 1] ?? ""] as const] : []))
+  )
 }
 
 export const makeRedisBackend: MakeBackend<AuthRedisSettings> = Effect.fnUntraced(function* (settings, host) {
@@ -131,5 +84,19 @@ export const makeRedisBackend: MakeBackend<AuthRedisSettings> = Effect.fnUntrace
   )
   const pool = new BackendPool({ name: "redis", settings, open, host })
   yield* Effect.addFinalizer(() => pool.close)
-  return new RedisBackend(pool, templates, settings.maxRules)
+  /** Gives null if the command is missing, or if there is nothing to ask for. */
+  const ask = (setting: keyof typeof templates, names: Names): Effect.Effect<unknown, BackendFailure> => {
+    const template = templates[setting]
+    const words = template === undefined ? undefined : argumentsOf(template, names)
+    if (words === undefined) return Effect.succeed(null)
+    return Effect.mapError(pool.use((connection) => connection.command(words)), namingSetting(setting))
+  }
+  return {
+    name: "redis",
+    checksPassword: false,
+    checksUserName: templates.auth_cmd?.uses.has("%u") === true,
+    findUser: (names) => Effect.flatMap(ask("auth_cmd", names), userOf),
+    isSuperuser: (names) => Effect.map(ask("super_cmd", names), isTrue),
+    findRules: (names) => Effect.flatMap(ask("acl_cmd", names), (reply) => rowsOf(reply, settings.maxRules))
+  } satisfies Backend
 })

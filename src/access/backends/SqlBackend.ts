@@ -13,7 +13,6 @@ import {
 import { BackendPool, type DatabaseConnection } from "./ConnectionPool.ts"
 import { parametersOf, parseSqlTemplate, type SqlDialect, type SqlTemplate } from "./parseSqlTemplate.ts"
 import { type Names, parseTemplates } from "./placeholders.ts"
-import type { AclRow } from "./rulesOfRows.ts"
 import { type ReachSettings, readReachSettings } from "./transport.ts"
 
 export type SqlRow = { readonly [column: string]: unknown }
@@ -29,67 +28,13 @@ export interface SqlConnection<Parameter = string | null> extends DatabaseConnec
 /** A query that is missing is never sent. */
 export type SqlQueries = { readonly [Setting in "auth_query" | "super_query" | "acl_query"]?: SqlTemplate }
 
-export class SqlBackend implements Backend {
-  readonly name: string
-  private readonly pool: BackendPool<SqlConnection>
-  private readonly queries: SqlQueries
-  private readonly maxRules: number
-
-  constructor(name: string, pool: BackendPool<SqlConnection>, queries: SqlQueries, maxRules: number) {
-    this.name = name
-    this.pool = pool
-    this.queries = queries
-    this.maxRules = maxRules
-  }
-
-  findUser(names: Names): Effect.Effect<UserRow | undefined, BackendFailure> {
-    return Effect.map(this.ask("auth_query", names), ([row]) => {
-      if (row === undefined) return undefined
-      return {
-        password: "password" in row ? textOrNull(row["password"]) : undefined,
-        salt: textOrNull(row["salt"]),
-        userName: "username" in row
-          ? textOrNull(row["username"])
-          : userNameColumn in row
-          ? textOrNull(row[userNameColumn])
-          : undefined,
-        ...(clientIdColumn in row ? { clientId: textOrNull(row[clientIdColumn]) ?? undefined } : {})
-      }
-    })
-  }
-
-  isSuperuser(names: Names): Effect.Effect<boolean, BackendFailure> {
-    return Effect.map(this.ask("super_query", names), ([row]) => {
-      const [value] = row === undefined ? [] : Object.values(row)
-      return isTrue(value)
-    })
-  }
-
-  findRules(names: Names): Effect.Effect<ReadonlyArray<AclRow>, BackendFailure> {
-    return Effect.flatMap(
-      this.ask("acl_query", names),
-      (rows) =>
-        rows.length <= this.maxRules ? Effect.succeed(rows) : Effect.fail(
-          backendFailure("refused", `${this.name}: acl_query gives more than max_rules = ${this.maxRules} rows`)
-        )
-    )
-  }
-
-  /** True if auth_query compares the password itself. */
-  get checksPassword(): boolean {
-    return this.queries.auth_query?.uses.has("%P") === true
-  }
-
-  get checksUserName(): boolean {
-    return this.queries.auth_query?.uses.has("%u") === true
-  }
-
-  private ask(setting: keyof SqlQueries, names: Names): Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure> {
-    const template = this.queries[setting]
+const sqlBackend = (name: string, pool: BackendPool<SqlConnection>, queries: SqlQueries, maxRules: number): Backend => {
+  const ask = (setting: keyof SqlQueries, names: Names): Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure> => {
+    const template = queries[setting]
     if (template === undefined) return Effect.succeed([])
     const parameters = parametersOf(template, names)
     const query = (given: ReadonlyArray<string | null>) =>
-      this.pool.use((connection) => connection.query(template.sql, given, this.maxRules + 1))
+      pool.use((connection) => connection.query(template.sql, given, maxRules + 1))
     return Effect.mapError(
       Effect.catchIf(query(parameters), ({ isBadValue }) => isBadValue === true, (failure) =>
         // A numeric column cannot match a client id that is not a number. So the query is repeated without that value.
@@ -100,6 +45,26 @@ export class SqlBackend implements Backend {
         ])),
       namingSetting(setting)
     )
+  }
+  const tooManyRules = backendFailure("refused", `${name}: acl_query gives more than max_rules = ${maxRules} rows`)
+  return {
+    name,
+    checksPassword: queries.auth_query?.uses.has("%P") === true,
+    checksUserName: queries.auth_query?.uses.has("%u") === true,
+    findUser: (names) => Effect.map(ask("auth_query", names), ([row]) => row && userOf(row)),
+    isSuperuser: (names) => Effect.map(ask("super_query", names), ([row = {}]) => isTrue(Object.values(row)[0])),
+    findRules: (names) =>
+      Effect.filterOrFail(ask("acl_query", names), (rows) => rows.length <= maxRules, () => tooManyRules)
+  }
+}
+
+const userOf = (row: SqlRow): UserRow => {
+  const column = (name: string) => name in row ? textOrNull(row[name]) : undefined
+  return {
+    password: column("password"),
+    salt: textOrNull(row["salt"]),
+    userName: column("username" in row ? "username" : userNameColumn),
+    ...(clientIdColumn in row ? { clientId: column(clientIdColumn) ?? undefined } : {})
   }
 }
 
@@ -141,7 +106,7 @@ export const makeSqlBackend = (
     const reach = yield* readReachSettings(table, settings)
     const pool = new BackendPool({ name: dialect, settings, open: open(reach), host })
     yield* Effect.addFinalizer(() => pool.close)
-    return new SqlBackend(dialect, pool, templates, settings.maxRules)
+    return sqlBackend(dialect, pool, templates, settings.maxRules)
   })
 
 const userNameColumn = "emqttd_user_name"

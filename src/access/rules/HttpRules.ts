@@ -6,7 +6,7 @@ import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Setti
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { InputError } from "../../std/InputError.ts"
-import { headersOf, type HttpBackend, makeHttpBackend } from "../http/HttpBackend.ts"
+import { headersOf, makeHttpBackend } from "../http/HttpBackend.ts"
 import { verdictOf } from "../http/httpResponse.ts"
 import { placeholdersOfAction, RequestTemplate } from "../http/RequestTemplate.ts"
 import type { AskedSource, FetchedDecision, RuleQuestion } from "./AskedRules.ts"
@@ -22,69 +22,6 @@ export interface SourceParts {
   readonly now: () => number
   /** Runs the effect in the background and returns a function that stops it. */
   readonly fork: (effect: Effect.Effect<void>) => () => void
-}
-
-export interface HttpRulesOptions {
-  readonly backend: HttpBackend
-  readonly template: RequestTemplate
-  readonly onFailure: AuthHttpSettings["aclOnFailure"]
-  readonly caching: Pick<AuthorizationSettings, "cacheSize" | "cacheTtlMillis">
-  readonly parts: SourceParts
-}
-
-export class HttpRules implements AskedSource {
-  readonly file = "http"
-  readonly cacheSize: number
-  readonly cacheMillis: number
-  private readonly options: HttpRulesOptions
-
-  constructor(options: HttpRulesOptions) {
-    this.options = options
-    this.cacheSize = options.caching.cacheSize
-    this.cacheMillis = options.caching.cacheTtlMillis
-  }
-
-  now(): number {
-    return this.options.parts.now()
-  }
-
-  fetch(
-    subject: Subject,
-    questions: ReadonlyArray<RuleQuestion>,
-    onResult: (question: RuleQuestion, response: FetchedDecision) => void,
-    done: () => void
-  ): () => void {
-    const each = Effect.forEach(
-      questions,
-      (question) => Effect.map(this.ask(subject, question), (result) => onResult(question, result)),
-      { concurrency: atATime, discard: true }
-    )
-    return this.options.parts.fork(Effect.map(each, done))
-  }
-
-  private ask(subject: Subject, question: RuleQuestion): Effect.Effect<FetchedDecision> {
-    return Effect.suspend(() => {
-      const request = this.options.template.fill(valuesOf(subject, question))
-      if (request === undefined) return Effect.succeed({ decision: notInPath, keeps: true })
-      return Effect.match(this.options.backend.send(request), {
-        onFailure: ({ message }) => this.failed(message),
-        onSuccess: (response): FetchedDecision => {
-          const verdict = verdictOf(response)
-          if (verdict instanceof InputError) return this.failed(`auth_http: ${verdict.reason}`)
-          return { decision: decisions[verdict.result], keeps: true }
-        }
-      })
-    }).pipe(
-      // The client waits for a response, so a defect has to give one too.
-      Effect.catchDefect((defect) => Effect.sync(() => this.failed(`internal error: ${String(defect)}`)))
-    )
-  }
-
-  private failed(reason: string): FetchedDecision {
-    const { onFailure, parts } = this.options
-    parts.log.warning("access rules: no response", { source: this.file, reason, acl_on_failure: onFailure })
-    return { decision: onFailure === "deny" ? failureDecision : undefined, keeps: false }
-  }
 }
 
 const decided = (allowed: boolean, by: string): Decision => ({ allowed, file: undefined, line: 0, by })
@@ -122,5 +59,40 @@ export const makeHttpRules = Effect.fnUntraced(function* (
   const template = RequestTemplate.parse({ url, method, params }, headersOf(settings), placeholdersOfAction)
   if (template instanceof InputError) return yield* Effect.fail(`auth_http.acl_req: ${template.reason}`)
   const backend = yield* makeHttpBackend(settings, parts)
-  return new HttpRules({ backend, template, onFailure: aclOnFailure, caching: authorization, parts })
+
+  const failed = (reason: string): FetchedDecision => {
+    parts.log.warning("access rules: no response", { source: "http", reason, acl_on_failure: aclOnFailure })
+    return { decision: aclOnFailure === "deny" ? failureDecision : undefined, keeps: false }
+  }
+  const ask = (subject: Subject, question: RuleQuestion): Effect.Effect<FetchedDecision> =>
+    Effect.suspend(() => {
+      const request = template.fill(valuesOf(subject, question))
+      if (request === undefined) return Effect.succeed({ decision: notInPath, keeps: true })
+      return Effect.match(backend.send(request), {
+        onFailure: ({ message }) => failed(message),
+        onSuccess: (response): FetchedDecision => {
+          const verdict = verdictOf(response)
+          if (verdict instanceof InputError) return failed(`auth_http: ${verdict.reason}`)
+          return { decision: decisions[verdict.result], keeps: true }
+        }
+      })
+    }).pipe(
+      // The client waits for a response, so a defect has to give one too.
+      Effect.catchDefect((defect) => Effect.sync(() => failed(`internal error: ${String(defect)}`)))
+    )
+
+  return {
+    file: "http",
+    cacheSize: authorization.cacheSize,
+    cacheMillis: authorization.cacheTtlMillis,
+    now: parts.now,
+    fetch: (subject, questions, onResult, done) => {
+      const each = Effect.forEach(
+        questions,
+        (question) => Effect.map(ask(subject, question), (result) => onResult(question, result)),
+        { concurrency: atATime, discard: true }
+      )
+      return parts.fork(Effect.map(each, done))
+    }
+  } satisfies AskedSource
 })

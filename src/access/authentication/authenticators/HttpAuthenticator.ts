@@ -20,39 +20,44 @@ import {
   authenticatorFailure,
   type AuthResult,
   checkedUserName,
-  type Credentials,
   type Deny,
   deny,
   ignore
 } from "../Authenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 
-export class HttpAuthenticator implements Authenticator {
-  readonly name = "http"
-  readonly cacheable = true
-  private readonly backend: HttpBackend
-  private readonly authRequest: RequestTemplate
-  /** Undefined if the response to auth_req also says whether the client is a superuser, or if there are none. */
-  private readonly superRequest: RequestTemplate | undefined
+/** Without `superRequest`, only the response to auth_req can make a client a superuser. */
+const httpAuthenticator = (backend: HttpBackend, authRequest: RequestTemplate, superRequest?: RequestTemplate) => {
   /** True if the request contains the user name, so the response is about that user. */
-  private readonly asksName: boolean
-  private readonly wantsNames: boolean
+  const asksName = authRequest.uses("userName")
+  const wantsNames = asksName || authRequest.uses("password")
 
-  constructor(backend: HttpBackend, authRequest: RequestTemplate, superRequest: RequestTemplate | undefined) {
-    this.backend = backend
-    this.authRequest = authRequest
-    this.superRequest = superRequest
-    this.asksName = authRequest.uses("userName")
-    this.wantsNames = this.asksName || authRequest.uses("password")
+  const ask = (
+    template: RequestTemplate,
+    values: RequestValues
+  ): Effect.Effect<HttpVerdict | Deny, AuthenticatorFailure> => {
+    const request = template.fill(values)
+    if (request === undefined) return Effect.succeed(denied("a name that cannot be in the path"))
+    return Effect.flatMap(backend.send(request), (response) => {
+      const verdict = verdictOf(response)
+      return verdict instanceof InputError
+        ? Effect.fail(authenticatorFailure(`auth_http: ${verdict.reason}`))
+        : Effect.succeed(verdict)
+    })
   }
 
-  check(credentials: Credentials): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure> {
+  const askSuperuser = (values: RequestValues): Effect.Effect<boolean, AuthenticatorFailure> => {
+    if (superRequest === undefined) return Effect.succeed(false)
+    return Effect.map(ask(superRequest, values), (verdict) => !("_tag" in verdict) && verdict.result === "allow")
+  }
+
+  const check: Authenticator["check"] = (credentials) => {
     const { password } = credentials
     // The client has given neither a user name nor a password, so there is nothing to ask.
-    if (this.wantsNames && credentials.userName === undefined && password === undefined) return ignore
+    if (wantsNames && credentials.userName === undefined && password === undefined) return ignore
     if (password !== undefined && !isUtf8(password)) return denied("the password is not valid text")
     const values = { ...credentials, password: password && utf8.decode(password) }
-    return Effect.flatMap(this.ask(this.authRequest, values), (verdict) => {
+    return Effect.flatMap(ask(authRequest, values), (verdict) => {
       if ("_tag" in verdict) return Effect.succeed(verdict)
       const { acl, expiresAt, result, superuser, userName } = verdict
       if (result === "ignore") return Effect.succeed(ignore)
@@ -60,37 +65,16 @@ export class HttpAuthenticator implements Authenticator {
       const rules = acl === undefined ? undefined : rulesFromJson("http acl", acl)
       if (rules instanceof InputError) return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules.reason}`))
       // The name in the response takes precedence. The client's own name counts only if auth_req has asked about it.
-      const checked = userName ?? (this.asksName ? credentials.userName : undefined)
+      const checked = userName ?? (asksName ? credentials.userName : undefined)
       return Effect.map(
         superuser
           ? Effect.succeed(true)
-          : this.isSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) }),
+          : askSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) }),
         (isSuperuser): AuthResult => ({ _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt })
       )
     })
   }
-
-  private isSuperuser(values: RequestValues): Effect.Effect<boolean, AuthenticatorFailure> {
-    if (this.superRequest === undefined) return Effect.succeed(false)
-    return Effect.map(
-      this.ask(this.superRequest, values),
-      (verdict) => !("_tag" in verdict) && verdict.result === "allow"
-    )
-  }
-
-  private ask(
-    template: RequestTemplate,
-    values: RequestValues
-  ): Effect.Effect<HttpVerdict | Deny, AuthenticatorFailure> {
-    const request = template.fill(values)
-    if (request === undefined) return Effect.succeed(denied("a name that cannot be in the path"))
-    return Effect.flatMap(this.backend.send(request), (response) => {
-      const verdict = verdictOf(response)
-      return verdict instanceof InputError
-        ? Effect.fail(authenticatorFailure(`auth_http: ${verdict.reason}`))
-        : Effect.succeed(verdict)
-    })
-  }
+  return { name: "http", cacheable: true, check }
 }
 
 const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `http: ${reason}`)
@@ -120,5 +104,5 @@ export const makeHttpAuthenticator: AuthenticatorFactory = ({ auth_http: authHtt
     if (auth === undefined || backend === undefined || errors.length > 0) {
       return yield* new AuthenticationInvalid({ errors })
     }
-    return new HttpAuthenticator(backend, auth, superuser)
+    return httpAuthenticator(backend, auth, superuser)
   })
