@@ -3,6 +3,7 @@
 // cause a graceful shutdown, also during the start. That takes at most node.shutdown_timeout. A second SIGINT ends the
 // process at once.
 import { Deferred, Effect, type Scope } from "effect"
+import type { Broker } from "../app/Broker.ts"
 import { serviceEnvironment } from "../config/environment.ts"
 import type { LoadedSettings, SettingsInvalid } from "../config/loadSettings.ts"
 import { hasSecret, nodeNameOf } from "../config/nodeAddresses.ts"
@@ -26,18 +27,8 @@ import { askParentToRestart, endWithParent, hearOfAllWorkers, tellParent } from 
 
 /** The running broker as this file needs it. app/Broker.ts implements it. */
 export interface RunningBroker {
-  readonly addresses: ReadonlyArray<{
-    readonly name: string
-    readonly type: string
-    readonly address: string
-    readonly port: number
-  }>
-  readonly httpAddresses: ReadonlyArray<{
-    readonly setting: string
-    readonly isEncrypted: boolean
-    readonly address: string
-    readonly port: number
-  }>
+  readonly addresses: Broker["addresses"]
+  readonly httpAddresses: Broker["httpAddresses"]
   /** The settings in force, with the stored ones. */
   readonly currentSettings: Settings
   readonly nodeSettings: Pick<NodeSettings, "inForce" | "previewReload" | "reload">

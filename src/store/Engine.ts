@@ -135,12 +135,7 @@ export interface Changes {
   readonly messages: ReadonlyArray<MessageRow>
   readonly deliveries: ReadonlyArray<DeliveryRow>
   /** New state and packet identifier of stored deliveries. */
-  readonly deliveryStates: ReadonlyArray<{
-    readonly session: number
-    readonly sequence: number
-    readonly state: DeliveryState
-    readonly packetIdentifier: number
-  }>
+  readonly deliveryStates: ReadonlyArray<Pick<DeliveryRow, "session" | "sequence" | "state" | "packetIdentifier">>
   /** Finished deliveries. The engine deletes a message with the last delivery that refers to it. */
   readonly deliveriesDone: ReadonlyArray<{ readonly session: number; readonly sequence: number }>
   readonly awaitingPubrel: ReadonlyArray<{

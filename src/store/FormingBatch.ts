@@ -45,10 +45,7 @@ export class FormingBatch {
   private readonly done: Array<{ readonly session: number; readonly sequence: number }> = []
   private readonly retained = new Map<string, Message | null>()
   private readonly subscriptions = new Map<string, SubscriptionChange>()
-  private readonly pubrels = new Map<
-    number,
-    { readonly session: number; readonly packetIdentifier: number; readonly since: number }
-  >()
+  private readonly pubrels = new Map<number, Changes["awaitingPubrel"][number]>()
   private readonly records = new Map<string, Changes["records"][number]>()
   private struck = 0
 

@@ -90,7 +90,7 @@ describe("access control", () => {
   })
 
   history("Flapping forgets the client id whose window began first", (random) => {
-    const flapping = new Flapping({ disconnects: 2, windowMillis: 4, tracked: 3 })
+    const flapping = new Flapping({ flappingDisconnects: 2, flappingWindowMillis: 4, flappingTracked: 3 })
     let list = []
     return (now) => {
       const clientId = `client ${random.below(6)}`

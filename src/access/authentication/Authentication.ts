@@ -34,17 +34,7 @@ export interface Awaited {
   readonly cancel: () => void
 }
 
-export interface AuthenticationOptions extends
-  Pick<
-    AuthenticationSettings,
-    | "onFailure"
-    | "timeoutMillis"
-    | "maxWaiting"
-    | "cacheSize"
-    | "cacheTtlMillis"
-    | "refusalTtlMillis"
-    | "failuresRemembered"
-  > {
+export interface AuthenticationOptions extends AuthenticationSettings {
   /** Explains why an unknown client is refused, and names the settings to check. */
   readonly unknownClientReason: (credentials: Credentials) => string
   readonly counters: Counters

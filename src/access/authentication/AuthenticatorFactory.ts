@@ -2,18 +2,13 @@
 // the factories. An authenticator is made whole or not at all, and each error is reported in one line.
 import { Data, type Effect, type FileSystem, type Scope } from "effect"
 import type { Settings } from "../../config/Settings.ts"
-import type { Counters } from "../../metrics/Counters.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
+import type { BackendHost } from "../backends/Backend.ts"
 import type { UserDatabase } from "../users/UserDatabase.ts"
 import type { Authenticator } from "./Authenticator.ts"
 import type { PasswordChecks } from "./passwords/PasswordChecks.ts"
 
 /** The parts of the node that an authenticator may use. */
-export interface AuthenticatorParts {
-  readonly log: EventLog
-  readonly counters: Counters
-  /** Milliseconds since 1970, by the node's own clock. */
-  readonly now: () => number
+export interface AuthenticatorParts extends BackendHost {
   /** The users in the node's own store. */
   readonly users: Pick<UserDatabase, "find">
   /** All work on passwords that takes much CPU goes through this. */

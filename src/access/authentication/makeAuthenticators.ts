@@ -1,15 +1,15 @@
 // Makes the authenticators from the settings, in the order of the chain. Either all are made, or none and every error
 // is reported. Their connections and files are closed with the scope.
 import { Effect } from "effect"
-import type { AuthenticatorType, Settings } from "../../config/Settings.ts"
 import { forEachDatabase } from "../../config/sections/databases.ts"
+import type { AuthenticatorType, Settings } from "../../config/Settings.ts"
 import { Counters } from "../../metrics/Counters.ts"
 import { EventLog } from "../../metrics/EventLog.ts"
-import { addressRefusal, anonymousAuthenticator } from "./authenticators/anonymousAuthenticator.ts"
 import type { Authenticator, Credentials } from "./Authenticator.ts"
-import { makeClientIdFileAuthenticator } from "./authenticators/clientIdFileAuthenticator.ts"
-import { makeCertificateAuthenticator } from "./authenticators/certificateAuthenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory, type AuthenticatorParts } from "./AuthenticatorFactory.ts"
+import { addressRefusal, anonymousAuthenticator } from "./authenticators/anonymousAuthenticator.ts"
+import { makeCertificateAuthenticator } from "./authenticators/certificateAuthenticator.ts"
+import { makeClientIdFileAuthenticator } from "./authenticators/clientIdFileAuthenticator.ts"
 import { makePasswordFileAuthenticator } from "./authenticators/passwordFileAuthenticator.ts"
 import { usersAuthenticator } from "./authenticators/usersAuthenticator.ts"
 import { PasswordChecks } from "./passwords/PasswordChecks.ts"
@@ -65,13 +65,6 @@ export const checksUserNames = ({ auth_scram, authentication, listeners }: Setti
   auth_scram.mechanisms.length > 0 ||
   listeners.some(({ certificateAs, enabled }) => enabled && certificateAs.startsWith("user_name"))
 
-export interface NodeAuthenticators {
-  /** The authenticators of `authentication.links`. */
-  readonly common: ReadonlyArray<Authenticator>
-  /** The authenticators of `listeners.*.authentication`, by the listener's name. */
-  readonly byListener: ReadonlyMap<string, ReadonlyArray<Authenticator>>
-}
-
 /**
  * The listeners share one authenticator for each type, so a file is read once and a database has one pool of
  * connections.
@@ -93,11 +86,10 @@ export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
       ...first === undefined ? [] : [first],
       ...types.flatMap((type) => type === "anonymous" ? anonymousOf(settings, types, first) : made.get(type) ?? [])
     ]
-    const all: NodeAuthenticators = {
+    return {
       common: chain(settings.authentication.links),
       byListener: new Map(own.map(({ authentication, name }) => [name, chain(authentication)]))
     }
-    return all
   }
 )
 

@@ -78,7 +78,7 @@ export interface Backend {
 export interface BackendHost {
   readonly log: EventLog
   readonly counters: Counters
-  /** Milliseconds since 1970. */
+  /** Milliseconds since 1970, by the node's own clock. */
   readonly now: () => number
 }
 

@@ -9,7 +9,7 @@ import { evictOldest } from "../../std/BoundedMap.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type Ban, banKey, type BanKind, banKinds, decodeBan, encodeBan } from "./Ban.ts"
-import { BanList } from "./BanList.ts"
+import { BanList, type Banned } from "./BanList.ts"
 
 /** The kind of these records in the store. */
 export const banRecords = "ban"
@@ -24,12 +24,6 @@ export interface BansParts {
 
 /** The time between two removals of ended bans, in ms. A ban ends on time even if it is removed later. */
 const sweepMillis = 10_000
-
-const flappingLimits = ({ flappingDisconnects, flappingTracked, flappingWindowMillis }: BansSettings) => ({
-  disconnects: flappingDisconnects,
-  windowMillis: flappingWindowMillis,
-  tracked: flappingTracked
-})
 
 export class Bans extends ReplicatedRecords<Ban> {
   readonly list = new BanList()
@@ -47,13 +41,13 @@ export class Bans extends ReplicatedRecords<Ban> {
     super(parts.journal, { kind: banRecords, decode, encode: encodeBan, limit: () => this.settings.maxBans })
     this.settings = settings
     this.parts = parts
-    this.flapping = new Flapping(flappingLimits(settings))
+    this.flapping = new Flapping(settings)
   }
 
   /** The new settings apply to later bans and disconnects. Existing bans stay. */
   change(settings: BansSettings): void {
     this.settings = settings
-    this.flapping.change(flappingLimits(settings))
+    this.flapping.change(settings)
   }
 
   /** Checked when a socket is accepted, before anything is read from it. */
@@ -66,11 +60,7 @@ export class Bans extends ReplicatedRecords<Ban> {
   }
 
   /** Checked at CONNECT. Returns the refusal, or undefined if the client is not banned. */
-  refusal(who: {
-    readonly clientId: string
-    readonly userName: string | undefined
-    readonly address: string | undefined
-  }): { readonly reasonCode: number; readonly reason: string } | undefined {
+  refusal(who: Banned): { readonly reasonCode: number; readonly reason: string } | undefined {
     if (this.list.size === 0) return undefined
     const ban = this.list.find(who, this.parts.now())
     if (ban === undefined) return undefined
@@ -169,13 +159,7 @@ export class Bans extends ReplicatedRecords<Ban> {
 
 const timeText = (until: number): string => until === Infinity ? "for ever" : new Date(until).toISOString()
 
-interface FlappingLimits {
-  /** This number of disconnects within the window counts as flapping. 0 turns the detection off. */
-  readonly disconnects: number
-  readonly windowMillis: number
-  /** The highest number of client ids that are counted. */
-  readonly tracked: number
-}
+type FlappingLimits = Pick<BansSettings, "flappingDisconnects" | "flappingWindowMillis" | "flappingTracked">
 
 /** Counts how often client ids have disconnected lately. The client id with the oldest window is evicted first. */
 export class Flapping {
@@ -188,13 +172,13 @@ export class Flapping {
 
   change(limits: FlappingLimits): void {
     this.limits = limits
-    if (limits.disconnects === 0) this.counts.clear()
-    evictOldest(this.counts, this.limits.tracked)
+    if (limits.flappingDisconnects === 0) this.counts.clear()
+    evictOldest(this.counts, this.limits.flappingTracked)
   }
 
   /** Counts a disconnect. Returns true if there were too many, and starts again from 0. */
   disconnected(clientId: string, now: number): boolean {
-    const { disconnects, windowMillis } = this.limits
+    const { flappingDisconnects: disconnects, flappingWindowMillis: windowMillis } = this.limits
     if (disconnects === 0) return false
     const known = this.counts.get(clientId)
     if (known === undefined || now - known.since >= windowMillis || now < known.since) {
@@ -202,7 +186,7 @@ export class Flapping {
       this.counts.delete(clientId)
       if (disconnects === 1) return true
       this.counts.set(clientId, { since: now, count: 1 })
-      evictOldest(this.counts, this.limits.tracked)
+      evictOldest(this.counts, this.limits.flappingTracked)
       return false
     }
     known.count++

@@ -5,12 +5,12 @@ import { Effect, Exit, Redacted, Semaphore, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
 import type { AuthHttpSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
 import { isNearby } from "../../platform/addresses.ts"
 import { type Dialling, DialRefused } from "../../platform/outbound/addressGuard.ts"
 import { fetchTrusting, type Trusting } from "../../platform/outbound/fetchTrusting.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
+import type { BackendHost } from "../backends/Backend.ts"
 import { readPem } from "../readText.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
 
@@ -193,17 +193,13 @@ const errorOf = ({ reason }: HttpClientError.HttpClientError): string => {
   return typeof code === "string" && /^[A-Z0-9_]+$/i.test(code) ? code : `no connection (${reason._tag})`
 }
 
-interface Parts {
-  readonly log: EventLog
-  readonly counters: Counters
-}
-
 /** The values must reach no log line and no error. */
 export const headersOf = ({ headers }: AuthHttpSettings): ReadonlyArray<string> =>
   headers.map((one) => Redacted.value(one))
 
 /** The authenticator and the source of access rules each get their own, so a slow one does not delay the other. */
-export const makeHttpBackend = Effect.fnUntraced(function* (settings: AuthHttpSettings, { counters, log }: Parts) {
+export const makeHttpBackend = Effect.fnUntraced(function* (settings: AuthHttpSettings, host: BackendHost) {
+  const { counters, log } = host
   return yield* HttpBackend.make({
     name: "auth_http",
     ca: yield* readPem("auth_http.ca", settings.ca),

@@ -1,16 +1,7 @@
 // Parses `http.keys_file`: one key on each line, as key:secret or key:secret:role. EMQX uses the same format for its
 // bootstrap file. Empty lines and lines that begin with # are ignored. Pure.
+import type { FileError } from "../authentication/authenticators/passwordFileParser.ts"
 import { type ApiKey, hashSecret, isKeyName, type KeyRole, keyRoles } from "./ApiKey.ts"
-
-export interface KeysFileError {
-  readonly line: number
-  readonly message: string
-}
-
-export interface KeysInFile {
-  readonly keys: ReadonlyArray<ApiKey>
-  readonly errors: ReadonlyArray<KeysFileError>
-}
 
 const roleOf = (text: string | undefined): KeyRole | undefined =>
   text === undefined || text === "" ? "administrator" : keyRoles.find((role) => role === text)
@@ -19,9 +10,9 @@ const roleOf = (text: string | undefined): KeyRole | undefined =>
 const isGuessable = (secret: string): boolean => secret.length < 16 || new Set(secret).size < 8
 
 /** `now` becomes the creation time of the keys, in ms since 1970. */
-export const readKeysFile = (text: string, now: number): KeysInFile => {
+export const readKeysFile = (text: string, now: number) => {
   const keys = new Map<string, ApiKey>()
-  const errors: Array<KeysFileError> = []
+  const errors: Array<FileError> = []
   for (const [index, line] of text.split(/\r\n|\r|\n/).entries()) {
     const content = line.trim()
     if (content === "" || content.startsWith("#")) continue

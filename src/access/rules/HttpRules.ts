@@ -3,9 +3,8 @@
 // decides, and this decision is not kept. A client has only a few requests at a time.
 import { Effect } from "effect"
 import type { AuthHttpSettings, AuthorizationSettings } from "../../config/Settings.ts"
-import type { Counters } from "../../metrics/Counters.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
 import { InputError } from "../../std/InputError.ts"
+import type { BackendHost } from "../backends/Backend.ts"
 import { headersOf, makeHttpBackend } from "../http/HttpBackend.ts"
 import { verdictOf } from "../http/httpResponse.ts"
 import { placeholdersOfAction, RequestTemplate } from "../http/RequestTemplate.ts"
@@ -16,10 +15,7 @@ import type { Decision, Subject } from "./Rule.ts"
 const atATime = 4
 
 /** The parts of the node that a rule source may use. */
-export interface SourceParts {
-  readonly log: EventLog
-  readonly counters: Counters
-  readonly now: () => number
+export interface SourceParts extends BackendHost {
   /** Runs the effect in the background and returns a function that stops it. */
   readonly fork: (effect: Effect.Effect<void>) => () => void
 }

@@ -61,13 +61,7 @@ function* partsOf(text: string): Generator<Part> {
   yield cut(text.length)
 }
 
-const readPart = (
-  { linesBefore, text }: Part
-): {
-  readonly rules: ReadonlyArray<Rule>
-  readonly errors: ReadonlyArray<RuleError>
-  readonly syntaxError?: RuleError
-} => {
+const readPart = ({ linesBefore, text }: Part) => {
   const rules: Array<Rule> = []
   const errors: Array<RuleError> = []
   const result = parseToml(text)
@@ -102,10 +96,7 @@ const readPart = (
 }
 
 /** Reads one rule from a table of any source. If there are errors, the rule must not be used. */
-export const readRuleTable = (
-  table: Table,
-  line: number
-): { readonly rule: Rule; readonly errors: ReadonlyArray<RuleError> } => {
+export const readRuleTable = (table: Table, line: number) => {
   const reader = new TableReader(table, line, () => undefined)
   const rule = reader.rule()
   return { rule, errors: reader.errors }

@@ -104,13 +104,6 @@ interface InitFlags {
   readonly noTls: boolean
 }
 
-interface Answers {
-  readonly user: string
-  readonly password: string
-  /** Empty if no certificate is wanted. */
-  readonly hosts: ReadonlyArray<string>
-}
-
 const badUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${plain(message)}`])
 
 const hostsIn = (list: string) => readHosts(list.split(/[\s,]+/).filter((host) => host !== ""))
@@ -147,8 +140,8 @@ const askHosts = Effect.gen(function* () {
   }
 })
 
-/** Gets the first user and the hosts of the certificate, from flags or from questions in a terminal. */
-const getAnswers = Effect.fnUntraced(function* (flags: InitFlags): Effect.fn.Return<Answers, ExitWith> {
+/** Takes the answers from flags or from questions in a terminal. `hosts` is empty if no certificate is wanted. */
+const getAnswers = Effect.fnUntraced(function* (flags: InitFlags) {
   const user = flags.user ?? ((yield* askOrEnd("Name of the first user [mqtt]: ")) || "mqtt")
   const password = yield* Effect.catch(askPassword(plain(user)), ({ message }) => badUsage(message))
   const error = userError(user, password)
@@ -163,9 +156,7 @@ interface Outcome {
   readonly isNewFile: boolean
   readonly settings: Settings
   readonly user: string
-  readonly certificate:
-    | { readonly hosts: ReadonlyArray<string>; readonly expiresAt: number; readonly caFile: string }
-    | undefined
+  readonly certificate: Effect.Success<ReturnType<typeof prepareTls>> | undefined
   readonly consequences: ReadonlyArray<string>
   /** The keys that could not be stored, because their location `origin` sets them. `value` is in TOML. */
   readonly blocked: ReadonlyArray<{ readonly key: string; readonly origin: string; readonly value: string }>

@@ -27,18 +27,11 @@ export const queueStatements = (schema: string): ReadonlyArray<string> => [
   `ALTER TABLE "${schema}".queue ALTER body SET STORAGE EXTERNAL`
 ]
 
-export interface SchemaStatements {
-  /** Needs the privilege CREATE on the database. */
-  readonly schema: string
-  /** Need the privilege CREATE on the schema. */
-  readonly tables: ReadonlyArray<string>
-  /** Inserts the only row of `highest`. */
-  readonly first: string
-}
-
 /** docs/store.md lists these statements for administrators. */
-export const statementsFor = (schema: string): SchemaStatements => ({
+export const statementsFor = (schema: string) => ({
+  /** Needs the privilege CREATE on the database. */
   schema: `CREATE SCHEMA "${schema}"`,
+  /** Need the privilege CREATE on the schema. */
   tables: [
     `CREATE TABLE IF NOT EXISTS "${schema}".highest(id int PRIMARY KEY CHECK (id = 1), version int NOT NULL, session bigint NOT NULL,
     message bigint NOT NULL, committed_at bigint NOT NULL)`,
@@ -52,6 +45,7 @@ export const statementsFor = (schema: string): SchemaStatements => ({
     ...recordStatements(schema),
     ...queueStatements(schema)
   ],
+  /** Inserts the only row of `highest`. */
   first: `INSERT INTO "${schema}".highest VALUES (1, ${storeVersion}, 0, 0, 0) ON CONFLICT DO NOTHING`
 })
 

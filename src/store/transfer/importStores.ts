@@ -136,12 +136,7 @@ const put = (batch: GrowingChanges, messages: Map<number, MessageRow>, line: Lin
  * Numbers must never be used again, even after their rows are gone. So this writes rows with the highest numbers and
  * deletes them, and the store remembers the numbers.
  */
-const keepHighest = (
-  engine: Engine,
-  { message, session }: { readonly session: number; readonly message: number },
-  imported: number,
-  now: number
-) =>
+const keepHighest = (engine: Engine, { message, session }: Header, imported: number, now: number) =>
   session === 0 ? Effect.void : Effect.andThen(
     engine.commit({ ...noChanges, ...mark(session, message, imported) }, now),
     engine.commit(

@@ -134,7 +134,7 @@ describe("BanList", () => {
 })
 
 describe("Flapping", () => {
-  const limits = { disconnects: 3, windowMillis: 1_000, tracked: 100 }
+  const limits = { flappingDisconnects: 3, flappingWindowMillis: 1_000, flappingTracked: 100 }
 
   it("n disconnects within the window, counted anew afterwards", () => {
     const flapping = new Flapping(limits)
@@ -153,11 +153,11 @@ describe("Flapping", () => {
     const flapping = new Flapping(limits)
     for (let n = 0; n < 1_000_000; n++) flapping.disconnected(`c${n}`, 0)
     assert.strictEqual(flapping["counts"].size, 100)
-    flapping.change({ ...limits, disconnects: 0 })
+    flapping.change({ ...limits, flappingDisconnects: 0 })
     assert.strictEqual(flapping["counts"].size, 0)
     assert.isFalse(flapping.disconnected("a", 0))
     assert.strictEqual(flapping["counts"].size, 0)
-    flapping.change({ ...limits, disconnects: 1 })
+    flapping.change({ ...limits, flappingDisconnects: 1 })
     assert.isTrue(flapping.disconnected("a", 0))
   })
 })

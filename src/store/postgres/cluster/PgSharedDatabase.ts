@@ -6,7 +6,7 @@ import { Effect, Schema, type Scope } from "effect"
 import { withSchema } from "../../../config/storeUrl.ts"
 import type { LogSink } from "../../../metrics/EventLog.ts"
 import { type StoreFailure, storeFailure } from "../../Engine.ts"
-import { type OwnerChange, type OwnerRow, type OwnerTable, Stage } from "../../shared/OwnerTable.ts"
+import { type OwnerChange, type OwnerTable, Stage } from "../../shared/OwnerTable.ts"
 import type { LeaseRequest, MemberRow, Roster, SharedDatabase, Tenure } from "../../shared/SharedDatabase.ts"
 import { markIn } from "../Lease.ts"
 import { readMemberStores } from "../MemberStores.ts"
@@ -237,10 +237,7 @@ class PgOwnerTable implements OwnerTable {
     this.lost = Effect.fail(storeFailure("locked", `store of ${name}: another emqttd has taken over this store`))
   }
 
-  change(
-    changes: ReadonlyArray<OwnerChange>,
-    leastToken: number
-  ): Effect.Effect<ReadonlyArray<OwnerRow | undefined>, StoreFailure> {
+  change(changes: ReadonlyArray<OwnerChange>, leastToken: number) {
     const { connection } = this
     const called = connection.query(
       `CALL ${connection.schema}.change_owners(${bigint(1)}, ${bigint(2)}, $3::text[], $4::bytea[], ${bigints(5)}, ` +
@@ -260,10 +257,7 @@ class PgOwnerTable implements OwnerTable {
     })
   }
 
-  readOwn(
-    after: string,
-    limit: number
-  ): Effect.Effect<ReadonlyArray<{ readonly clientId: string; readonly token: number }>, StoreFailure> {
+  readOwn(after: string, limit: number) {
     const { connection } = this
     const page = connection.query(
       `SELECT client_id, token FROM ${connection.schema}.owner WHERE node = $1 AND client_id > $2 ` +

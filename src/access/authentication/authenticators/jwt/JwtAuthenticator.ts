@@ -36,21 +36,7 @@ import {
 } from "../../AuthenticatorFactory.ts"
 import { FixedKeySet, type KeySet, keySetOfPem, parseKeySet, RemoteKeySet, type VerifyingKey } from "./KeySet.ts"
 
-export interface JwtOptions extends
-  Pick<
-    AuthJwtSettings,
-    | "from"
-    | "algorithms"
-    | "issuer"
-    | "audience"
-    | "leewayMillis"
-    | "requireExp"
-    | "maxTokenLength"
-    | "claimClientId"
-    | "claimUserName"
-    | "claimSuperuser"
-    | "claimAcl"
-  > {
+export interface JwtOptions extends Omit<AuthJwtSettings, "secret"> {
   /** Only for HS256, HS384 and HS512. */
   readonly secret: Uint8Array | undefined
   /** For all other algorithms. */
