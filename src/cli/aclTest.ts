@@ -17,7 +17,7 @@ import { storeFailure } from "../store/Engine.ts"
 import { storeFile } from "../store/openEngine.ts"
 import { memberStore } from "../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../store/workers/workerStores.ts"
-import { ExitCode, exitWith } from "../terminal/Exit.ts"
+import { ExitCode, exitWith, orExit } from "../terminal/Exit.ts"
 
 export interface Question {
   readonly client: string
@@ -54,10 +54,7 @@ export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings
   const authorization = yield* readRules(settings).pipe(
     Effect.catchTag("RulesInvalid", ({ exitCode, errors }) => exitWith(exitCode, errors))
   )
-  const kept = yield* Effect.catch(
-    readBuiltInRules(settings),
-    ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`])
-  )
+  const kept = yield* orExit(readBuiltInRules(settings))
   const permissions = new Permissions({ authorization: authorization.replacing(kept) }, {
     clientId: question.client,
     userName: question.user,

@@ -9,7 +9,7 @@ import { type DirectoryConcern, directoryConcern, directoryInfo } from "../platf
 import { processInfo } from "../platform/processInfo.ts"
 import { keepPrivate } from "../platform/windows/accessLists.ts"
 import { errorCode } from "../std/errors.ts"
-import { ExitCode, exitWith } from "../terminal/Exit.ts"
+import { ExitCode, orExit } from "../terminal/Exit.ts"
 import { fileErrorReason } from "../terminal/fileErrorReason.ts"
 
 export class DataDirectoryUnusable extends Data.TaggedError("DataDirectoryUnusable")<{
@@ -93,4 +93,4 @@ export const checkDataDirectory = Effect.fnUntraced(
 
 /** Like `checkDataDirectory`, but a failure ends the process. */
 export const claimDataDirectory = (...checked: Parameters<typeof checkDataDirectory>) =>
-  Effect.catch(checkDataDirectory(...checked), ({ exitCode, message }) => exitWith(exitCode, [`emqttd: ${message}`]))
+  orExit(checkDataDirectory(...checked))

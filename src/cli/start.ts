@@ -16,7 +16,7 @@ import type { HostProgram } from "../manage/server/ManagedNode.ts"
 import { onSignals } from "../platform/Signals.ts"
 import { hostPort } from "../platform/Tcp.ts"
 import type { Engine } from "../store/Engine.ts"
-import { ExitCode, exitWith } from "../terminal/Exit.ts"
+import { ExitCode, exitWith, orExit } from "../terminal/Exit.ts"
 import { printNotice } from "../terminal/printNotice.ts"
 import { claimDataDirectory } from "./dataDirectory.ts"
 import { changeLogLevel, logLayer, logTail } from "./logLayer.ts"
@@ -86,9 +86,7 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onRe
     const hasAllWorkers = isWorker ? hearOfAllWorkers() : () => true
     const directory = yield* claimDataDirectory(settings.node.dataDir, isWorker)
     if (!isWorker) yield* fitStoresToWorkers(loaded)
-    const broker = yield* startBroker(loaded, (offered) => shutdown = offered).pipe(
-      Effect.catch((error) => exitWith(error.exitCode, [`emqttd: ${error.message}`]))
-    )
+    const broker = yield* orExit(startBroker(loaded, (offered) => shutdown = offered))
     const { nodeSettings } = broker
     changeLogLevel(broker.currentSettings.log.level)
     yield* logStart(broker, directory)

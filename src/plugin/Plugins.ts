@@ -5,6 +5,7 @@ import type { Subject } from "../access/rules/Rule.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { ClientHooks, ConnectionServices } from "../connection/ConnectionServices.ts"
 import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
+import type { EventLog } from "../metrics/EventLog.ts"
 import { Message } from "../mqtt/Message.ts"
 import type { SubscriptionRequest } from "../mqtt/Packet.ts"
 import { ReasonCode, reasonName, type Refusal } from "../mqtt/ReasonCode.ts"
@@ -223,17 +224,7 @@ export class Plugins implements Extension {
     const active = [...this.ofProgram, ...ofFiles]
     this.pipeline.use(active, this.settings.plugins.batchSize)
     publish.hooks.messages = this.pipeline.isWanted ? this.pipeline : null
-    useForClients(
-      clientHooks,
-      active,
-      (plugin, { clientId }, topicFilter, reason) =>
-        log.about(clientId, "warning", "subscription refused by a plugin", {
-          client_id: clientId,
-          topic_filter: topicFilter,
-          plugin,
-          reason
-        })
-    )
+    useForClients(clientHooks, active, log)
   }
 
   private carryOut(name: string, deed: Deed): void {
@@ -295,11 +286,7 @@ const askEach = (
 }
 
 /** Puts the hooks of the plugins into `hooks`. */
-const useForClients = (
-  hooks: ClientHooks,
-  all: ReadonlyArray<HostedPlugin>,
-  refusedFilter: (plugin: string, client: Subject, topicFilter: string, reason: string) => void
-): void => {
+const useForClients = (hooks: ClientHooks, all: ReadonlyArray<HostedPlugin>, log: EventLog): void => {
   const connecting = all.filter((plugin) => plugin.has("onConnect"))
   const subscribing = all.filter((plugin) => plugin.has("onSubscribe"))
   hooks.connecting = connecting.length === 0
@@ -309,7 +296,7 @@ const useForClients = (
         done(refused === undefined ? undefined : refusalOf(refused, plugin)))
   hooks.subscribing = subscribing.length === 0
     ? null
-    : (client, subscriptions, done) => askForAll(subscribing, client, subscriptions, done, refusedFilter)
+    : (client, subscriptions, done) => askForAll(subscribing, client, subscriptions, done, log)
 }
 
 const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, plugin: string): Refusal => ({
@@ -324,7 +311,7 @@ const askForAll = (
   client: Subject,
   subscriptions: ReadonlyArray<Pick<SubscriptionRequest, "denied" | "qos" | "topicFilter">>,
   done: (refused: ReadonlySet<number>) => void,
-  refusedFilter: (plugin: string, client: Subject, topicFilter: string, reason: string) => void
+  log: EventLog
 ): void => {
   const refused = new Set<number>()
   let left = 1
@@ -338,7 +325,8 @@ const askForAll = (
     askEach(plugins, client, { hook: "onSubscribe", input }, (refusal, plugin) => {
       if (refusal !== undefined) {
         refused.add(index)
-        refusedFilter(plugin, client, topicFilter, refusal.reason)
+        const fields = { client_id: client.clientId, topic_filter: topicFilter, plugin, reason: refusal.reason }
+        log.about(client.clientId, "warning", "subscription refused by a plugin", fields)
       }
       onResult()
     })

@@ -104,10 +104,8 @@ export class Journal implements Task {
   private readonly counters: Counters
   private readonly scheduler: Scheduler
   private readonly outage: Outage
-  private readonly leaseMillis: () => number
+  private readonly options: JournalOptions
   private leasedUntil = Infinity
-  private readonly onDelay: (failure: StoreFailure) => void
-  private readonly onAlarm: (failure: StoreFailure | undefined) => void
   private readonly onUnstorable: (topic: string, defect: unknown) => void
   private readonly maxPendingBytes: number
   private readonly gatherMillis: number
@@ -151,9 +149,7 @@ export class Journal implements Task {
     this.lastSession = options.session ?? 0
     this.lastMessage = options.message ?? 0
     this.outage = new Outage(options.refuseAfterMillis ?? Infinity)
-    this.leaseMillis = options.leaseMillis ?? (() => Infinity)
-    this.onDelay = options.onDelay ?? (() => {})
-    this.onAlarm = options.onAlarm ?? (() => {})
+    this.options = options
     this.onUnstorable = options.onUnstorable ?? (() => {})
   }
 
@@ -487,7 +483,7 @@ export class Journal implements Task {
     const wasReported = this.failing !== null || this.outage.failure !== null
     this.outage.end()
     this.failing = null
-    if (wasReported) this.onAlarm(undefined)
+    if (wasReported) this.options.onAlarm?.(undefined)
   }
 
   /** The writer will try the same batch again. */
@@ -497,12 +493,12 @@ export class Journal implements Task {
     this.outage.failure = failure
     if (this.failing !== null) this.failing = failure
     else this.checkOutage()
-    if (isFirst && this.failing === null) this.onDelay(failure)
+    if (isFirst && this.failing === null) this.options.onDelay?.(failure)
     this.wakeAll()
   }
 
   private followLease(): void {
-    const millis = this.leaseMillis()
+    const millis = this.options.leaseMillis?.() ?? Infinity
     if (millis === Infinity) return
     const now = this.scheduler.refresh()
     const hadLapsed = this.lacksLease
@@ -513,7 +509,7 @@ export class Journal implements Task {
   private checkOutage(): void {
     this.failing = this.outage.verdict
     if (this.failing === null) return
-    this.onAlarm(this.failing)
+    this.options.onAlarm?.(this.failing)
     this.wakeAll()
   }
 

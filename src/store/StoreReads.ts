@@ -10,9 +10,9 @@ import {
   mayPass,
   pageOf,
   type PageWanted,
-  type StoreFailure,
-  storeFailure
+  type StoreFailure
 } from "./Engine.ts"
+import { caught } from "./StoreWriter.ts"
 
 export interface DeliveriesWanted extends PageWanted {
   /** Plain code that only passes the rows to an actor and wakes it. */
@@ -98,12 +98,8 @@ const failuresOfARow = 3
 /** Never ends. */
 export const reading = Effect.fnUntraced(function* (reads: StoreReads, engine: Engine, options: ReadingOptions) {
   const { onFailure, onSkipped, retryMillis } = options
-  const page = ({ failures, wanted: { after, limit, session } }: Asked) => {
-    const read = (from: number, count: number) => caught(() => engine.readDeliveries(session, from, count))
-    if (failures < failuresOfARow) return read(after, limit)
-    const next = (from: number) => caught(() => engine.nextDelivery(session, from))
-    return readAround({ read, next }, after, limit, (sequence, failure) => onSkipped(session, sequence, failure))
-  }
+  const page = ({ failures, wanted }: Asked) =>
+    failures < failuresOfARow ? readPage(engine, wanted) : readAround(engine, wanted, onSkipped)
   const again = (asked: Asked, failure: StoreFailure) => {
     onFailure(failure, asked.wanted)
     asked.failures = mayPass(failure) ? Math.min(asked.failures + 1, failuresOfARow - 1) : asked.failures + 1
@@ -120,7 +116,7 @@ export const reading = Effect.fnUntraced(function* (reads: StoreReads, engine: E
     const eachAlone = Effect.forEach(group, readAlone, { discard: true })
     if (readPages === undefined || group.length <= 1) return eachAlone
     const wanted = group.map(({ wanted: { after, limit, session } }) => ({ session, after, limit }))
-    return Effect.matchEffect(caught(() => readPages(wanted)), {
+    return Effect.matchEffect(caught("reader", () => readPages(wanted)), {
       onSuccess: (pages) => {
         for (const [index, asked] of group.entries()) {
           const page = pages[index]
@@ -148,57 +144,34 @@ export const reading = Effect.fnUntraced(function* (reads: StoreReads, engine: E
   return yield* Effect.never
 })
 
-/** A defect of the engine counts as a failure, so that it does not end the reader. */
-const caught = <A>(ask: () => Effect.Effect<A, StoreFailure>): Effect.Effect<A, StoreFailure> =>
-  Effect.catchDefect(
-    Effect.suspend(ask),
-    (defect) => Effect.fail(storeFailure("other", `the store's reader failed: ${String(defect)}`))
-  )
-
-type OnSkipped = (sequence: number, failure: StoreFailure) => void
-
-/** Reads the deliveries of one session. */
-interface DeliveryReads {
-  readonly read: (after: number, limit: number) => Effect.Effect<DeliveryPage, StoreFailure>
-  /** Reads only the key. 0 = there is no next delivery. */
-  readonly next: (after: number) => Effect.Effect<number, StoreFailure>
-}
+const readPage = (engine: Engine, { after, limit, session }: PageWanted) =>
+  caught("reader", () => engine.readDeliveries(session, after, limit))
 
 /**
  * Reads a page without its unreadable rows, by bisection. If the store cannot even read their keys, the whole read
  * fails and no row is skipped. One unreadable row in a page of 256 costs about 16 reads.
  */
-const readAround = (
-  from: DeliveryReads,
-  after: number,
-  limit: number,
-  onSkipped: OnSkipped
-): Effect.Effect<DeliveryPage, StoreFailure> =>
-  Effect.catch(from.read(after, limit), (failure) => {
-    if (mayPass(failure)) return Effect.fail(failure)
-    if (limit > 1) return inHalves(from, after, limit, onSkipped)
-    return Effect.catch(from.read(after, 1), (again) =>
-      Effect.flatMap(from.next(after), (sequence) => {
-        if (sequence === 0 || mayPass(again)) return Effect.fail(again)
-        onSkipped(sequence, again)
-        return readAround(from, sequence, limit, onSkipped)
-      }))
-  })
-
-const inHalves = (
-  from: DeliveryReads,
-  after: number,
-  limit: number,
-  onSkipped: OnSkipped
-): Effect.Effect<DeliveryPage, StoreFailure> => {
+const readAround = Effect.fnUntraced(function* (
+  engine: Engine,
+  wanted: PageWanted,
+  onSkipped: ReadingOptions["onSkipped"]
+): Effect.fn.Return<DeliveryPage, StoreFailure> {
+  const { after, limit, session } = wanted
+  const page = yield* Effect.catchIf(readPage(engine, wanted), (failure) => !mayPass(failure), () => Effect.undefined)
+  if (page !== undefined) return page
+  if (limit <= 1) {
+    const again = yield* Effect.result(readPage(engine, { session, after, limit: 1 }))
+    if (again._tag === "Success") return again.success
+    const sequence = yield* caught("reader", () => engine.nextDelivery(session, after))
+    if (sequence === 0 || mayPass(again.failure)) return yield* Effect.fail(again.failure)
+    onSkipped(session, sequence, again.failure)
+    return yield* readAround(engine, { session, after: sequence, limit }, onSkipped)
+  }
   const half = limit >> 1
-  return Effect.flatMap(readAround(from, after, half, onSkipped), (first) => {
-    const last = first[first.length - 1]
-    // The first half has the last delivery, or has reached the size limit of a page.
-    if (last === undefined || !hasMore(first, half) || first.length < half) return Effect.succeed(first)
-    return Effect.map(
-      readAround(from, last.sequence, limit - half, onSkipped),
-      (rest) => pageOf([...first, ...rest], hasMore(rest, limit - half))
-    )
-  })
-}
+  const first = yield* readAround(engine, { session, after, limit: half }, onSkipped)
+  const last = first.at(-1)
+  // The first half has the last delivery, or has reached the size limit of a page.
+  if (last === undefined || !hasMore(first, half) || first.length < half) return first
+  const rest = yield* readAround(engine, { session, after: last.sequence, limit: limit - half }, onSkipped)
+  return pageOf([...first, ...rest], hasMore(rest, limit - half))
+})

@@ -43,7 +43,7 @@ export const writing = (
 ): Effect.Effect<never> => {
   const { times = new Histogram() } = options
   const attempt = (changes: Changes) =>
-    timed(caught(() => Effect.flatMap(Clock.currentTimeMillis, (now) => engine.commit(changes, now))), times)
+    timed(caught("writer", () => Effect.flatMap(Clock.currentTimeMillis, (now) => engine.commit(changes, now))), times)
   const failed = (failure: StoreFailure) =>
     Effect.suspend(() => {
       journal.batchFailed(failure)
@@ -101,11 +101,11 @@ const nextBatch = (journal: Journal): Effect.Effect<Changes> =>
     return Effect.sync(() => journal.unpark())
   }).pipe(Effect.tap(Effect.yieldNow))
 
-/** A defect of the engine counts as a failure, so that it does not end the writer. */
-const caught = (commit: () => Effect.Effect<void, StoreFailure>): Effect.Effect<void, StoreFailure> =>
+/** A defect of the engine counts as a failure, so that it does not end the reader or the writer. */
+export const caught = <A>(fiber: "reader" | "writer", ask: () => Effect.Effect<A, StoreFailure>) =>
   Effect.catchDefect(
-    Effect.suspend(commit),
-    (defect) => Effect.fail(storeFailure("other", `the store's writer failed: ${String(defect)}`))
+    Effect.suspend(ask),
+    (defect) => Effect.fail(storeFailure("other", `the store's ${fiber} failed: ${String(defect)}`))
   )
 
 /** One row, or a message with all its deliveries, because the engine deletes a message without deliveries. */

@@ -1,7 +1,7 @@
 // Waits for the commit of a batch. Use it only for occasional waits.
 import { Effect } from "effect"
 import type { StoreFailure } from "./Engine.ts"
-import type { Journal, Waiter } from "./Journal.ts"
+import type { Journal } from "./Journal.ts"
 
 /**
  * It also waits while the store fails. `callback` may run at once, or within a call of the journal. It may only post a
@@ -24,11 +24,10 @@ export const whenCommittedOrStalled = (journal: Journal, batch: number, callback
  */
 export const awaitBatch = (journal: Journal, batch: number): Effect.Effect<void, StoreFailure> =>
   Effect.callback<void, StoreFailure>((resume) => {
-    const waiter: Waiter = { wake: () => look() }
-    const look = (): void => {
+    const wake = (): void => {
       if (journal.committed >= batch) return resume(Effect.void)
       if (journal.failing !== null) return resume(Effect.fail(journal.failing))
-      journal.wait(waiter)
+      journal.wait({ wake })
     }
-    look()
+    wake()
   })

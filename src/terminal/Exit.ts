@@ -51,6 +51,10 @@ export const exitWith = (
     return yield* new ExitWith({ code })
   })
 
+/** A failure of the work ends the command with its message. */
+export const orExit = <A, R>(work: Effect.Effect<A, { readonly message: string; readonly exitCode?: number }, R>) =>
+  Effect.catch(work, ({ exitCode = ExitCode.InputOutput, message }) => exitWith(exitCode, [`emqttd: ${message}`]))
+
 let codeAfterSignal = 0
 
 /** For work whose result a script relies on, such as a backup. A signal must not end it with exit code 0. */

@@ -33,11 +33,7 @@ export interface Pause {
 const guessLength = 8
 
 class FailureTable {
-  private readonly entries = new Map<string, Failures>()
-
-  get size(): number {
-    return this.entries.size
-  }
+  readonly entries = new Map<string, Failures>()
 
   isPaused(key: string, now: number): boolean {
     const found = this.entries.get(key)
@@ -52,7 +48,7 @@ class FailureTable {
       found = { since: now, guesses: new Set(), pausedUntil: 0 }
       this.entries.delete(key)
       // After a reload with a lower limit, a new entry still displaces only one, so running pauses stay.
-      evictOldest(this.entries, Math.max(limits.failuresRemembered, this.size) - 1)
+      evictOldest(this.entries, Math.max(limits.failuresRemembered, this.entries.size) - 1)
       this.entries.set(key, found)
     }
     found.guesses.add(guess)
@@ -61,10 +57,6 @@ class FailureTable {
     found.since = now
     found.pausedUntil = now + limits.failurePauseMillis
     return true
-  }
-
-  delete(key: string): void {
-    this.entries.delete(key)
   }
 }
 
@@ -84,7 +76,7 @@ export class FailureGuard {
 
   /** The number of entries in both tables. */
   get size(): number {
-    return this.addresses.size + this.clientIds.size
+    return this.addresses.entries.size + this.clientIds.entries.size
   }
 
   /** Returns whether the address or the client id of this client is paused. Undefined means neither. */
@@ -114,6 +106,6 @@ export class FailureGuard {
    * address.
    */
   succeeded({ clientId }: Credentials): void {
-    if (this.clientIds.size > 0) this.clientIds.delete(clientId)
+    if (this.clientIds.entries.size > 0) this.clientIds.entries.delete(clientId)
   }
 }

@@ -8,6 +8,7 @@ import type { Busy, PasswordChecks } from "../authentication/passwords/PasswordC
 import {
   decoyOf,
   formatPasswordHash,
+  maxIterations,
   parsePasswordHash as parseWhole
 } from "../authentication/passwords/PasswordHash.ts"
 import { unsupported } from "../authentication/passwords/verifyPassword.ts"
@@ -35,8 +36,6 @@ const digests: ReadonlyMap<string, PasswordDigest> = new Map([
   ["sha512", "sha512"]
 ])
 
-const mostIterations = 10_000_000
-
 /** Returns undefined if the text is none of `passwordForms`. */
 export const parsePasswordForm = (text: string): PasswordForm | undefined => {
   const [first = "", second, third, fourth, ...more] = text.split(",").map((part) => part.trim())
@@ -45,7 +44,7 @@ export const parsePasswordForm = (text: string): PasswordForm | undefined => {
     const digest = digests.get(second ?? "")
     const iterations = Number(third)
     const length = Number(fourth)
-    const fits = Number.isInteger(iterations) && iterations >= 1 && iterations <= mostIterations &&
+    const fits = Number.isInteger(iterations) && iterations >= 1 && iterations <= maxIterations &&
       Number.isInteger(length) && length >= 8 && length <= 128
     return digest !== undefined && fits ? { _tag: "Pbkdf2", digest, iterations, length } : undefined
   }

@@ -43,14 +43,7 @@ const ipv6Text = (bytes: ReadonlyArray<number>): string => {
     (_, at) => ((bytes[at * 2] ?? 0) << 8 | (bytes[at * 2 + 1] ?? 0)).toString(16)
   )
   const zeros = groups.join(":").match(/(?:^|:)(?:0(?::0)+)(?=$|:)/g)?.toSorted((a, b) => b.length - a.length)[0]
-  if (zeros === undefined) return groups.join(":")
-  const [before = "", after = ""] = split(groups.join(":"), zeros)
-  return `${before}::${after}`
-}
-
-const split = (text: string, at: string): readonly [string, string] => {
-  const start = text.indexOf(at)
-  return [text.slice(0, start), text.slice(start + at.length).replace(/^:/, "")]
+  return zeros === undefined ? groups.join(":") : groups.join(":").replace(new RegExp(`${zeros}:?`), "::")
 }
 
 export const encodeBan = ({ by, kind, reason, since, until, value }: Ban): Uint8Array =>

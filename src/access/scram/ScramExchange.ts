@@ -44,7 +44,7 @@ export class ScramExchange {
   }
 
   private step(text: string): ScramStep {
-    return this.challenge === undefined ? this.onFirst(text) : this.onFinal(text)
+    return this.challenge === undefined ? this.onFirst(text) : this.onFinal(text, this.challenge)
   }
 
   private onFirst(text: string): ScramStep {
@@ -62,9 +62,7 @@ export class ScramExchange {
     return { _tag: "Challenge", data: bytesOf(serverFirst) }
   }
 
-  private onFinal(text: string): ScramStep {
-    const { challenge } = this
-    if (challenge === undefined) return failure("other-error")
+  private onFinal(text: string, challenge: NonNullable<typeof this.challenge>): ScramStep {
     const { first: { bare, gs2Header, userName }, keys, known, nonce, serverFirst } = challenge
     const final = readClientFinal(text)
     if (final instanceof InputError) return failure(final.reason, userName)

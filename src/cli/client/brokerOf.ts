@@ -1,12 +1,14 @@
-// Turns options into the address of the broker, TLS settings, the session, the will and properties. `emqttd pub`, `sub`
-// and `bench` use it. Options that do not fit together throw a UsageError.
+// Turns options into the address of the broker, TLS settings, the session, the will, properties and messages, for
+// `emqttd pub`, `sub` and `bench`. Options that do not fit together throw a UsageError.
 import { readdirSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
 import type { SecureVersion } from "node:tls"
 import type { BrokerAccess, BrokerTls } from "../../bridge/client/BrokerAccess.ts"
 import type { ClientSession } from "../../bridge/client/BrokerClient.ts"
 import { nearest } from "../../config/suggest.ts"
+import type { Delivery } from "../../mqtt/Delivery.ts"
 import type { ClientWill } from "../../mqtt/encodeClient.ts"
+import { Message } from "../../mqtt/Message.ts"
 import type { ProtocolVersion } from "../../mqtt/Packet.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import {
@@ -14,7 +16,8 @@ import {
   type PropertyEntry,
   type PropertyForm,
   type PropertyList,
-  propertyNames
+  propertyNames,
+  publishPropertiesOf
 } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import { systemCas } from "../../platform/outbound/systemCas.ts"
@@ -313,3 +316,8 @@ export const propertiesOf = (groups: ReadonlyArray<ReadonlyArray<string>>): Pack
   }
   return lists
 }
+
+type Content = Pick<Delivery, "topic" | "qos" | "retain" | "properties"> & { readonly payload: Uint8Array }
+
+export const messageOf = ({ payload, properties, qos, retain, topic }: Content, now = Date.now()): Message =>
+  Message.make({ topic, payload, qos, retain, publisher: "", properties: publishPropertiesOf(properties), now })

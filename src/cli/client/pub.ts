@@ -1,13 +1,12 @@
 // Publishes messages for `emqttd pub`. The exit codes are those of mosquitto_pub.
+import { buffer } from "node:stream/consumers"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { BrokerAccess } from "../../bridge/client/BrokerAccess.ts"
 import { BrokerClient, type ClientSession } from "../../bridge/client/BrokerClient.ts"
 import { BrokerFailed, reasonText } from "../../bridge/client/BrokerFailed.ts"
-import { Message } from "../../mqtt/Message.ts"
 import { Property } from "../../mqtt/Properties.ts"
-import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import { brokerOf, contentOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
+import { brokerOf, contentOf, messageOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import type { pubOptions } from "./options.ts"
 import { reconnect } from "./reconnecting.ts"
@@ -48,12 +47,6 @@ const requestOf = (args: PubArguments, warn: Warn) => {
   }
 }
 
-const everything = async (input: AsyncIterable<Buffer | string>): Promise<Buffer> => {
-  const chunks: Array<Buffer> = []
-  for await (const chunk of input) chunks.push(Buffer.from(chunk))
-  return Buffer.concat(chunks)
-}
-
 /**
  * Returns the exit code. Rejects with a BrokerFailed or a UsageError, or if a file cannot be read. `warn` gets lines
  * for people.
@@ -64,7 +57,7 @@ export const pub = async (args: PubArguments, warn: Warn): Promise<number> => {
   const payload = source === "file"
     ? contentOf(request.file)
     : source === "input"
-    ? await everything(process.stdin)
+    ? await buffer(process.stdin)
     : request.message
   const output = new StandardOutput({ onDrain: () => {}, onClosed: () => {} })
   const trace = request.debug ? (line: string) => output.write(`${Buffer.from(line).toString("latin1")}\n`) : undefined
@@ -72,15 +65,7 @@ export const pub = async (args: PubArguments, warn: Warn): Promise<number> => {
 
   const publish = async (client: BrokerClient, content: Uint8Array): Promise<void> => {
     const now = Date.now()
-    const message = Message.make({
-      topic,
-      payload: content,
-      qos,
-      retain,
-      publisher: "",
-      properties: publishPropertiesOf(properties.publish),
-      now
-    })
+    const message = messageOf({ topic, payload: content, qos, retain, properties: properties.publish }, now)
     const omitTopic = topicAlias !== 0 && aliasKnownBy === client
     aliasKnownBy = client
     const code = await client.publish(message, now, topicAlias, omitTopic)
@@ -140,8 +125,7 @@ const publishLines = async (
   { inflight, broker, publish, session, trace, warn }: LinesRequest
 ): Promise<BrokerClient> => {
   let isOver = false
-  let fail: (error: unknown) => void = () => {}
-  const failed = new Promise<never>((_, reject) => fail = reject)
+  const { promise: failed, reject: fail } = Promise.withResolvers<never>()
   const watch = {
     trace,
     onLost: ({ message }: BrokerFailed) => {

@@ -4,12 +4,11 @@ import { BrokerClient, type ClientWatch } from "../../bridge/client/BrokerClient
 import { type BrokerFailed, reasonText } from "../../bridge/client/BrokerFailed.ts"
 import type { Delivery } from "../../mqtt/Delivery.ts"
 import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
-import { Message } from "../../mqtt/Message.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { onSignals } from "../../platform/Signals.ts"
-import { brokerOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
+import { brokerOf, messageOf, propertiesOf, sessionOf, urlOf } from "./brokerOf.ts"
 import { type ClientArguments, UsageError } from "./ClientArguments.ts"
 import { formatOption, type MessageFormat, payloadFormat, verboseFormat } from "./messageFormat.ts"
 import type { subOptions } from "./options.ts"
@@ -112,12 +111,7 @@ export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
   let printed = 0
   let isOver = false
   const removals: Array<Promise<unknown>> = []
-  let end: (code: number) => void = () => {}
-  let fail: (error: unknown) => void = () => {}
-  const ended = new Promise<number>((resolve, reject) => {
-    end = resolve
-    fail = reject
-  })
+  const { promise: ended, reject: fail, resolve: end } = Promise.withResolvers<number>()
   const output = new StandardOutput({ onDrain: () => client?.resume(), onClosed: () => finish(0) })
 
   const finish = (code: number, reasonCode = 0): void => {
@@ -139,15 +133,7 @@ export const sub = async (args: SubArguments, warn: Warn): Promise<number> => {
   }
 
   const remove = (topic: string): void => {
-    const message = Message.make({
-      topic,
-      payload: new Uint8Array(0),
-      qos: 1,
-      retain: true,
-      publisher: "",
-      properties: null,
-      now: Date.now()
-    })
+    const message = messageOf({ topic, payload: new Uint8Array(0), qos: 1, retain: true, properties: [] })
     if (client !== undefined) removals.push(client.publish(message, Date.now()))
   }
 

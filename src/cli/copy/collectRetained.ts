@@ -4,13 +4,12 @@
 // drops all messages after the first 1,000. So the first step finds the topics with QoS 0, in several passes. The
 // second step reads each message with its own QoS, a few at a time.
 import { setTimeout as sleep } from "node:timers/promises"
-import type { Delivery } from "../../mqtt/Delivery.ts"
-import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
-import { Message } from "../../mqtt/Message.ts"
-import type { QoS } from "../../mqtt/Packet.ts"
-import { publishPropertiesOf } from "../../mqtt/propertyList.ts"
 import type { BrokerClient } from "../../bridge/client/BrokerClient.ts"
 import { BrokerFailed, reasonText } from "../../bridge/client/BrokerFailed.ts"
+import { SubscriptionOption } from "../../mqtt/encodeClient.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { QoS } from "../../mqtt/Packet.ts"
+import { messageOf } from "../client/brokerOf.ts"
 
 /** The keys are topics. */
 export type RetainedMessages = ReadonlyMap<string, Message>
@@ -54,17 +53,6 @@ const subscribe = async (client: BrokerClient, topicFilters: ReadonlyArray<strin
   Math.max(
     ...await client.subscribe({ topicFilters, qos, options: SubscriptionOption.RetainAsPublished, properties: [] })
   )
-
-const messageOf = ({ payload, properties, qos, retain, topic }: Delivery): Message =>
-  Message.make({
-    topic,
-    payload,
-    qos,
-    retain,
-    publisher: "",
-    properties: publishPropertiesOf(properties),
-    now: Date.now()
-  })
 
 const mostPasses = 20
 const mostPassesInVain = 3

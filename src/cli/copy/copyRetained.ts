@@ -19,7 +19,7 @@ import { eachRetained } from "../../store/eachRecord.ts"
 import { growingChanges } from "../../store/Engine.ts"
 import { openEngine } from "../../store/openEngine.ts"
 import { contentOf } from "../../store/storedMessage.ts"
-import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
+import { ExitCode, type ExitWith, exitWith, orExit } from "../../terminal/Exit.ts"
 import { plain } from "../../terminal/render.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { findRetained, withOwnQoS } from "./collectRetained.ts"
@@ -184,9 +184,6 @@ const runningNode = Effect.fnUntraced(function* (broker: BrokerAccess, topicFilt
   }
   return target
 })
-
-const orExit = <A, R>(work: Effect.Effect<A, { readonly message: string }, R>) =>
-  Effect.catch(work, ({ message }) => exitWith(ExitCode.InputOutput, [`emqttd: ${message}`]))
 
 const groupBytes = 4 * 1024 * 1024
 

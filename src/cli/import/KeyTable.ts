@@ -25,19 +25,15 @@ export const converted = (keys: string, text: string, read?: KeyRow["read"]): Ke
   read
 })
 
-export const irrelevant = (keys: string, text: string, kept?: RegExp): KeyRow => ({
-  status: "irrelevant",
+const withStatus = (status: KeyRow["status"]) => (keys: string, text: string, kept?: RegExp): KeyRow => ({
+  status,
   keys,
   text,
   kept
 })
 
-export const unsupported = (keys: string, text: string, kept?: RegExp): KeyRow => ({
-  status: "unsupported",
-  keys,
-  text,
-  kept
-})
+export const irrelevant = withStatus("irrelevant")
+export const unsupported = withStatus("unsupported")
 
 /** An unsupported key that keeps clients out. */
 export const protecting = (closes: ReadonlyArray<Gate>, keys: string, text: string, kept?: RegExp): KeyRow => ({

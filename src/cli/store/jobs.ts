@@ -14,7 +14,7 @@ import { sumOf } from "../../std/collections.ts"
 import { backUpNode } from "../../store/backup/backUpNode.ts"
 import { restoreBackup } from "../../store/backup/restoreBackup.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import { type Engine, type StoreFailure, storeFailure, type StoreStats } from "../../store/Engine.ts"
+import type { Engine, StoreFailure, StoreStats } from "../../store/Engine.ts"
 import { nameOf } from "../../store/log/LossRecorder.ts"
 import { type Loss, lossKind, newLoss, readLoss, writeLoss } from "../../store/Loss.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
@@ -26,15 +26,13 @@ import { enterOwners, type ImportRefused, importStores, requireEmpty } from "../
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
 import { memberStore, type WorkerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
-import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
-import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { ExitCode, exitWith, failIfInterrupted, orExit } from "../../terminal/Exit.ts"
 import { aligned } from "../../terminal/render.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { isBrokerRunning } from "../init/openIdleStore.ts"
-import { type JoinFlags, prepareJoin } from "./prepareJoin.ts"
+import { type JoinFlags, onFile, prepareJoin } from "./prepareJoin.ts"
 
-const orExit = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) =>
-  failIfInterrupted(Effect.catch(work, (failure) => exitWith(ExitCode.InputOutput, [`emqttd: ${failure.message}`])))
+const runJob = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) => failIfInterrupted(orExit(work))
 
 /** Runs before each job. */
 export const requireStore = (settings: Settings) =>
@@ -53,7 +51,7 @@ const suffix = Effect.map(
 /** A store that cannot be read does not keep the others from being checked. */
 export const check = Effect.fnUntraced(function* (settings: Settings) {
   const errors: Array<string> = []
-  for (const store of yield* orExit(findStores(settings))) {
+  for (const store of yield* runJob(findStores(settings))) {
     errors.push(...(yield* Effect.catch(checkStore(store), ({ message }) => Effect.succeed([message]))))
   }
   if (errors.length > 0) return yield* exitWith(ExitCode.InputOutput, errors.map((error) => `emqttd: ${error}`))
@@ -76,7 +74,7 @@ const lossText = (loss: Loss): string => {
 
 /** A store that cannot be repaired does not keep the others from it. */
 export const repair = Effect.fnUntraced(function* (settings: Settings) {
-  const stores = yield* orExit(findStores(settings))
+  const stores = yield* runJob(findStores(settings))
   const errors: Array<string> = []
   for (const store of stores) {
     const member = stores.length > 1 || settings.node.workers > 1 ? settingsOfWorker(settings, store.worker) : settings
@@ -130,7 +128,7 @@ const rebuildFile = ({ file, store }: WorkerStore, error: string, log: LogSink) 
   })
 
 export const stats = Effect.fnUntraced(function* (settings: Settings, json: boolean) {
-  const stores = yield* orExit(Effect.scoped(Effect.flatMap(
+  const stores = yield* runJob(Effect.scoped(Effect.flatMap(
     openAllReaders(settings),
     Effect.forEach(({ reader: { description, highest, stats }, worker }) =>
       Effect.map(stats, (counts) => ({ worker, description, counts, committedAt: highest.committedAt }))
@@ -213,7 +211,7 @@ const onlySqlite = (settings: Settings, instead: string) =>
 
 export const backup = Effect.fnUntraced(function* (settings: Settings, file: string) {
   yield* onlySqlite(settings, "pg_dump")
-  const stores = yield* orExit(backUpNode(settings, file))
+  const stores = yield* runJob(backUpNode(settings, file))
   yield* Console.log(
     `${file}: ${megabytes(fs.statSync(file).size)}${stores > 1 ? `, the stores of ${stores} workers` : ""}`
   )
@@ -222,7 +220,7 @@ export const backup = Effect.fnUntraced(function* (settings: Settings, file: str
 export const restore = Effect.fnUntraced(function* (settings: Settings, from: string) {
   yield* onlySqlite(settings, "pg_restore")
   yield* prepared(settings)
-  for (const { file, isInBackup, kept } of yield* orExit(restoreBackup(settings, from, yield* suffix, log))) {
+  for (const { file, isInBackup, kept } of yield* runJob(restoreBackup(settings, from, yield* suffix, log))) {
     const replaced = kept === undefined ? "" : `. The replaced database is now ${kept}`
     yield* Console.log(`${file}: ${isInBackup ? "restored" : "not in the backup"}${replaced}`)
   }
@@ -236,19 +234,10 @@ export const prepareForJoin = Effect.fnUntraced(function* (settings: Settings, f
   }
   if (!flags.dryRun) yield* prepared(settings)
   const archive = path.join(settings.node.dataDir, `before-join-${yield* suffix}.ndjson`)
-  yield* Console.log((yield* orExit(prepareJoin(settings, flags, archive, log))).join("\n"))
+  yield* Console.log((yield* runJob(prepareJoin(settings, flags, archive, log))).join("\n"))
 })
 
-const prepared = (settings: Settings) =>
-  prepareDataDirectory(settings.node.dataDir).pipe(
-    Effect.catch((error) => exitWith(ExitCode.InputOutput, [`emqttd: ${error.message}`]))
-  )
-
-const onFile = <A>(action: "create" | "read" | "write", file: string, work: () => A) =>
-  Effect.try({
-    try: work,
-    catch: (error) => storeFailure("other", `cannot ${action} ${file}: ${fileErrorReason(error)}`)
-  })
+const prepared = (settings: Settings) => orExit(prepareDataDirectory(settings.node.dataDir))
 
 const writeAll = (handle: number, text: string, file: string) =>
   onFile("write", file, () => {
@@ -259,7 +248,7 @@ const writeAll = (handle: number, text: string, file: string) =>
 export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string | undefined) {
   const name = file ?? "stdout"
   const newer = new NewerContent()
-  const damaged = yield* orExit(Effect.scoped(Effect.gen(function* () {
+  const damaged = yield* runJob(Effect.scoped(Effect.gen(function* () {
     const stores = yield* openAllReaders(settings)
     const handle = file === undefined ? 1 : yield* Effect.acquireRelease(
       onFile("create", file, () => fs.openSync(file, "wx", 0o600)),
@@ -296,7 +285,7 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
 
 export const importFrom = Effect.fnUntraced(function* (settings: Settings, file: string) {
   yield* prepared(settings)
-  const { lines, stores } = yield* orExit(Effect.scoped(Effect.gen(function* () {
+  const { lines, stores } = yield* runJob(Effect.scoped(Effect.gen(function* () {
     const handle = yield* Effect.acquireRelease(
       onFile("read", file, () => fs.openSync(file, "r")),
       (opened) => Effect.sync(() => fs.closeSync(opened))

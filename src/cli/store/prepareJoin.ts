@@ -62,7 +62,7 @@ export const prepareJoin = Effect.fnUntraced(function* (
     lines.push(headerLine(engine, workers))
     for (const kind of archivedKinds) yield* eachRecord(engine, kind, (row) => lines.push(recordLine(row)))
   }
-  yield* changeFile(archive, () => {
+  yield* onFile("write", archive, () => {
     replaceDataFile(archive, lines.map((line) => `${JSON.stringify(line)}\n`).join(""))
     syncFolder(settings.node.dataDir)
   })
@@ -76,7 +76,7 @@ export const prepareJoin = Effect.fnUntraced(function* (
   }
   for (const name of cas) {
     const file = join(filesFolder(settings.node.dataDir), name)
-    yield* changeFile(file, () => rmSync(file, { force: true }))
+    yield* onFile("write", file, () => rmSync(file, { force: true }))
   }
   return [
     ...report,
@@ -88,10 +88,10 @@ export const prepareJoin = Effect.fnUntraced(function* (
   ]
 }, Effect.scoped)
 
-const changeFile = (file: string, change: () => void) =>
+export const onFile = <A>(action: "create" | "read" | "write", file: string, work: () => A) =>
   Effect.try({
-    try: change,
-    catch: (error) => storeFailure("other", `cannot write ${file}: ${fileErrorReason(error)}`)
+    try: work,
+    catch: (error) => storeFailure("other", `cannot ${action} ${file}: ${fileErrorReason(error)}`)
   })
 
 const titles = [[userKind, "users"], [keyKind, "API keys"], [uploadKind, "uploads"], [banRecords, "bans"]] as const

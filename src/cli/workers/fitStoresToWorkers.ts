@@ -10,7 +10,7 @@ import { isOnNetwork, nameAsWorker, nodeOfWorker } from "../../config/workerSett
 import { readStoredMember } from "../../store/workers/storedMember.ts"
 import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, mayHaveData, openReader } from "../../store/workers/workerStores.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { orExit } from "../../terminal/Exit.ts"
 
 /** Returns the workers that have data afterwards. */
 export const fitStores = Effect.fnUntraced(
@@ -37,12 +37,7 @@ export const fitStores = Effect.fnUntraced(
 )
 
 /** Like `fitStores`, but a failure ends the process. */
-export const fitStoresToWorkers = (loaded: LoadedSettings) =>
-  Effect.catch(
-    fitStores(loaded),
-    (failure) =>
-      exitWith("exitCode" in failure ? failure.exitCode : ExitCode.InputOutput, [`emqttd: ${failure.message}`])
-  )
+export const fitStoresToWorkers = (loaded: LoadedSettings) => orExit(fitStores(loaded))
 
 /** The stores may have messages of stored bridges and message rules. */
 const regroup = Effect.fnUntraced(function* (base: LoadedSettings, groups: Regrouping) {

@@ -206,12 +206,12 @@ class PgSession {
   isStandby = false
   /** Undefined behind a pooler, where a server process belongs to one transaction only. */
   process: ServerProcess | undefined
-  private readonly driver: Driver
+  readonly connection: Driver
   /** How long the running statement has waited, in ms, without pauses of this process. Undefined: none runs. */
   private silentMillis: number | undefined
 
   private constructor(driver: Driver, patienceMillis: number) {
-    this.driver = driver
+    this.connection = driver
     this.patienceMillis = patienceMillis
     const { dispatch } = driver
     const query = driver.query.bind(driver)
@@ -245,22 +245,18 @@ class PgSession {
     return session
   })
 
-  get connection(): PgConnection {
-    return this.driver
-  }
-
   get isPooled(): boolean {
     return this.process === undefined
   }
 
   get isClosed(): boolean {
-    return this.driver.session.socket.destroyed
+    return this.connection.session.socket.destroyed
   }
 
   /** Ends the process of a former connection. The server may not know that its client is gone, and keep its locks. */
   terminate({ pid, startedAt: at }: ServerProcess): Effect.Effect<unknown, SqlError> {
     const sql = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE pid = $1 AND ${startedAt} = $2`
-    return this.driver.query(sql, [PgTypes.int4(pid), PgTypes.text(at)], false)
+    return this.connection.query(sql, [PgTypes.int4(pid), PgTypes.text(at)], false)
   }
 
   private watch(): Effect.Effect<never> {
@@ -275,12 +271,14 @@ class PgSession {
   /** Behind a pooler, only a request to cancel frees a server process that waits for a lock or for its standby. */
   private giveUp(): Effect.Effect<void> {
     this.hasTimedOut = true
-    const cancel = this.isPooled ? Effect.timeoutOption(this.driver.interrupt, cancelWithin) : Effect.void
+    const cancel = this.isPooled ? Effect.timeoutOption(this.connection.interrupt, cancelWithin) : Effect.void
     return Effect.map(cancel, () => this.fail(`no response in ${this.patienceMillis / 1000} seconds`))
   }
 
   private fail(message: string): void {
-    this.driver.fatal(new SqlError({ reason: new ConnectionError({ cause: undefined, message, operation: "query" }) }))
+    this.connection.fatal(
+      new SqlError({ reason: new ConnectionError({ cause: undefined, message, operation: "query" }) })
+    )
   }
 }
 

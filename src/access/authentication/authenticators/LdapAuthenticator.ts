@@ -32,21 +32,20 @@ class LdapAuthenticator implements Authenticator {
   private readonly settings: AuthLdapSettings
   private readonly bindPassword: string
   private readonly pool: BackendPool<LdapConnection>
-  private readonly dn: Template
-  private readonly filter: Template
+  /** The template of the DN, or else that of the search filter. */
+  private readonly template: Template
 
   constructor(settings: AuthLdapSettings, bindPassword: string, pool: BackendPool<LdapConnection>) {
     this.settings = settings
     this.bindPassword = bindPassword
     this.pool = pool
-    this.dn = cutTemplate(settings.dn)
-    this.filter = cutTemplate(settings.searchFilter)
+    this.template = cutTemplate(settings.dn || settings.searchFilter)
   }
 
   check(credentials: Credentials): ReturnType<Authenticator["check"]> {
     const names = namesOf(credentials)
     const searches = this.settings.dn === ""
-    const who = directoryText(searches ? this.filter : this.dn, names)
+    const who = directoryText(this.template, names)
     if (who === undefined || credentials.password === undefined) return ignore
     const { password } = names
     if (password === undefined || password === "") return denied("no password, or one that is not valid text")
@@ -128,17 +127,13 @@ class LdapAuthenticator implements Authenticator {
     })
   }
 
-  private get template(): string {
-    return this.settings.dn === "" ? this.settings.searchFilter : this.settings.dn
-  }
-
   private asks(placeholder: "%u" | "%c"): boolean {
-    return (this.settings.dn === "" ? this.filter : this.dn).placeholders.includes(placeholder)
+    return this.template.placeholders.includes(placeholder)
   }
 
   private spelling(spelled: Spelled, placeholder: "%u" | "%c", given: string): string {
     if (!this.asks(placeholder)) return given
-    const attribute = attributeOf(this.template, placeholder)
+    const attribute = attributeOf(this.settings.dn || this.settings.searchFilter, placeholder)
     const values = spelled.filter(([name]) => name === attribute).map(([, value]) => value)
     const [only] = values
     if (only !== undefined && values.length === 1) return only

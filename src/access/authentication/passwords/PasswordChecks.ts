@@ -151,18 +151,14 @@ export class PasswordChecks {
 export class FairQueue<A> {
   /** The first address has the next turn. */
   private readonly byAddress = new Map<string, Array<A>>()
-  private count = 0
-
-  get size(): number {
-    return this.count
-  }
+  size = 0
 
   countOf(address: string): number {
     return this.byAddress.get(address)?.length ?? 0
   }
 
   push(address: string, item: A): void {
-    this.count++
+    this.size++
     getOrInsert(this.byAddress, address, () => []).push(item)
   }
 
@@ -173,7 +169,7 @@ export class FairQueue<A> {
       const item = items.shift()
       this.byAddress.delete(address)
       if (items.length > 0) this.byAddress.set(address, items)
-      this.count--
+      this.size--
       return item
     }
     return undefined
@@ -185,12 +181,12 @@ export class FairQueue<A> {
    */
   makeRoomFor(address: string): A | undefined {
     // Each address has one item, so none has to give way.
-    if (this.count === this.byAddress.size) return undefined
+    if (this.size === this.byAddress.size) return undefined
     const own = this.countOf(address) + 1
     let most: Array<A> = []
     for (const items of this.byAddress.values()) if (items.length > most.length) most = items
     if (most.length <= own) return undefined
-    this.count--
+    this.size--
     return most.pop()
   }
 
@@ -199,7 +195,7 @@ export class FairQueue<A> {
     const at = items?.indexOf(item) ?? -1
     if (items === undefined || at < 0) return
     items.splice(at, 1)
-    this.count--
+    this.size--
     if (items.length === 0) this.byAddress.delete(address)
   }
 }

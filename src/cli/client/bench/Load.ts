@@ -6,8 +6,9 @@ import type { BrokerAccess } from "../../../bridge/client/BrokerAccess.ts"
 import { BrokerClient } from "../../../bridge/client/BrokerClient.ts"
 import { BrokerFailed, reasonText } from "../../../bridge/client/BrokerFailed.ts"
 import type { Delivery } from "../../../mqtt/Delivery.ts"
-import { Message } from "../../../mqtt/Message.ts"
+import type { Message } from "../../../mqtt/Message.ts"
 import type { ProtocolVersion, QoS } from "../../../mqtt/Packet.ts"
+import { messageOf } from "../brokerOf.ts"
 
 export interface LoadRequest {
   readonly broker: BrokerAccess
@@ -157,14 +158,12 @@ export class Load {
     this.all.push(client)
     topic.subscribers++
     if (index >= publishers) return
-    const message = Message.make({
+    const message = messageOf({
       topic: topic.name,
       payload: Buffer.alloc(sizeBytes),
       qos,
       retain: false,
-      publisher: "",
-      properties: null,
-      now: 0
+      properties: []
     })
     const publisher: Publisher = { client, topic, message, payload: message.payload, open: 0 }
     topic.publishers.push(publisher)
