@@ -1,8 +1,8 @@
 // Reads the settings again and applies them to the running broker. start.ts uses it for SIGHUP and `emqttd ctl reload`.
 // No failure, not even a crash in this code, stops the broker or prevents the next reload.
 import { Cause, Effect, Queue, Semaphore } from "effect"
-import type { Reloaded, ReloadPreview } from "../manage/node/api.ts"
 import { type LoadedSettings, lostSettings, SettingsInvalid } from "../config/loadSettings.ts"
+import type { Reloaded, ReloadPreview } from "../manage/node/api.ts"
 import { onHangUp } from "../platform/Signals.ts"
 import type { Systemd } from "./systemd.ts"
 
@@ -50,7 +50,6 @@ export const reloadSettings = <R>(
   return Semaphore.makeUnsafe(1).withPermits(1)(announced)
 }
 
-/** Says what a reload would do. */
 export const previewReload = <R>(
   preview: (next: LoadedSettings) => Effect.Effect<ReloadPreview, SettingsInvalid>,
   inForce: LoadedSettings,

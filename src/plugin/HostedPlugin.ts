@@ -169,7 +169,6 @@ export class HostedPlugin {
   }
 }
 
-/** The exponential back-off until a plugin is tried again. */
 export const pluginBackoffMillis = (retries: number): number => backoffMillis(1_000, 60_000, retries)
 
 /**

@@ -23,7 +23,6 @@ export interface MessagePipelineParts {
 /** The plugins for a topic, cached in its TopicName. */
 class Hooked {
   readonly all: ReadonlyArray<HostedPlugin>
-  /** The plugins that want the topic. */
   readonly plugins: ReadonlyArray<HostedPlugin>
   readonly hasThread: boolean
 

@@ -49,7 +49,6 @@ export class OpenCalls {
     return this.calls.size
   }
 
-  /** True if the thread has got a call. */
   get wereSent(): boolean {
     return this.isThreadUsed
   }

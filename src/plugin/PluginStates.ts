@@ -7,7 +7,6 @@ import { getOrInsert } from "../std/collections.ts"
 import type { StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 
-/** The kinds of records in the store. */
 export const stateKind = "plugin state"
 const unloadedKind = "plugin unloaded"
 

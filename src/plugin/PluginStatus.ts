@@ -9,7 +9,6 @@ export type PluginState = "running" | "off" | "unloaded" | "faulty"
 
 export const pluginResults = ["passed", "changed", "dropped", "refused", "failed", "late"] as const
 export type PluginResult = (typeof pluginResults)[number]
-/** The number of calls by their result. */
 export type PluginTally = { [Result in PluginResult]: number }
 
 export const newTally = (): PluginTally => ({ passed: 0, changed: 0, dropped: 0, refused: 0, failed: 0, late: 0 })

@@ -217,7 +217,6 @@ export class Plugins implements Extension {
     return Effect.forkIn(before, this.scope, { startImmediately: true })
   }
 
-  /** Installs the plugins in the hooks of the broker. */
   private arrange(): void {
     const { clientHooks, log, publish } = this.services
     const ofFiles = [...this.entries.values()].toSorted(byName).flatMap(({ current }) => current ?? [])
@@ -285,7 +284,6 @@ const askEach = (
   })
 }
 
-/** Puts the hooks of the plugins into `hooks`. */
 const useForClients = (hooks: ClientHooks, all: ReadonlyArray<HostedPlugin>, log: EventLog): void => {
   const connecting = all.filter((plugin) => plugin.has("onConnect"))
   const subscribing = all.filter((plugin) => plugin.has("onSubscribe"))

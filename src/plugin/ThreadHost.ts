@@ -55,7 +55,6 @@ class DismissedThreads {
   }
 }
 
-/** How a thread has stopped working. */
 interface ThreadFailure {
   readonly outcome: Outcome
   /** The id of the call that ran at that moment, or 0. */

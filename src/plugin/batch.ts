@@ -12,7 +12,6 @@ export interface Batch {
   readonly messages: string
   /** All their payloads, one after the other. */
   readonly payloads: Uint8Array
-  /** All other calls. */
   readonly others: ReadonlyArray<Call>
 }
 

@@ -5,7 +5,6 @@ import type { Client, Message, MessageChange, Properties, Subscription } from ".
 export type Hook = "onMessage" | "onConnect" | "onSubscribe"
 export const allHooks: ReadonlyArray<Hook> = ["onMessage", "onConnect", "onSubscribe"]
 
-/** A message without the functions `text` and `json`. */
 export interface MessageInput extends Omit<Message, "text" | "json" | "properties"> {
   /** Null: there are none. */
   readonly properties: Properties | null

@@ -22,7 +22,6 @@ export const isQoS = (value: unknown): value is 0 | 1 | 2 => value === 0 || valu
 const hasJson = (value: object): boolean =>
   Array.isArray(value) || "toJSON" in value || Object.prototype.toString.call(value) === "[object Object]"
 
-/** Returns undefined if no payload can be made of the value. */
 export const payloadOf = (value: unknown): Uint8Array | undefined => {
   if (typeof value === "string") return Buffer.from(value)
   if (types.isUint8Array(value)) return value

@@ -40,7 +40,6 @@ export class DurableDelivery {
     this.batch = batch
   }
 
-  /** Creates a delivery from a stored row. */
   static stored(row: DeliveryRow): DurableDelivery {
     const delivery = new DurableDelivery(
       row.session,

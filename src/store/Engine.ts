@@ -150,7 +150,6 @@ export interface Changes {
   readonly records: ReadonlyArray<Omit<RecordRow, "value"> & { readonly value: Uint8Array | null }>
 }
 
-/** A stored session as it is read at the start. */
 export interface StoredSession {
   readonly row: SessionRow
   readonly subscriptions: ReadonlyArray<SubscriptionRow>

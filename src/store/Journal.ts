@@ -355,7 +355,6 @@ export class Journal implements Task {
 
   // --- waiting -----------------------------------------------------------------------------------------------------
 
-  /** True if the current batch has reached its size limit. */
   get isFull(): boolean {
     return this.forming.bytes >= this.batchBytes
   }

@@ -2,15 +2,14 @@
 import { Effect, type Scope } from "effect"
 import * as path from "node:path"
 import { nodeNameOf } from "../config/nodeAddresses.ts"
-import type { Settings } from "../config/Settings.ts"
 import type { StoreSettings } from "../config/sections/store.ts"
+import type { Settings } from "../config/Settings.ts"
 import type { LogSink } from "../metrics/EventLog.ts"
 import type { Engine, StoreFailure } from "./Engine.ts"
 import { openMemory } from "./MemoryEngine.ts"
 import { openOwnStore } from "./shared/openMemberStore.ts"
 import { openSqlite } from "./sqlite/SqliteEngine.ts"
 
-/** The file in the data directory. */
 export const storeFile = (dataDirectory: string): string => path.join(dataDirectory, "store.sqlite")
 
 export const openEngine = (

@@ -174,7 +174,6 @@ export class Streams {
     }
   )
 
-  /** Called every second. */
   onSecond(): void {
     for (const stream of this.byName.values()) {
       stream.expire()

@@ -314,7 +314,6 @@ export class Authentication {
   }
 }
 
-/** The reason codes for a wrong guess. */
 const isGuess: ReadonlySet<number> = new Set([ReasonCode.BadUserNameOrPassword, ReasonCode.NotAuthorized])
 /** Returns the type in a name such as "password_file etc/passwd". */
 const typeOf = (name: string): string => name.split(" ")[0] ?? ""
@@ -330,7 +329,6 @@ export interface AuthenticationInForce {
   byListener?: ReadonlyMap<string, Authentication>
 }
 
-/** Returns the chain for clients of this listener. */
 export const chainFor = ({ byListener, chain }: AuthenticationInForce, listener: string): Authentication =>
   byListener?.get(listener) ?? chain
 

@@ -7,7 +7,6 @@ import type { UserDatabase } from "../users/UserDatabase.ts"
 import type { Authenticator } from "./Authenticator.ts"
 import type { PasswordChecks } from "./passwords/PasswordChecks.ts"
 
-/** The parts of the node that an authenticator may use. */
 export interface AuthenticatorParts extends BackendHost {
   /** The users in the node's own store. */
   readonly users: Pick<UserDatabase, "find">

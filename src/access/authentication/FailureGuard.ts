@@ -69,12 +69,10 @@ export class FailureGuard {
     this.limits = limits
   }
 
-  /** Takes the limits of a reload. */
   change(limits: FailureLimits): void {
     this.limits = limits
   }
 
-  /** The number of entries in both tables. */
   get size(): number {
     return this.addresses.entries.size + this.clientIds.entries.size
   }

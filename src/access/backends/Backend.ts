@@ -38,7 +38,6 @@ export interface BackendFailure {
 export interface ServerError {
   /** The SQLSTATE, or the first word of an error of Redis. */
   readonly code: string
-  /** The words of the server. */
   readonly text: string
   /** The error number of MySQL. */
   readonly number?: number
@@ -74,7 +73,6 @@ export interface Backend {
   findRules(names: Names): Effect.Effect<ReadonlyArray<AclRow>, BackendFailure>
 }
 
-/** The parts of the node that a back end uses. */
 export interface BackendHost {
   readonly log: EventLog
   readonly counters: Counters

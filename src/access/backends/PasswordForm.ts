@@ -36,7 +36,6 @@ const digests: ReadonlyMap<string, PasswordDigest> = new Map([
   ["sha512", "sha512"]
 ])
 
-/** Returns undefined if the text is none of `passwordForms`. */
 export const parsePasswordForm = (text: string): PasswordForm | undefined => {
   const [first = "", second, third, fourth, ...more] = text.split(",").map((part) => part.trim())
   if (more.length > 0) return undefined
@@ -61,7 +60,6 @@ export const parsePasswordForm = (text: string): PasswordForm | undefined => {
   return second === "salt" ? { _tag: "Digest", digest, salt: "after" } : undefined
 }
 
-/** Says whether the column `salt` is needed. */
 export const needsSalt = (hash: PasswordForm): boolean =>
   hash._tag === "Pbkdf2" || (hash._tag === "Digest" && hash.salt !== "none")
 

@@ -42,7 +42,6 @@ class SqlParser {
     return { sql: this.sql, parameters: this.parameters, uses: placeholdersIn(this.parameters) }
   }
 
-  /** Reads one token. */
   private step(): string | undefined {
     const { text } = this
     const isMysql = this.dialect === "mysql"
@@ -111,7 +110,6 @@ class SqlParser {
     return undefined
   }
 
-  /** The two characters before the current one. */
   private get before(): string {
     return this.text.slice(Math.max(0, this.at - 2), this.at)
   }

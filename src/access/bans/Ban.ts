@@ -49,7 +49,6 @@ const ipv6Text = (bytes: ReadonlyArray<number>): string => {
 export const encodeBan = ({ by, kind, reason, since, until, value }: Ban): Uint8Array =>
   Buffer.from(JSON.stringify({ kind, value, reason, by, since, until: until === Infinity ? null : until }))
 
-/** Returns undefined if the bytes are not a ban. */
 export const decodeBan = (bytes: Uint8Array): Ban | undefined => {
   const read: unknown = tryOr(() => JSON.parse(Buffer.from(bytes).toString("utf8")), undefined)
   if (typeof read !== "object" || read === null) return undefined

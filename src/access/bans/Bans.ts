@@ -11,7 +11,6 @@ import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type Ban, banKey, type BanKind, banKinds, decodeBan, encodeBan } from "./Ban.ts"
 import { BanList, type Banned } from "./BanList.ts"
 
-/** The kind of these records in the store. */
 export const banRecords = "ban"
 
 export interface BansParts {
@@ -27,7 +26,6 @@ const sweepMillis = 10_000
 
 export class Bans extends ReplicatedRecords<Ban> {
   readonly list = new BanList()
-  /** Disconnects the clients that a new ban covers. */
   onBanned: (ban: Ban) => void = () => {}
   /** The batch of the journal that contains the last change. */
   changedIn = 0

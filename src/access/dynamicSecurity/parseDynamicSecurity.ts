@@ -40,7 +40,6 @@ export interface Client {
 export interface DynamicSecurity {
   readonly clients: ReadonlyMap<string, Client>
   readonly roles: ReadonlyArray<Role>
-  /** The roles of clients without a user name. */
   readonly anonymousRoles: ReadonlyArray<Role>
   /** The decisions if no access rule matches. */
   readonly defaults: { readonly [Action in "send" | "receive" | "subscribe" | "unsubscribe"]: boolean }

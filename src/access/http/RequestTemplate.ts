@@ -24,7 +24,6 @@ const placeholders: ReadonlyMap<string, keyof RequestValues> = new Map(letters)
 /** A missing value becomes "". */
 export type RequestValues = { readonly [Name in typeof letters[number][1]]?: string | undefined }
 
-/** The placeholders for a client that connects. */
 export const placeholdersOfConnect = "cuPalCd"
 /** The placeholders for a PUBLISH or SUBSCRIBE. The password is not kept that long. */
 export const placeholdersOfAction = "cualCdtAqr"

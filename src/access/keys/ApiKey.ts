@@ -22,7 +22,6 @@ export interface ApiKey {
   readonly expiresAt: number | null
 }
 
-/** The kind of these records in the store. */
 export const keyKind = "api_key"
 
 const Stored = Schema.fromJsonString(Schema.Struct({

@@ -55,7 +55,6 @@ export class Authorization {
     return new Authorization([first, ...this.sets.includes(ownRules) ? [] : [ownRules], ...this.sets], this.options)
   }
 
-  /** Says whether a source of this name is asked. */
   asks(file: string): boolean {
     return this.sets.some((set) => set.file === file)
   }

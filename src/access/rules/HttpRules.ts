@@ -14,7 +14,6 @@ import type { Decision, Subject } from "./Rule.ts"
 /** The highest number of requests at a time for one client, for the filters of a SUBSCRIBE. */
 const atATime = 4
 
-/** The parts of the node that a rule source may use. */
 export interface SourceParts extends BackendHost {
   /** Runs the effect in the background and returns a function that stops it. */
   readonly fork: (effect: Effect.Effect<void>) => () => void

@@ -105,7 +105,6 @@ export class Permissions {
     }
   }
 
-  /** Says whether `fetch` has anything to fetch. */
   get wanting(): boolean {
     return this.rules.some((rules) => "wanting" in rules && rules.wanting)
   }

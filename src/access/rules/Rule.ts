@@ -59,7 +59,6 @@ export interface RuleFile {
   readonly dialect: "first_match" | "mosquitto"
 }
 
-/** An error in a rule file. */
 export interface RuleError {
   readonly line: number
   readonly message: string
@@ -93,7 +92,6 @@ export interface Subject {
   readonly owner?: string | undefined
 }
 
-/** Returns a subject that has only a client id. */
 export const nobodyKnown = (clientId: string): Subject => ({
   clientId,
   userName: undefined,

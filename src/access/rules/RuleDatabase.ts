@@ -22,7 +22,6 @@ export interface KeptRule {
   readonly rule: Rule
 }
 
-/** The kind of these records in the store. */
 export const ruleKind = "rule"
 /** The name of this source. Decisions show it in place of a file name. */
 export const builtIn = "built_in"

@@ -24,7 +24,6 @@ export const offersScram = ({ listeners }: Pick<Settings, "listeners">, listener
 
 export class Scram extends ReplicatedRecords<Uint8Array> {
   private readonly find: (name: string) => User | undefined
-  /** The settings in force. */
   settings: ScramSettings
   /**
    * Used by keysOfNobody. The store keeps it, so the salts of unknown users stay the same, on all nodes of a cluster.

@@ -13,7 +13,6 @@ export interface User {
   readonly scram: ReadonlyMap<ScramMechanism, ScramKeys>
 }
 
-/** The kind of these records in the store. */
 export const userKind = "user"
 
 const Keys = Schema.Struct({

@@ -14,7 +14,6 @@ export const asBytes = (option: string, word: string): Buffer => {
   throw new UsageError(`${option}: this system changes an argument that is not UTF-8. Send a file with -f`)
 }
 
-/** For a value that has to be text. */
 export const asText = (option: string, word: string): string => {
   if (word.isWellFormed()) return word
   throw new UsageError(`${option}: the value is not UTF-8`)

@@ -19,7 +19,6 @@ const example = (name: ClientCommandName): string => clientCommands[name].exampl
 
 export const clientSubcommands = [subcommand("pub"), subcommand("sub"), subcommand("bench")] as const
 
-/** `--completions`, with the options of these commands. */
 export const completionsWithClients: typeof GlobalFlag.Completions = GlobalFlag.Action({
   flag: GlobalFlag.Completions.flag,
   run: (shell, { command }) => {

@@ -53,7 +53,6 @@ const messageOf = (asked: RuleTest, topic: string): ValueMap => {
   }
 }
 
-/** The fields that depend on the source. */
 const fieldsOfSource = (source: string): ValueMap => ({
   event: isEventSource(source) ? eventOf(source)?.replace("_", ".") ?? null : "message.publish",
   ...(bridgeOf(source) === undefined ? {} : { retain: false, dup: false, message_received_at: Date.now() })

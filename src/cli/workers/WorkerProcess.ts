@@ -8,9 +8,7 @@ import { compilerEnvironment } from "../../platform/compiler.ts"
 import { memoryEnvironment } from "../../platform/memoryEnvironment.ts"
 import { selfCommand } from "../../platform/selfCommand.ts"
 
-/** The message that a worker sends when it listens. */
 export const readyMessage = "emqttd: ready"
-/** The parent sends this response once all workers are ready. */
 const allReadyMessage = "emqttd: all workers are ready"
 const restartMessage = "emqttd: restart all workers"
 
@@ -64,7 +62,6 @@ export class WorkerProcess {
     else this.isOwedHangUp = true
   }
 
-  /** Tells the worker that all workers have started. */
   tellAllReady(): void {
     // Without a callback, a failed send would be reported as the worker's end. That end is reported later anyway.
     if (!this.isOver) this.child.send(allReadyMessage, () => {})

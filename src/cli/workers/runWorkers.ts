@@ -106,7 +106,6 @@ export const runWorkers = (
       yield* Effect.forkScoped(Effect.andThen(Effect.sleep(pauseMillis), startAgain))
     })
 
-    /** Stops all workers and waits for their end. */
     const stopWorkers = Effect.gen(function* () {
       isStopping = true
       for (const one of pool.values()) one.signal("SIGTERM")

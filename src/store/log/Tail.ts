@@ -38,7 +38,6 @@ export class Tail {
     this.highest = highest
   }
 
-  /** Applies the records of one batch. */
   apply(records: ReadonlyArray<LogRecord>): void {
     const messages = new Map<number, LogRecord>()
     for (const record of records) {

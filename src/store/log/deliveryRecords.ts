@@ -75,7 +75,6 @@ export const writeDeliveryRecord = (to: RecordWriter, row: DeliveryRow, message:
 
 export const isShared = ({ operation }: LogRecord): boolean => operation === Operation.PutSharedDelivery
 
-/** The number of a delivery's message. */
 export const messageNumberOf = (record: LogRecord): number => {
   const from = record.read()
   from.varint()

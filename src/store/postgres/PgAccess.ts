@@ -14,7 +14,6 @@ import type { Progress } from "./Progress.ts"
 import { begin } from "./serverDefaults.ts"
 import { bigint, number, type PgStep, type Query } from "./sql.ts"
 
-/** Runs the work of the LogStore. */
 export const runSteps = <A>(name: string, steps: () => Step<PgStep<unknown>, A>): Effect.Effect<A, StoreFailure> =>
   Effect.gen(function* () {
     return yield* steps()
@@ -34,7 +33,6 @@ export interface Connections {
 export class PgAccess {
   private readonly connections: Connections
   private readonly turn = Semaphore.makeUnsafe(1)
-  /** The connection of the open transaction. */
   private open: PgConnection | undefined
 
   constructor(connections: Connections) {

@@ -67,7 +67,6 @@ class Writer {
     })
   }
 
-  /** Ends the thread. */
   async end(): Promise<void> {
     const { thread } = this
     this.thread = undefined

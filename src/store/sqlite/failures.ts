@@ -59,7 +59,6 @@ const codesByText: ReadonlyMap<string, number> = new Map([
   ["file is not a database", 26]
 ])
 
-/** System errors from opening or creating a file. */
 const systemErrors: ReadonlyMap<string, Diagnosis> = new Map<string, Diagnosis>([
   ["EROFS", ["read_only", "it cannot be written (read-only)"]],
   ["EACCES", ["read_only", "permission denied"]],

@@ -64,7 +64,6 @@ export const importStores = Effect.fnUntraced(function* <R>(
 })
 
 class NumberedLines {
-  /** The number of the last line that was read. */
   number = 0
   private readonly texts: Iterator<string>
 

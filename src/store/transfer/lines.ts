@@ -101,7 +101,6 @@ export type Line = typeof Line.Type
 
 const decode = Schema.decodeUnknownOption(Schema.fromJsonString(Line))
 
-/** Returns undefined if the text is not a line of an export. */
 export const parseLine = (text: string): Line | undefined => Option.getOrUndefined(decode(text))
 
 const endless = (value: number): number | null => value === Infinity ? null : value

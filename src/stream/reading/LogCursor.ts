@@ -84,7 +84,6 @@ export class LogCursor implements HeldPage {
     return message
   }
 
-  /** Asks for the next page. */
   read(): void {
     if (this.cancelRead !== undefined) return
     const { log, node, reader } = this

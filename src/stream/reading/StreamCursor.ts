@@ -263,7 +263,6 @@ export class StreamCursor implements LogReader {
     }
   }
 
-  /** Follows the members of the cluster. */
   private meetNodes(): void {
     const { nodes } = this.sources
     for (const node of this.nodes.keys()) {

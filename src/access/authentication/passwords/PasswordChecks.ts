@@ -44,7 +44,6 @@ export class PasswordChecks {
     this.counters = counters
   }
 
-  /** Takes the limits of a reload. */
   change(limits: PasswordLimits): Effect.Effect<void> {
     return Effect.sync(() => {
       this.limits = limits

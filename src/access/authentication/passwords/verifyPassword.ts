@@ -63,7 +63,6 @@ const derive = (start: (done: Done) => void): Effect.Effect<Uint8Array, Authenti
     )
   )
 
-/** Derives the hash of this password with the salt and the costs of `hash`. */
 const derived = (
   hash: Exclude<PasswordHash, { readonly _tag: "Bcrypt" }>,
   password: Uint8Array,

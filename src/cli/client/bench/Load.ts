@@ -54,7 +54,6 @@ export class Load {
   sent = 0
   expected = 0
   received = 0
-  /** Messages that the broker refused. */
   refused = 0
   /** Connections that ended before they should. */
   lost = 0

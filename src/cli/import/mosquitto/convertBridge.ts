@@ -16,7 +16,6 @@ export interface BridgeContext {
   readonly general: Options
 }
 
-/** The bridge that is being converted. */
 interface Target extends Bridge {
   readonly to: Conversion
   readonly path: string

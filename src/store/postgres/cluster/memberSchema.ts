@@ -17,7 +17,6 @@ export interface ClusterLocation {
   readonly cluster: string
 }
 
-/** The address of the shared tables. */
 export const clusterAddress = ({ ca, cluster, url }: ClusterLocation): Effect.Effect<PgAddress, StoreFailure> =>
   Effect.andThen(parseAddress(url, ca), parseAddress(withSchema(url, clusterSchemaOf(cluster)), ca))
 

@@ -20,7 +20,6 @@ export interface KeySet {
 /** The highest number of keys in a document. */
 const atMost = 100
 
-/** Returns undefined if the text is not a set of public keys. */
 export const parseKeySet = (text: string): JSONWebKeySet | undefined => {
   const document = readRoundedJson(text)
   if (!Predicate.isObject(document) || !("keys" in document) || !Array.isArray(document.keys)) return undefined
