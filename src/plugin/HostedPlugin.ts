@@ -10,7 +10,7 @@ import { type Deed, type Hook, type Outcome, pass, type PluginInfo, type Questio
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
 
 /**
- * Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (InProcessHost.ts). A host ends with the
+ * Where a plugin runs: in a thread (ThreadHost.ts) or in the broker itself (openInProcess.ts). A host ends with the
  * scope that it was opened in. Its pending calls then fail.
  */
 export interface PluginHost {

@@ -1,5 +1,5 @@
 // Runs one plugin: calls its hooks, checks what they return, and gives them their context. pluginThread.ts uses it in
-// the thread of a plugin, and InProcessHost.ts in the broker. Each question gets one result, unless the hook keeps the
+// the thread of a plugin, and openInProcess.ts in the broker. Each question gets one result, unless the hook keeps the
 // thread busy for ever. An asynchronous hook gets the next message of a publisher only when it has responded to the
 // last one, or is late.
 import { Buffer } from "node:buffer"

@@ -1,9 +1,9 @@
 // Our parsers take about eight times as long for eight times the input, whatever it contains. A quadratic parser would
 // take 64 times as long.
 import { describe, it } from "@effect/vitest"
+import { parseCommandTemplate } from "../../src/access/backends/makeRedisBackend.ts"
 import { parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
 import { cutTemplate } from "../../src/access/backends/placeholders.ts"
-import { parseCommandTemplate } from "../../src/access/backends/RedisBackend.ts"
 import { placeholdersOfConnect, RequestTemplate } from "../../src/access/http/RequestTemplate.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
 import { InputError } from "../../src/std/InputError.ts"

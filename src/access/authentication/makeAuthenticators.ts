@@ -31,7 +31,7 @@ const makers: { readonly [Type in AuthenticatorType]: AuthenticatorFactory } = {
   ),
   anonymous: (settings) => Effect.succeed(anonymousOf(settings, settings.authentication.links)),
   certificate: makeCertificateAuthenticator,
-  http: lazily(async () => (await import("./authenticators/HttpAuthenticator.ts")).makeHttpAuthenticator),
+  http: lazily(async () => (await import("./authenticators/makeHttpAuthenticator.ts")).makeHttpAuthenticator),
   jwt: lazily(async () => (await import("./authenticators/jwt/JwtAuthenticator.ts")).makeJwtAuthenticator),
   users: ({ auth_users }, { passwords, users }) => Effect.succeed(usersAuthenticator(auth_users, users, passwords)),
   ...forEachDatabase((type): AuthenticatorFactory => (settings, parts) =>

@@ -1,5 +1,5 @@
 // A back end finds a client's user and a client's access rules in a database. The authenticators of databases and the
-// rule sources of the same names use it, and sinks share its failures. SqlBackend.ts and RedisBackend.ts implement it.
+// rule sources of the same names use it, and sinks share its failures. makeBackend.ts lists the implementations.
 // A value from a client reaches a database as a parameter or an argument, never as part of a statement.
 import type { Effect, FileSystem, Scope } from "effect"
 import type { Counters } from "../../metrics/Counters.ts"

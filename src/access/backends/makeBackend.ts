@@ -3,8 +3,8 @@
 import { Effect } from "effect"
 import type { DatabaseSettings, DatabaseType } from "../../config/Settings.ts"
 import type { BackendHost, MakeBackend } from "./Backend.ts"
-import { makeRedisBackend } from "./RedisBackend.ts"
-import { makeSqlBackend } from "./SqlBackend.ts"
+import { makeRedisBackend } from "./makeRedisBackend.ts"
+import { makeSqlBackend } from "./makeSqlBackend.ts"
 
 type SettingsOf<Type extends DatabaseType> = DatabaseSettings[`auth_${Type}`]
 

@@ -7,7 +7,7 @@ import { keptAlive, type TlsOptions } from "../../platform/outbound/Database.ts"
 import { runtime } from "../../platform/runtimeName.ts"
 import { messageWithCauses } from "../../std/errors.ts"
 import { type BackendFailure, backendFailure } from "./Backend.ts"
-import type { SqlConnection, SqlRow } from "./SqlBackend.ts"
+import type { SqlConnection, SqlRow } from "./makeSqlBackend.ts"
 import { backendDialer, connectFailure, type ReachSettings, readDatabase } from "./transport.ts"
 
 /** If the library gives no server name, Deno and Node.js check the certificate against "localhost". */

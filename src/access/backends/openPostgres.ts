@@ -8,7 +8,7 @@ import type { SqlError } from "effect/sql/SqlError"
 import type { Server } from "../../platform/outbound/Database.ts"
 import { messageWithCauses } from "../../std/errors.ts"
 import { type BackendFailure, backendFailure, type ServerError } from "./Backend.ts"
-import type { SqlConnection } from "./SqlBackend.ts"
+import type { SqlConnection } from "./makeSqlBackend.ts"
 import { type ReachSettings, readDatabase } from "./transport.ts"
 
 /**

@@ -4,7 +4,7 @@
 // fails, the former rules stay. If there are none, `acl_on_failure` decides. A client has one fetch at a time.
 import { Effect, Semaphore } from "effect"
 import { awaited } from "./AskedRules.ts"
-import type { SourceParts } from "./HttpRules.ts"
+import type { SourceParts } from "./makeHttpRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
 import { type ClientRules, RuleSet } from "./RuleSet.ts"
 

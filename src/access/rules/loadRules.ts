@@ -1,8 +1,8 @@
 // Reads the sources of `[authorization]` and returns the access rules, or all errors of all sources. Used at the start,
 // at a reload and by the command line. If one rule has an error, none of them comes into force.
 import { Data, Effect, type FileSystem, type Scope } from "effect"
-import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
 import { isDatabaseType } from "../../config/sections/databases.ts"
+import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
 import { inTimeSlices, type Steps } from "../../otp/inSlices.ts"
 import { parseDynamicSecurity } from "../dynamicSecurity/parseDynamicSecurity.ts"
 import { RoleSource } from "../dynamicSecurity/RoleRules.ts"
@@ -10,12 +10,12 @@ import { readText } from "../readText.ts"
 import type { AskedSource } from "./AskedRules.ts"
 import { Authorization, ownRules, type RuleSourceInForce } from "./Authorization.ts"
 import type { KnownRules } from "./FetchedRules.ts"
-import type { SourceParts } from "./HttpRules.ts"
+import type { SourceParts } from "./makeHttpRules.ts"
 import { parseAclConfig } from "./parseAclConfig.ts"
 import { parseMosquittoAcl } from "./parseMosquittoAcl.ts"
 import { parseTomlRules } from "./parseTomlRules.ts"
-import { builtIn } from "./RuleDatabase.ts"
 import { formatRuleError, type ParsedRules, type RuleFile } from "./Rule.ts"
+import { builtIn } from "./RuleDatabase.ts"
 import { RuleSet } from "./RuleSet.ts"
 
 /** Each error is one line. */
@@ -122,7 +122,7 @@ const httpRules = Effect.fnUntraced(function* (
     return yield* Effect.fail(`auth_http.acl_req: needed by authorization.sources { type = "http" }`)
   }
   // An HTTP client costs start-up time, so it is loaded only for this source.
-  const { makeHttpRules } = yield* Effect.promise(() => import("./HttpRules.ts"))
+  const { makeHttpRules } = yield* Effect.promise(() => import("./makeHttpRules.ts"))
   return yield* makeHttpRules(http, authorization, parts)
 })
 

@@ -6,7 +6,7 @@ import { InputError } from "../../std/InputError.ts"
 import { makeBackend } from "../backends/makeBackend.ts"
 import { rulesOfRows } from "../backends/rulesOfRows.ts"
 import { FetchedSource, type KnownRules } from "./FetchedRules.ts"
-import type { SourceParts } from "./HttpRules.ts"
+import type { SourceParts } from "./makeHttpRules.ts"
 import type { Subject } from "./Rule.ts"
 
 export const makeFetchedRules = Effect.fnUntraced(function* (

@@ -8,8 +8,8 @@ import { Counters } from "../../metrics/Counters.ts"
 import { EventLog, type LogSink } from "../../metrics/EventLog.ts"
 import type { AskedSource } from "./AskedRules.ts"
 import type { Authorization } from "./Authorization.ts"
-import type { SourceParts } from "./HttpRules.ts"
 import { loadRules, type RulesInvalid } from "./loadRules.ts"
+import type { SourceParts } from "./makeHttpRules.ts"
 
 export type ReadRules = (settings: Settings) => Effect.Effect<Authorization, RulesInvalid>
 

@@ -2,8 +2,8 @@
 // without a zone stay in the time zone of the server.
 import { Effect } from "effect"
 import { type BackendFailure, backendFailure, type ServerError } from "../../access/backends/Backend.ts"
+import type { SqlRow } from "../../access/backends/makeSqlBackend.ts"
 import { ask, type MysqlConnection, openMysqlSession } from "../../access/backends/openMysql.ts"
-import type { SqlRow } from "../../access/backends/SqlBackend.ts"
 import { sumOf } from "../../std/collections.ts"
 import { type OpenSink, SinkFailed, type Verdict } from "../Sink.ts"
 import { databaseFailure } from "./sinkPool.ts"

@@ -2,8 +2,8 @@
 // without a type, so the server reads each one as the type of its column.
 import { Effect } from "effect"
 import type { BackendFailure, ServerError } from "../../access/backends/Backend.ts"
+import type { SqlConnection, SqlRow } from "../../access/backends/makeSqlBackend.ts"
 import { openPostgres } from "../../access/backends/openPostgres.ts"
-import type { SqlConnection, SqlRow } from "../../access/backends/SqlBackend.ts"
 import { fnv1a } from "../../std/hash.ts"
 import type { OpenSink, Verdict } from "../Sink.ts"
 import type { Value } from "../sql/Value.ts"

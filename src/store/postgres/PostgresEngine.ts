@@ -250,17 +250,14 @@ export const openPostgresReader = (url: string, ca = "", snapshot = ""): OpenRea
   Effect.gen(function* () {
     const address = yield* parseAddress(url, ca)
     const { name, schema } = address
-    const reader = new PgConnector(
-      address,
-      Effect.fnUntraced(function* (connection) {
+    const reader = new PgConnector(address, (connection) =>
+      Effect.gen(function* () {
         if (!(yield* hasTable(connection, schema, "highest"))) {
           return yield* Effect.fail(storeFailure("other", `store ${name}: there is no store in this schema`))
         }
         yield* connection.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
         if (snapshot !== "") yield* connection.query(`SET TRANSACTION SNAPSHOT '${snapshot}'`, [], false)
-      }),
-      "export"
-    )
+      }), "export")
     yield* Effect.addFinalizer(() => reader.drop())
     const version = yield* reader.use((connection) => versionOf(connection, schema, name))
     const damaged = new Set<string>()

@@ -1,10 +1,10 @@
 // Placeholders: what of a template is text and what becomes a parameter, an argument or an escaped value.
 import { assert, describe, it } from "@effect/vitest"
 import { directoryText } from "../../../src/access/authentication/authenticators/LdapAuthenticator.ts"
+import { argumentsOf, parseCommandTemplate } from "../../../src/access/backends/makeRedisBackend.ts"
+import { withNameColumns } from "../../../src/access/backends/makeSqlBackend.ts"
 import { parametersOf, parseSqlTemplate, type SqlDialect } from "../../../src/access/backends/parseSqlTemplate.ts"
 import { cutTemplate, type Names, passwordText } from "../../../src/access/backends/placeholders.ts"
-import { argumentsOf, parseCommandTemplate } from "../../../src/access/backends/RedisBackend.ts"
-import { withNameColumns } from "../../../src/access/backends/SqlBackend.ts"
 import { InputError } from "../../../src/std/InputError.ts"
 
 const names: Names = {
