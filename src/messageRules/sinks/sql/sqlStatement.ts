@@ -19,24 +19,35 @@ const plainReturning = /\sreturning\s+[\w\s,.*]+;?\s*$/i
 export const parseStatement = (statement: string): Parsed<SqlStatement> => {
   const text = statement.replace(plainReturning, "")
   if (text.trim() === "") return invalidTemplate("a statement is needed, as in INSERT INTO t (temp) VALUES (${temp})")
+  // The databases disagree on what a comment is, as in `5--1`. So comments count only if the plain reading fails.
+  const reading = [text, withoutCommentQuotes(text)].find((one) => !quotesPlaceholder(one))
   return Result.flatMap(
     parseTemplate(text),
     (template) =>
-      text.split("'").some((part, index) => index % 2 === 1 && part.includes("${"))
+      reading === undefined
         ? invalidTemplate("a placeholder must not stand in quotes, because its value is a parameter")
-        : Result.succeed({ template, placeholders: findPlaceholders(template), rows: rowsOf(text) })
+        : Result.succeed({ template, placeholders: findPlaceholders(template), rows: rowsOf(text, reading) })
   )
 }
 
-/** Finds the only row after VALUES by its brackets. */
-const rowsOf = (text: string): SqlStatement["rows"] => {
+const quotesPlaceholder = (text: string): boolean =>
+  text.split("'").some((part, index) => index % 2 === 1 && part.includes("${"))
+
+const isComment = (text: string): boolean => /^(?:--|\/\*)/.test(text)
+
+/** All other characters keep their positions. */
+const withoutCommentQuotes = (text: string): string =>
+  text.replace(token, (one) => isComment(one) ? one.replaceAll("'", " ") : one)
+
+/** Finds the only row after VALUES by the brackets and quotes of `reading`. */
+const rowsOf = (text: string, reading: string): SqlStatement["rows"] => {
   const values = /^\s*insert\s+(?:ignore\s+)?into\b[^]*?\bvalues\s*(?=\()/i.exec(text)
   if (values === null || values[0].includes("${")) return undefined
   const start = values[0].length
   let depth = 0
   let isQuoted = false
   for (let at = start; at < text.length; at++) {
-    const character = text[at]
+    const character = reading[at]
     if (character === "'") isQuoted = !isQuoted
     if (isQuoted) continue
     if (character === "(") depth++
@@ -233,7 +244,7 @@ class TargetFinder {
 /** Describes each placeholder. */
 export const findPlaceholders = ({ paths, texts }: Template): ReadonlyArray<Placeholder> => {
   const marked = texts.reduce((sql, text, index) => `${sql}${mark}${index - 1}${mark}${text}`)
-  const tokens = (marked.match(token) ?? []).filter((one) => !/^(?:--|\/\*)/.test(one))
+  const tokens = (marked.match(token) ?? []).filter((one) => !isComment(one))
   const { calls, targets } = new TargetFinder(tokens)
   return paths.map((_, index) => {
     const placeholder = `${mark}${index}${mark}`
