@@ -1,6 +1,7 @@
 // One bridge of the settings with its connections. Each connection has a session of its own, so there is a queue for
 // each.
 import type { BridgeSettings } from "../config/Settings.ts"
+import { queuedBytesOf } from "../consumer/WaitingMessages.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { RateMeter } from "../std/RateMeter.ts"
 import type { BridgeConnections } from "./BridgeConnections.ts"
@@ -46,9 +47,9 @@ export class Bridge {
   measure(now: number): void {
     this.out.take(this.tally.messagesOut, now)
     this.in.take(this.tally.messagesIn, now)
-    const waiting = this.connections.all.map(({ waitingSize }) => waitingSize)
-    this.checkQueues("queue_messages", waiting.map(({ queuedMessages }) => queuedMessages), this.settings.queueMessages)
-    this.checkQueues("queue_bytes", waiting.map(({ queuedBytes }) => queuedBytes), this.settings.queueBytes)
+    const sessions = this.connections.all.flatMap(({ session }) => session ?? [])
+    this.checkQueues("queue_messages", sessions.map(({ owed }) => owed), this.settings.queueMessages)
+    this.checkQueues("queue_bytes", sessions.map(queuedBytesOf), this.settings.queueBytes)
   }
 
   /** Warns before the bridge loses messages. The limit holds for the queue of each connection. */
@@ -68,7 +69,7 @@ export class Bridge {
     return {
       name: this.settings.name,
       node,
-      clientId: this.connections.all[0]?.remoteClientId ?? "",
+      clientId: this.connections.all[0]?.parts.remoteClientId ?? "",
       connections: this.connections.all.map((connection) => connection.status),
       messagesIn,
       messagesOut,

@@ -7,9 +7,8 @@ import { remoteLimits } from "../config/remoteLimits.ts"
 import { bridgeClientId } from "../config/sessionIds.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import { shownAddress } from "../config/shownAddress.ts"
-import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { ConsumerParts } from "../consumer/SessionClient.ts"
-import { WaitingMessages, type WaitingSize } from "../consumer/WaitingMessages.ts"
+import { WaitingMessages } from "../consumer/WaitingMessages.ts"
 import { Message } from "../mqtt/Message.ts"
 import { PacketType, type QoS } from "../mqtt/Packet.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
@@ -96,8 +95,7 @@ const nextBackoff = ({ retryMaxMillis, retryMinMillis }: BridgeSettings, lastMil
   Math.min(retryMaxMillis, retryMinMillis + Math.random() * Math.max(0, lastMillis * 3 - retryMinMillis))
 
 export class BridgeConnection extends Actor implements RemoteOwner, Timed {
-  private parts: ConnectionParts
-  private services: ConnectionServices
+  parts: ConnectionParts
   /** Why it must not connect. Undefined: it may. */
   private barred: { readonly state: BarredState; readonly reason: string } | undefined
   private state: BridgeState = "stopped"
@@ -142,7 +140,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   constructor(parts: ConnectionParts) {
     super(`bridge ${parts.settings.name}`, parts.services.scheduler)
     this.parts = parts
-    this.services = parts.services
     this.statusQueue = new PublishQueue(parts.services, brokerSource, maxWaitingStatuses)
     this.since = this.scheduler.refresh()
     this.protocols = protocolsFor(parts.settings)
@@ -167,7 +164,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   /** Takes changed settings, and connects anew with them. Waiting messages stay. */
   change(parts: ConnectionParts): void {
     this.parts = parts
-    this.services = parts.services
     this.address = 0
     this.tried = 0
     this.protocols = protocolsFor(parts.settings)
@@ -183,15 +179,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   /** Ends the connection and connects again at once. */
   reconnect(reason: string): void {
     this.connection?.disconnect(reason)
-  }
-
-  /** The options for opening the session of this connection. */
-  get consumer(): ConsumerParts {
-    return this.parts
-  }
-
-  get remoteClientId(): string {
-    return this.parts.remoteClientId
   }
 
   get status(): ConnectionStatus {
@@ -211,16 +198,12 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     }
   }
 
-  get waitingSize(): WaitingSize {
-    return this.waiting.sizeOf(this.session)
-  }
-
   /** Completes when `status` knows the age of the oldest message. */
   get readWaiting(): Effect.Effect<void> {
     return this.waiting.read(this.session)
   }
 
-  private get session(): Session | undefined {
+  get session(): Session | undefined {
     return this.parts.sessions.get(this.parts.clientId)
   }
 
@@ -246,7 +229,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       return this.setTimer(now + lookMillis)
     }
     // A new connection would push out that of a node which has taken the bridge over.
-    if (this.services.journal.lacksLease) return this.services.journal.wait(this)
+    if (this.parts.services.journal.lacksLease) return this.parts.services.journal.wait(this)
     this.attempt()
   }
 
@@ -307,8 +290,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   }
 
   private setTimer(deadline: number): void {
-    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
-    this.timer = this.services.wheel.schedule(deadline, this)
+    if (this.timer !== undefined) this.parts.services.wheel.cancel(this.timer)
+    this.timer = this.parts.services.wheel.schedule(deadline, this)
   }
 
   private enter(state: BridgeState, reason: string): void {
@@ -377,7 +360,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
 
   private connectionParts(access: RemoteAccess) {
     const { identity, loops, mappings, remoteClientId, settings, tally, ...consumer } = this.parts
-    const { habits, services: { scheduler, settings: { connection }, topics } } = this
+    const { scheduler, settings: { connection }, topics } = consumer.services
+    const { habits } = this
     const limits = remoteLimits(settings.peer)
     const login = habits.fitted(
       loginOf(settings, this.protocols[this.protocolIndex], {
@@ -432,7 +416,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.isAskedAgain = false
     if (this.protocolIndex === 0) this.accepted.add(this.addressInUse)
     this.enter("connected", "")
-    this.services.log.info("bridge connected", {
+    this.parts.services.log.info("bridge connected", {
       bridge: this.parts.settings.name,
       address: shownAddress(this.addressInUse),
       version: connection.version === 5 ? "5" : "3.1.1"
@@ -473,7 +457,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
 
   private failed(reason: string): void {
     const { settings, tally } = this.parts
-    const { log, scheduler } = this.services
+    const { log, scheduler } = this.parts.services
     this.cancelAttempt = null
     this.failure = reason
     this.failedAt = scheduler.refresh()
@@ -531,6 +515,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.stopAttempt()
     this.connection?.disconnect("the bridge ends")
     this.tell(undefined)
-    if (this.timer !== undefined) this.services.wheel.cancel(this.timer)
+    if (this.timer !== undefined) this.parts.services.wheel.cancel(this.timer)
   }
 }

@@ -6,17 +6,12 @@ import { Effect } from "effect"
 import { bridgeClientId, bridgeZone } from "../config/sessionIds.ts"
 import { type ConsumerParts, openSession } from "../consumer/SessionClient.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import type { Supervisor } from "../otp/Supervisor.ts"
 import { BridgeSession } from "../session/bridges/BridgeSession.ts"
 import type { BridgeSpread } from "../session/bridges/BridgeSpread.ts"
-import type { Sessions } from "../session/Sessions.ts"
-import { BridgeConnection, type ConnectionParts, type RunBeside, sessionRetryMillis } from "./BridgeConnection.ts"
+import { BridgeConnection, type ConnectionParts, sessionRetryMillis } from "./BridgeConnection.ts"
 
-export interface BridgeConnectionsParts {
+export interface BridgeConnectionsParts extends Pick<ConnectionParts, "run" | "sessions" | "supervisor"> {
   readonly name: string
-  readonly sessions: Sessions
-  readonly supervisor: Supervisor
-  readonly run: RunBeside
   /** Returns the parts that a connection needs, from the current settings. */
   readonly partsOf: (index: number) => ConnectionParts
 }
@@ -132,7 +127,7 @@ export class BridgeConnections {
     const { partsOf, supervisor } = this.parts
     while (this.all.length < connections) {
       const connection = new BridgeConnection(partsOf(this.all.length))
-      const { clientId } = connection.consumer
+      const { clientId } = connection.parts
       // A former connection with this number may still be ending.
       const id = supervisor.has(clientId) ? `${clientId} (${++this.serial})` : clientId
       this.ids.set(connection, id)
@@ -157,10 +152,10 @@ export class BridgeConnections {
   private openSessionOf(one: BridgeConnection, opened: () => void, formerFailure?: string): void {
     const { run, supervisor } = this.parts
     const isWanted = () => this.placement !== "elsewhere" && this.all.includes(one)
-    openSession(one.consumer, supervisor, ({ failure }) => {
+    openSession(one.parts, supervisor, (failure) => {
       if (failure === undefined) return opened()
       if (!isWanted()) return
-      if (failure !== formerFailure) logNoSession(one.consumer, failure)
+      if (failure !== formerFailure) logNoSession(one.parts, failure)
       one.bar("connecting", failure)
       this.notify()
       run(Effect.sleep(sessionRetryMillis), () => isWanted() && this.openSessionOf(one, opened, failure))

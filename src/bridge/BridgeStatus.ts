@@ -1,4 +1,5 @@
 // The status of a bridge, for `emqttd ctl bridges`, the HTTP API and the metrics.
+import type { Waiting } from "../consumer/WaitingMessages.ts"
 import type { Histogram } from "../metrics/Histogram.ts"
 
 /**
@@ -28,7 +29,7 @@ export const queueLimits = ["queue_messages", "queue_bytes"] as const
 export type QueueLimit = (typeof queueLimits)[number]
 
 /** One connection of a bridge. Most bridges have one. Times are those of the broker's clock, in ms. */
-export interface ConnectionStatus {
+export interface ConnectionStatus extends Waiting {
   /** The client id at the remote broker. */
   readonly clientId: string
   readonly state: BridgeState
@@ -44,11 +45,6 @@ export interface ConnectionStatus {
   /** This is set only in the state "waiting". */
   readonly retryAt: number | undefined
   readonly version: 4 | 5 | undefined
-  /** Messages that wait for the remote broker or are not acknowledged by it. */
-  readonly queuedMessages: number
-  readonly queuedBytes: number
-  /** The age of the oldest of them in ms. Undefined: there is none, or it is not known. */
-  readonly oldestMillis: number | undefined
   /** The time from a PINGREQ or a message to the response of the remote broker, in ms. Undefined: not measured. */
   readonly roundTripMillis: number | undefined
 }

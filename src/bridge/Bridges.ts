@@ -22,14 +22,12 @@ import type { Extension, ExtensionHost } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
-import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
 import type { HookResult } from "../publish/MessageHooks.ts"
 import { later, type PublishResult } from "../publish/publish.ts"
 import type { Source } from "../publish/Source.ts"
-import type { Sessions } from "../session/Sessions.ts"
 import { Bridge } from "./Bridge.ts"
-import type { ConnectionParts, OnState, RunBeside } from "./BridgeConnection.ts"
+import type { ConnectionParts, RunBeside } from "./BridgeConnection.ts"
 import { type Bar, BridgeConnections, logNoSession } from "./BridgeConnections.ts"
 import type { BridgeStatus } from "./BridgeStatus.ts"
 import { BridgeTally } from "./BridgeTally.ts"
@@ -58,15 +56,10 @@ const onThisNode = (node: string): Placement => {
   }
 }
 
-interface BridgesParts {
-  readonly services: ConnectionServices
-  readonly sessions: Sessions
-  readonly supervisor: Supervisor
+interface BridgesParts extends Pick<ConnectionParts, "onState" | "run" | "services" | "sessions" | "supervisor"> {
   readonly placement: Placement
   /** Returns the lasting and unique name of this cluster. It is called when a bridge connects. */
   readonly identity: () => string
-  readonly run: RunBeside
-  readonly onState: OnState
 }
 
 const noFilters = new Map<string, never>()
@@ -155,28 +148,26 @@ export class Bridges implements Extension {
   }
 
   /** Takes the bridges of the settings and those that an operator has made. Finishes when each has its session. */
-  apply(configured: Settings): Effect.Effect<void> {
-    return Effect.gen({ self: this }, function* () {
-      const settings = this.settings = withMadeBridges(configured, this.parts.sessions.bridges.made)
-      const names = settings.bridges.map(({ name }) => name)
-      for (const name of names) this.removed.delete(name)
-      yield* this.parts.placement.offer(names)
-      for (const [name, bridge] of this.byName) {
-        if (names.includes(name)) continue
-        this.byName.delete(name)
-        yield* bridge.connections.end()
-        this.removed.add(name)
-      }
-      for (const name of this.parts.sessions.bridges.named()) if (!names.includes(name)) this.retire(name)
-      for (const one of settings.bridges) {
-        const bridge = this.byName.get(one.name)
-        if (bridge === undefined) yield* this.add(one)
-        else this.change(bridge, one)
-      }
-      this.markForOtherNodes(settings)
-      this.place()
-    })
-  }
+  readonly apply = Effect.fnUntraced({ self: this }, function* (this: Bridges, configured: Settings) {
+    const settings = this.settings = withMadeBridges(configured, this.parts.sessions.bridges.made)
+    const names = settings.bridges.map(({ name }) => name)
+    for (const name of names) this.removed.delete(name)
+    yield* this.parts.placement.offer(names)
+    for (const [name, bridge] of this.byName) {
+      if (names.includes(name)) continue
+      this.byName.delete(name)
+      yield* bridge.connections.end()
+      this.removed.add(name)
+    }
+    for (const name of this.parts.sessions.bridges.named()) if (!names.includes(name)) this.retire(name)
+    for (const one of settings.bridges) {
+      const bridge = this.byName.get(one.name)
+      if (bridge === undefined) yield* this.add(one)
+      else this.change(bridge, one)
+    }
+    this.markForOtherNodes(settings)
+    this.place()
+  })
 
   /** Another node may run these bridges. */
   private markForOtherNodes({ bridges }: Settings): void {
@@ -218,7 +209,7 @@ export class Bridges implements Extension {
   }
 
   private add(one: BridgeSettings): Effect.Effect<void> {
-    return Effect.suspend(() => {
+    return Effect.callback((resume) => {
       const { placement, run, services: { log, zoneDrops }, sessions, supervisor } = this.parts
       const { name } = one
       const tally = new BridgeTally(name, log, zoneDrops.of(bridgeZone(name)))
@@ -227,10 +218,7 @@ export class Bridges implements Extension {
       const bridge = new Bridge({ settings: one, tally, loops: this.watchLoops(name), connections, log })
       this.byName.set(name, bridge)
       connections.resize(one.connections)
-      if (!placement.runsHere(name)) return Effect.void
-      return Effect.callback<void>((resume) => {
-        if (!connections.open(() => resume(Effect.void))) resume(Effect.void)
-      })
+      if (!placement.runsHere(name) || !connections.open(() => resume(Effect.void))) resume(Effect.void)
     })
   }
 
@@ -259,7 +247,7 @@ export class Bridges implements Extension {
       messages += session.owed
       const zoned = zonedConnectionServices(services, this.settings, bridgeZone(name))
       const parts = { ...retired, services: zoned, sessions, clientId }
-      openSession(parts, supervisor, ({ failure }) => failure === undefined || logNoSession(parts, failure))
+      openSession(parts, supervisor, (failure) => failure === undefined || logNoSession(parts, failure))
     }
     sessions.bridges.order(name, undefined)
     const kept = formatDuration(retired.expiryMillis)

@@ -4,7 +4,7 @@ import { Redacted } from "effect"
 import { remoteLimits } from "../config/remoteLimits.ts"
 import type { BridgeSettings, ConnectionSettings } from "../config/Settings.ts"
 import { markName } from "../mqtt/bridgeMark.ts"
-import { type ClientWill, encodeConnect } from "../mqtt/encodeClient.ts"
+import { type ClientConnect, encodeConnect } from "../mqtt/encodeClient.ts"
 import { noMaximumPacketSize, PacketType } from "../mqtt/Packet.ts"
 import { Property } from "../mqtt/Properties.ts"
 import { lengthPrefixed } from "../mqtt/propertyList.ts"
@@ -13,17 +13,11 @@ import { variableByteInteger } from "../mqtt/variableByteInteger.ts"
 import type { RemoteAccess } from "./remoteAccess.ts"
 
 /** The fields of the CONNECT for the remote broker. */
-export interface RemoteLogin {
+export interface RemoteLogin extends Omit<ClientConnect, "properties"> {
   readonly version: 4 | 5
   /** Sets bit 7 of the protocol level, which tells a broker with 3.1.1 that this client is a bridge. */
   readonly asBridge: boolean
-  readonly clientId: string
-  readonly username: string | undefined
-  readonly password: string | undefined
-  readonly cleanStart: boolean
-  readonly keepAliveSeconds: number
   readonly sessionExpirySeconds: number
-  readonly will: ClientWill | undefined
   readonly receiveMaximum: number
   readonly maximumPacketSize: number
   readonly topicAliasMaximum: number

@@ -237,9 +237,6 @@ const checkNeighbours = (a: BridgeSettings, b: BridgeSettings, found: Array<Cros
   })
 }
 
-const isIncoming = ({ direction }: BridgeTopic): boolean => direction !== "out"
-const isOutgoing = ({ direction }: BridgeTopic): boolean => direction !== "in"
-
 /**
  * Applies a mapping to the topics that match `topics`, and returns the result. Returns undefined if it applies to none.
  */
@@ -267,9 +264,10 @@ const loopsBetween = (
   a: ReadonlyArray<BridgeTopic>,
   b: ReadonlyArray<BridgeTopic>
 ): ReadonlyArray<number> => {
-  const outgoing = b.filter(isOutgoing).map((topic) => ({ topic, local: topic.localPrefix + topic.filter }))
+  const outgoing = b.filter(({ direction }) => direction !== "in")
+    .map((topic) => ({ topic, local: topic.localPrefix + topic.filter }))
   return a.flatMap((topic, index) => {
-    if (!isIncoming(topic)) return []
+    if (topic.direction === "out") return []
     const mine = topic.localPrefix + topic.filter
     // Most pairs have nothing in common, and this comparison is much faster.
     return outgoing.some((one) => overlaps(mine, one.local) && returns(topic, one.topic)) ? [index] : []

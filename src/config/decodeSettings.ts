@@ -74,18 +74,13 @@ export const suggestionFor = (path: Path): string | undefined => {
   return other === undefined ? undefined : `${other}.${key}`
 }
 
-interface FoundError {
-  readonly path: Path
-  readonly message: string
-}
-
 /**
  * Limit of suggestions, because each one compares the key with all known ones. A text with more errors is not a
  * settings file.
  */
 const mostSuggestions = 100
 
-const errorsOf = (error: Schema.SchemaError, tree: Tree): ReadonlyArray<FoundError> =>
+const errorsOf = (error: Schema.SchemaError, tree: Tree) =>
   issuesOf(error.issue).issues.map((issue, index) => {
     const path = (issue.path ?? []).map(keyText)
     // Any other issue means that there is a value where the schema expects a table.
@@ -220,12 +215,8 @@ export const decodeSettings = (
 const isMisspelt = (path: Path, invalid: ReadonlySet<string>): boolean => {
   const table = path.slice(0, -1).map((level) => `${level}.`).join("")
   const wanted = path.at(-1) ?? ""
-  for (const other of invalid) {
-    if (!other.startsWith(table)) continue
-    const key = other.slice(table.length)
-    if (!key.includes(".") && nearest(key, [wanted]) !== undefined) return true
-  }
-  return false
+  const keys = [...invalid].filter((other) => other.startsWith(table)).map((other) => other.slice(table.length))
+  return keys.some((key) => !key.includes(".") && nearest(key, [wanted]) !== undefined)
 }
 
 /** Sorts errors of the file by line. The others follow in the order in which they were found. */

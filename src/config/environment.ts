@@ -21,7 +21,7 @@ export const environmentSource = (environment: Environment): SettingsSource =>
 
 /** The configuration file in EMQTTD_CONFIG, if any. */
 export const environmentFile = (environment: Environment): string | undefined =>
-  environment["EMQTTD_CONFIG"] === "" ? undefined : environment["EMQTTD_CONFIG"]
+  environment["EMQTTD_CONFIG"] || undefined
 
 /** The variables of `emqttd ctl` for a node that it reaches over HTTP. */
 export const remoteEnvironment = () => ({

@@ -19,14 +19,8 @@ export const listenerNameRule =
  * Adds a separator after each placeholder of a mount point that has none. Only "/" marks the end of a name, because
  * names cannot contain it. With "t/%u", the topics of "ann" would begin like those of "an".
  */
-const separated = (mountpoint: string): string => {
-  const [before = "", ...behind] = mountpoint.split(/%[cu]/)
-  const placeholders = mountpoint.match(/%[cu]/g) ?? []
-  return before + placeholders.map((placeholder, index) => {
-    const text = behind[index] ?? ""
-    return `${placeholder}${text.includes("/") ? "" : "/"}${text}`
-  }).join("")
-}
+const separated = (mountpoint: string): string =>
+  mountpoint.split(/(?=%[cu])/).map((part) => part.includes("/") ? part : part.replace(/^%[cu]/, "$&/")).join("")
 
 const errorsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyArray<CrossError> => {
   const found: Array<CrossError> = []

@@ -36,13 +36,9 @@ export const reachableAddresses = (listenHost: string): ReadonlyArray<string> =>
   return all.filter(({ rank }) => all.every((other) => other.rank >= rank)).map(({ address }) => address)
 }
 
-const firstAddress = (): string => {
-  for (const addresses of Object.values(machineInterfaces())) {
-    const found = addresses?.find(({ family, internal }) => !internal && family === "IPv4")
-    if (found !== undefined) return found.address
-  }
-  return "127.0.0.1"
-}
+const firstAddress = (): string =>
+  Object.values(machineInterfaces()).flat().find((one) => one?.family === "IPv4" && !one.internal)?.address ??
+    "127.0.0.1"
 
 /** `port` is the port in use. */
 export const clusterAdvertises = (settings: ClusterSettings, port: number): NodeAddress => {

@@ -2,83 +2,59 @@
 // with a service. The connection of a bridge respects all other limits. Plain data without I/O.
 // If a remote MQTT 5 broker names a lower limit in CONNACK, the bridge follows that one.
 import type { Message } from "../mqtt/Message.ts"
+import type { QoS } from "../mqtt/Packet.ts"
 import { levelsOf } from "../mqtt/Topic.ts"
 import type { BridgePreset } from "./sections/bridges.ts"
 
 /** `Infinity` = no known limit. */
-export interface RemoteLimits {
+const noLimits = {
   /** The name for messages. "" = any broker. */
-  readonly service: string
+  service: "",
   /** False = the service only speaks MQTT 3.1.1. */
-  readonly speaksMqtt5: boolean
+  speaksMqtt5: true,
   /** True = it accepts no connection without TLS. */
-  readonly needsTls: boolean
+  needsTls: false,
   /**
    * The ALPN protocols that MQTT without WebSocket needs on port 443: with a client certificate, and without one.
    * "" = none.
    */
-  readonly alpnOfPort443: { readonly withCertificate: string; readonly withoutCertificate: string }
-  readonly maximumQoS: 0 | 1 | 2
-  readonly maxPayloadBytes: number
-  readonly maxRetainedPayloadBytes: number
-  readonly maxPacketBytes: number
-  /** The limit for each of Response Topic, Correlation Data and Content Type, and the one for all User Properties. */
-  readonly maxPropertyBytes: number
-  readonly maxUserPropertyBytes: number
-  readonly maxTopicBytes: number
-  readonly maxTopicLevels: number
-  /** A topic prefix whose levels do not count towards the limit of levels. */
-  readonly uncountedLevels: RegExp | undefined
-  readonly maxClientIdBytes: number
-  /** Topic filters in one SUBSCRIBE, and all those of a connection. */
-  readonly maxFiltersPerSubscribe: number
-  readonly maxFilters: number
-  /** QoS 1 and 2 messages that the service has not acknowledged yet. */
-  readonly maxUnacknowledged: number
-  /** PUBLISH packets a second on one connection. */
-  readonly maxPublishRate: number
-  /** Bytes of these packets a second. */
-  readonly maxByteRate: number
-  readonly maxKeepAliveSeconds: number
-  /** Connections that one bridge can have at the same time. */
-  readonly maxConnections: number
-  /** False = the bridge has to send its messages without RETAIN. */
-  readonly retainAvailable: boolean
-  /** False = it closes the connection if PUBACK has an error. */
-  readonly takesRefusals: boolean
-  /**
-   * True if the bridge should try the bridge bit with MQTT 3.1.1. The remote broker then does not send the bridge its
-   * own messages.
-   */
-  readonly knowsBridgeBit: boolean
-}
-
-const noLimits: RemoteLimits = {
-  service: "",
-  speaksMqtt5: true,
-  needsTls: false,
   alpnOfPort443: { withCertificate: "", withoutCertificate: "" },
-  maximumQoS: 2,
+  maximumQoS: 2 as QoS,
   maxPayloadBytes: Infinity,
   maxRetainedPayloadBytes: Infinity,
   maxPacketBytes: Infinity,
+  /** The limit for each of Response Topic, Correlation Data and Content Type, and the one for all User Properties. */
   maxPropertyBytes: Infinity,
   maxUserPropertyBytes: Infinity,
   maxTopicBytes: 65_535,
   maxTopicLevels: Infinity,
-  uncountedLevels: undefined,
+  /** A topic prefix whose levels do not count towards the limit of levels. */
+  uncountedLevels: undefined as RegExp | undefined,
   maxClientIdBytes: 65_535,
+  /** Topic filters in one SUBSCRIBE, and all those of a connection. */
   maxFiltersPerSubscribe: Infinity,
   maxFilters: Infinity,
+  /** QoS 1 and 2 messages that the service has not acknowledged yet. */
   maxUnacknowledged: 65_535,
+  /** PUBLISH packets a second on one connection. */
   maxPublishRate: Infinity,
+  /** Bytes of these packets a second. */
   maxByteRate: Infinity,
   maxKeepAliveSeconds: 65_535,
+  /** Connections that one bridge can have at the same time. */
   maxConnections: Infinity,
+  /** False = the bridge has to send its messages without RETAIN. */
   retainAvailable: true,
+  /** False = it closes the connection if PUBACK has an error. */
   takesRefusals: true,
+  /**
+   * True if the bridge should try the bridge bit with MQTT 3.1.1. The remote broker then does not send the bridge its
+   * own messages.
+   */
   knowsBridgeBit: true
 }
+
+export type RemoteLimits = Readonly<typeof noLimits>
 
 const limits: { readonly [Remote in BridgePreset]: RemoteLimits } = {
   "": noLimits,

@@ -62,18 +62,13 @@ const comparable = (table: object, fields: Fields): unknown =>
 const digestOf = (value: unknown): string =>
   createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 8)
 
-export interface DifferentSetting {
-  readonly key: string
-  readonly values: ReadonlyArray<{ readonly value: string; readonly nodes: ReadonlyArray<string> }>
-}
-
 /**
  * Compares the uniform settings of nodes. If the release of a node does not know a key, that node is left out for this
  * key.
  */
 export const differentSettings = (
   byNode: ReadonlyMap<string, ReadonlyMap<string, string>>
-): ReadonlyArray<DifferentSetting> => {
+) => {
   const rows = [...byNode].flatMap(([node, uniform]) => [...uniform].map(([key, value]) => ({ node, key, value })))
   return [...Map.groupBy(rows, ({ key }) => key).values()]
     .flatMap((ofKey) => [...Map.groupBy(byTable(ofKey), ({ key }) => key)])

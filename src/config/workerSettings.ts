@@ -75,12 +75,8 @@ export const workersError = ({ cluster, listeners, node }: Settings): string | u
     return `node.workers: listeners.${anyPort.name}.port = 0 does not work with several processes; choose a port`
   }
   if (!isOnNetwork(cluster)) return undefined
-  for (
-    const [key, address] of [["listen", clusterListensOn(cluster)], [
-      "advertise",
-      nodeAddressOf(cluster.advertise)
-    ]] as const
-  ) {
+  const addresses = { listen: clusterListensOn(cluster), advertise: nodeAddressOf(cluster.advertise) }
+  for (const [key, address] of Object.entries(addresses)) {
     if (address === undefined || address.host.startsWith("unix:")) continue
     if (address.port === 0 || address.port + node.workers - 1 > 65_535) {
       return `node.workers: the workers need consecutive ports, which is not possible from cluster.${key} port ${address.port}`

@@ -242,11 +242,8 @@ const connectOf = (clientId: string): Connect => ({
   bridge: false
 })
 
-interface Opened {
-  readonly refused: ReadonlyArray<RefusedFilter>
-  /** Set if the session could not be opened. */
-  readonly failure?: string
-}
+/** `failure` is set if the session could not be opened. */
+type OnOpened = (failure?: string) => void
 
 /**
  * Makes sure that a durable session exists and has its subscriptions, although nobody takes its messages yet. So the
@@ -254,9 +251,9 @@ interface Opened {
  */
 class SessionOpener extends SessionClient {
   readonly remoteAddress = "the broker itself"
-  private readonly done: (opened: Opened) => void
+  private readonly done: OnOpened
 
-  constructor(parts: ConsumerParts, done: (opened: Opened) => void) {
+  constructor(parts: ConsumerParts, done: OnOpened) {
     super(`opening ${parts.clientId}`, outletFor(nowhere, parts.services), parts)
     this.done = done
     this.openSession()
@@ -266,25 +263,25 @@ class SessionOpener extends SessionClient {
     this.takeEvents()
   }
 
-  protected ready(refused: ReadonlyArray<RefusedFilter>): void {
-    this.finish({ refused })
+  protected ready(): void {
+    this.finish()
   }
 
   protected lost(failure: string): void {
-    this.finish({ refused: [], failure })
+    this.finish(failure)
   }
 
-  private finish(opened: Opened): void {
+  private finish(failure?: string): void {
     this.detach()
     this.stop()
-    this.done(opened)
+    this.done(failure)
   }
 }
 
 let openers = 0
 
 /** Opens a session and detaches from it at once. */
-export const openSession = (parts: ConsumerParts, supervisor: Supervisor, done: (opened: Opened) => void): void => {
+export const openSession = (parts: ConsumerParts, supervisor: Supervisor, done: OnOpened): void => {
   const id = `opening ${parts.clientId} ${++openers}`
   supervisor.startChild({ id, kind: "worker", restart: "temporary", start: new SessionOpener(parts, done) })
 }

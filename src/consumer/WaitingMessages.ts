@@ -4,13 +4,11 @@
 import { Effect } from "effect"
 import type { Session } from "../session/Session.ts"
 
-export interface WaitingSize {
+export interface Waiting {
+  /** Messages that wait, or that were sent and are not acknowledged. */
   readonly queuedMessages: number
   readonly queuedBytes: number
-}
-
-export interface Waiting extends WaitingSize {
-  /** Undefined: there is none, or it is not known. */
+  /** The age of the oldest of them. Undefined: there is none, or it is not known. */
   readonly oldestMillis: number | undefined
 }
 
@@ -50,13 +48,8 @@ export class WaitingMessages {
   /** The first call does not know the age of messages on disk. It asks the store, so a later call knows it. */
   look(session: Session | undefined): Waiting {
     this.request(session)
-    return { ...this.sizeOf(session), oldestMillis: session === undefined ? undefined : this.oldestOf(session) }
-  }
-
-  /** Never reads the store. */
-  sizeOf(session: Session | undefined): WaitingSize {
-    if (session === undefined) return { queuedMessages: 0, queuedBytes: 0 }
-    return { queuedMessages: session.owed, queuedBytes: queuedBytesOf(session) }
+    if (session === undefined) return { queuedMessages: 0, queuedBytes: 0, oldestMillis: undefined }
+    return { queuedMessages: session.owed, queuedBytes: queuedBytesOf(session), oldestMillis: this.oldestOf(session) }
   }
 
   private oldestOf(session: Session): number | undefined {
@@ -99,7 +92,5 @@ export class WaitingMessages {
   }
 }
 
-const onDisk = (
-  { details: { outgoing, stored }, durable }: Session
-): { readonly messages: number; readonly bytes: number } =>
+const onDisk = ({ details: { outgoing, stored }, durable }: Session) =>
   outgoing?.onDisk ?? { messages: stored, bytes: stored === 0 ? 0 : durable?.storedBytes ?? 0 }

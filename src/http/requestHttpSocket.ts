@@ -26,21 +26,16 @@ export const requestHttpSocket = (
           "content-length": request.body?.length ?? 0
         }
       }, (incoming) => {
+        const status = incoming.statusCode ?? 500
+        const respond = (body: ConstructorParameters<typeof Response>[0]) =>
+          resume(Effect.succeed(new Response(body, { status, headers: headersOf(incoming) })))
         if (incoming.headers["content-type"] === "text/event-stream" || "content-disposition" in incoming.headers) {
-          return resume(Effect.succeed(
-            new Response(partsOf(incoming), { status: incoming.statusCode ?? 500, headers: headersOf(incoming) })
-          ))
+          return respond(partsOf(incoming))
         }
         const chunks: Array<Buffer> = []
         incoming.on("data", (chunk: Buffer) => chunks.push(chunk))
         incoming.on("error", failed)
-        incoming.on("end", () => {
-          const status = incoming.statusCode ?? 500
-          const empty = status === 204 || status === 304
-          resume(Effect.succeed(
-            new Response(empty ? null : Buffer.concat(chunks), { status, headers: headersOf(incoming) })
-          ))
-        })
+        incoming.on("end", () => respond(status === 204 || status === 304 ? null : Buffer.concat(chunks)))
       })
       outgoing.on("error", failed)
       outgoing.end(request.body)

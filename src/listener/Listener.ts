@@ -48,7 +48,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     () => !this.isFull,
     (newcomer) => newcomer.enter(() => this.begin(newcomer.socket))
   )
-  private onEmpty: ReadonlyArray<() => void> = []
+  private readonly onEmpty: Array<() => void> = []
   private services: ConnectionServices
   /** Undefined without `allow` and `deny`. Only with them is the address of each socket read. */
   private guard: ((address: string) => boolean) | undefined = undefined
@@ -118,7 +118,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
   get emptied(): Effect.Effect<void> {
     const isEmpty = Effect.callback<void>((resume) => {
       if (this.connections.size === 0) return resume(Effect.void)
-      this.onEmpty = [...this.onEmpty, () => resume(Effect.void)]
+      this.onEmpty.push(() => resume(Effect.void))
     })
     // A client that is still receiving its last bytes is left alone. Its connection has its own time limit.
     const close = ({ socket }: Connection) => Effect.sync(() => socket.bufferedBytes === 0 && socket.destroy())
@@ -222,9 +222,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
       overload.refusing--
     }
     if (this.connections.size > 0 || this.onEmpty.length === 0) return
-    const waiting = this.onEmpty
-    this.onEmpty = []
-    for (const tell of waiting) tell()
+    for (const tell of this.onEmpty.splice(0)) tell()
   }
 
   /** Disconnects all clients. MQTT 5 clients get the reason. */
@@ -336,7 +334,7 @@ class Newcomer implements SocketOwner {
 
 /** All waiting newcomers of a listener, in order of arrival. */
 class Newcomers {
-  private waiting: Array<{ readonly newcomer: Newcomer; left: number }> = []
+  private readonly waiting: Array<{ readonly newcomer: Newcomer; left: number }> = []
   private readonly hasSlot: () => boolean
   private readonly enter: (newcomer: Newcomer) => void
 
@@ -363,9 +361,7 @@ class Newcomers {
   }
 
   private goRound(): void {
-    const all = this.waiting
-    this.waiting = []
-    for (const one of all) {
+    for (const one of this.waiting.splice(0)) {
       if (--one.left > 0 && !this.hasSlot()) this.waiting.push(one)
       else this.enter(one.newcomer)
     }

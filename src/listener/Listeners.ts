@@ -5,26 +5,19 @@
 import { Effect, Exit, Scope, Semaphore } from "effect"
 import { defaultListener, defaultWebSocketListener, type ListenerSettings, type Settings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
-import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { type CrashReport, Supervisor } from "../otp/Supervisor.ts"
 import type { Tcp, TcpListener } from "../platform/Tcp.ts"
-import type { Sessions } from "../session/Sessions.ts"
 import { sumOf } from "../std/collections.ts"
 import { bind } from "./bind.ts"
 import type { TableExpiry } from "./expiring.ts"
-import { Listener } from "./Listener.ts"
+import { Listener, type ListenerOptions } from "./Listener.ts"
 import { shareOpenFiles, withinShares } from "./openFiles.ts"
-import type { Overload } from "./Overload.ts"
 import { ListenerFailed, plainTransport, type Transport, transportOf } from "./transport.ts"
 
-export interface ListenersOptions {
-  readonly services: ConnectionServices
-  readonly sessions: Sessions
+export interface ListenersOptions extends Omit<ListenerOptions, "settings" | "supervisor"> {
   /** Each listener has its own supervisor below this one. */
   readonly root: Supervisor
-  /** The reason if no client may connect at present, otherwise undefined. */
-  readonly closedBecause: () => Refusal | undefined
-  readonly overload: Overload
   readonly onCrash: (report: CrashReport) => void
   /** The listeners of these names open no port. They get their sockets from here. */
   readonly transports?: ReadonlyMap<string, Tcp> | undefined
@@ -32,16 +25,6 @@ export interface ListenersOptions {
   readonly openFileLimit: number
   /** How many of them the HTTP API may use. */
   readonly filesForHttp: number
-}
-
-export interface ListenerStatus {
-  readonly name: string
-  readonly type: string
-  readonly address: string
-  readonly port: number
-  readonly status: "running" | "stopped"
-  readonly connections: number
-  readonly maxConnections: number
 }
 
 /** How often the certificate files are checked, in ms. */
@@ -99,7 +82,7 @@ export class Listeners {
   }
 
   /** All listeners of the settings, open or not. */
-  list(): ReadonlyArray<ListenerStatus> {
+  list() {
     return this.settings.listeners.map(({ address, maxConnections, name, port, type }) => {
       const running = this.running.get(name)
       return {
@@ -113,7 +96,7 @@ export class Listeners {
           running?.listener.settings.maxConnections ?? maxConnections,
           this.options.overload.openFiles.connections
         )
-      }
+      } as const
     })
   }
 
@@ -264,7 +247,7 @@ export class Listeners {
   }
 
   private readonly begin = Effect.fnUntraced({ self: this }, function* (this: Listeners, settings: ListenerSettings) {
-    const { closedBecause, onCrash, overload, root, services, sessions } = this.options
+    const { onCrash, root, services } = this.options
     const transport = yield* this.transportFor(settings)
     const scope = yield* Scope.make()
     const supervisor = yield* Scope.provide(
@@ -280,14 +263,7 @@ export class Listeners {
       }),
       scope
     )
-    const listener = new Listener({
-      settings,
-      services: this.servicesFor(settings),
-      sessions,
-      supervisor,
-      overload,
-      closedBecause
-    })
+    const listener = new Listener({ ...this.options, settings, services: this.servicesFor(settings), supervisor })
     const { bound, boundScope } = yield* this.bind(transport, listener, settings).pipe(
       Effect.onError(() => Scope.close(scope, Exit.void))
     )
@@ -329,18 +305,12 @@ export class Listeners {
       if (!sameAddress(former, settings)) {
         const transport = yield* this.transportFor(settings)
         yield* Scope.close(running.boundScope, Exit.void)
-        const again = this.bind(transport, listener, settings).pipe(
-          Effect.catch((failure) =>
-            // Opens the old address again.
-            Effect.andThen(
-              Effect.matchEffect(this.bind(running.transport, listener, former), {
-                onFailure: () => Effect.sync(() => void this.running.delete(settings.name)),
-                onSuccess: (back) => Effect.sync(() => void Object.assign(running, back))
-              }),
-              Effect.fail(failure)
-            )
-          )
-        )
+        const reopenFormer = () =>
+          Effect.match(this.bind(running.transport, listener, former), {
+            onFailure: () => this.running.delete(settings.name),
+            onSuccess: (back) => Object.assign(running, back)
+          })
+        const again = Effect.tapError(this.bind(transport, listener, settings), reopenFormer)
         Object.assign(running, yield* again, { transport })
         this.options.services.log.info("listener moved", {
           listener: settings.name,

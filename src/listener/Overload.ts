@@ -19,13 +19,6 @@ export interface OverloadOptions {
   readonly memoryIsHigh: (now: number) => boolean
 }
 
-/** A limit that currently keeps new clients out. */
-export interface ReachedLimit {
-  readonly setting: string
-  readonly since: number
-  readonly refused: number
-}
-
 interface Entered {
   readonly since: number
   /** The last time at which the limit was reached. */
@@ -157,7 +150,8 @@ export class Overload {
     }
   }
 
-  get reachedLimits(): ReadonlyArray<ReachedLimit> {
+  /** The limits that currently keep new clients out. */
+  get reachedLimits() {
     return [...this.entered].map(([setting, { refused, since }]) => ({ setting, since, refused }))
   }
 

@@ -3,15 +3,9 @@
 import { Effect, Exit, Scope } from "effect"
 import type { ListenerSettings } from "../config/Settings.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
-import type { Preface, TcpHandlers, TcpListener, TcpListenOptions } from "../platform/Tcp.ts"
+import type { Preface, TcpHandlers, TcpListenOptions } from "../platform/Tcp.ts"
 import { readProxyHeader } from "./proxyHeader.ts"
 import { ListenerFailed, type Transport } from "./transport.ts"
-
-export interface Bound {
-  readonly bound: TcpListener
-  /** The end of this scope closes the sockets. */
-  readonly boundScope: Scope.Closeable
-}
 
 const everyIpv4 = "0.0.0.0"
 const localhostIpv6 = "::1"
@@ -22,14 +16,14 @@ export interface Accepting<S> extends TcpHandlers<S> {
   readonly onPrefaceFailed: (reason: string, remoteAddress: string) => void
 }
 
-/** `reusePort` is true if other processes of this node listen on the same port. */
+/** The end of `boundScope` closes the sockets. With `reusePort`, other workers listen on the same port. */
 export const bind = Effect.fnUntraced(function* <S>(
   transport: Transport,
   listener: Accepting<S>,
   settings: ListenerSettings,
   reusePort: boolean,
   log: EventLog
-): Effect.fn.Return<Bound, ListenerFailed> {
+) {
   const { address, backlog, name, port, tcpKeepAliveMillis: keepAliveMillis, unixMode } = settings
   const boundScope = yield* Scope.make()
   const preface: Preface | undefined = settings.proxyProtocol

@@ -30,9 +30,7 @@ const namedPair = (text: string) => {
   return { serverName: serverName.trim(), certificate, key }
 }
 
-export const readCertificates = Effect.fnUntraced(function* (
-  settings: ListenerSettings
-): Effect.fn.Return<TlsCertificates, FileUnreadable> {
+export const readCertificates = Effect.fnUntraced(function* (settings: ListenerSettings) {
   const names: Array<TlsCertificates["names"][number]> = []
   const certificate = yield* read("certificate", settings.certificate)
   const key = yield* read("key", settings.key)

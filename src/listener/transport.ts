@@ -43,27 +43,30 @@ export interface Transport {
 type TlsServices = Pick<ConnectionServices, "counters" | "log" | "scheduler"> & {
   readonly bans: Pick<ConnectionServices["bans"], "keepsOut">
 }
-type TransportServices = WebSocketServices & TlsServices
 
 /** `access` returns the current settings. */
 export const transportOf = (
   settings: ListenerSettings,
-  services: TransportServices,
+  services: WebSocketServices & TlsServices,
   overload: Overload,
   access: () => AccessSettings
 ): Effect.Effect<Transport, ListenerFailed> => {
+  const overWebSocket = (below: Transport): Transport => {
+    const listen: Tcp["listen"] = (options, handlers) =>
+      Effect.suspend(() =>
+        below.tcp.listen(options, webSocketHandlers(webSocketOptions(settings, services, access), handlers))
+      )
+    return { ...below, tcp: { listen } }
+  }
   switch (settings.type) {
     case "tcp":
       return Effect.succeed(plainTransport)
     case "tls":
       return encryptedTransport(settings, services, overload)
     case "ws":
-      return Effect.succeed({ ...plainTransport, tcp: overWebSocket(tcp, settings, services, access) })
+      return Effect.succeed(overWebSocket(plainTransport))
     case "wss":
-      return Effect.map(encryptedTransport(settings, services, overload), (transport) => ({
-        ...transport,
-        tcp: overWebSocket(transport.tcp, settings, services, access)
-      }))
+      return Effect.map(encryptedTransport(settings, services, overload), overWebSocket)
     default:
       return settings.type satisfies never
   }
@@ -205,19 +208,3 @@ const webSocketOptions = (
     }
   }
 }
-
-/**
- * Returns a transport with WebSocket between the bytes of `tcp` and the handlers. `access` returns the current
- * settings.
- */
-const overWebSocket = (
-  tcp: Tcp,
-  settings: ListenerSettings,
-  services: WebSocketServices,
-  access: () => AccessSettings
-): Tcp => ({
-  listen: (listenOptions, handlers) =>
-    Effect.suspend(() =>
-      tcp.listen(listenOptions, webSocketHandlers(webSocketOptions(settings, services, access), handlers))
-    )
-})

@@ -6,7 +6,7 @@ import { ruleZone } from "../config/sessionIds.ts"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { openSession, retired } from "../consumer/SessionClient.ts"
-import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
+import { type Extension, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { birthFiltersOf } from "../mqtt/sparkplug/sparkplugTopic.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
@@ -14,7 +14,6 @@ import { type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, brokerSource, type Source } from "../publish/Source.ts"
 import { countDrop } from "../session/outgoing/ZoneDrops.ts"
-import type { Sessions } from "../session/Sessions.ts"
 import { getOrInsert } from "../std/collections.ts"
 import { type MessageRuleInvalid, openWriter, readRule, readTemplates } from "./checkRules.ts"
 import { deadLetterKind, DeadLetters, type RefusedResult, ruleOfKey } from "./DeadLetters.ts"
@@ -33,10 +32,7 @@ import { type EventName, eventOf, isEventSource, topicFiltersOf } from "./source
 import { sparkplugFunctions } from "./sql/functions/sparkplug.ts"
 import type { ParsedRule } from "./sql/parseRule.ts"
 
-interface MessageRulesParts {
-  readonly services: ConnectionServices
-  readonly sessions: Sessions
-  readonly followers: ExtensionHost["followers"]
+interface MessageRulesParts extends Pick<ExtensionHost, "followers" | "services" | "sessions"> {
   readonly ruleSessions: RuleSessions
   readonly supervisor: Supervisor
   readonly run: RunWrite
@@ -212,21 +208,19 @@ export class MessageRules implements Extension {
 
   // --- settings ----------------------------------------------------------------------------------------------------
 
-  apply(settings: Settings): Effect.Effect<void, ExtensionFailed> {
-    return Effect.gen({ self: this }, function* () {
-      this.limits = messageLimitsOf(settings)
-      for (const [name, active] of this.active) {
-        if (settings.message_rules.some((one) => one.name === name)) continue
-        this.active.delete(name)
-        yield* this.end(active)
-      }
-      yield* this.retireSessions(settings)
-      const [, errors] = yield* Effect.partition(settings.message_rules, (one) => this.applyRule(one, settings))
-      this.followEvents()
-      this.followBirths()
-      yield* failIfAny(errors.map((error) => error.withWholeKey))
-    })
-  }
+  readonly apply = Effect.fnUntraced({ self: this }, function* (this: MessageRules, settings: Settings) {
+    this.limits = messageLimitsOf(settings)
+    for (const [name, active] of this.active) {
+      if (settings.message_rules.some((one) => one.name === name)) continue
+      this.active.delete(name)
+      yield* this.end(active)
+    }
+    yield* this.retireSessions(settings)
+    const [, errors] = yield* Effect.partition(settings.message_rules, (one) => this.applyRule(one, settings))
+    this.followEvents()
+    this.followBirths()
+    yield* failIfAny(errors.map((error) => error.withWholeKey))
+  })
 
   private applyRule(one: MessageRuleSettings, settings: Settings): Effect.Effect<void, MessageRuleInvalid> {
     return Effect.gen({ self: this }, function* () {
@@ -283,10 +277,7 @@ export class MessageRules implements Extension {
               done()
             }
           },
-          failing: (reason, retryMillis, response) => {
-            active.response = response
-            this.failing(active, reason, retryMillis)
-          }
+          failing: (reason, retryMillis, response) => this.failing(active, reason, retryMillis, response)
         }
       )
       active.readers = new RuleReaders({
@@ -318,7 +309,7 @@ export class MessageRules implements Extension {
     return Scope.provide(openWriter(one, active.sink, services.settings.node), active.scope)
   }
 
-  private failing(active: Active, reason: string | undefined, retryMillis: number): void {
+  private failing(active: Active, reason: string | undefined, retryMillis: number, response?: string): void {
     const { log } = this.parts.services
     const { name, sink } = active.rule.settings
     if (reason === undefined) log.info("message rule: the sink takes results again", { rule: name, sink })
@@ -334,6 +325,7 @@ export class MessageRules implements Extension {
       }
     }
     active.sinkError = reason
+    active.response = response
     active.retryAt = performance.now() + retryMillis
   }
 

@@ -159,7 +159,7 @@ const bytesPerTurn = 128 * 1024
  */
 class ResultReader extends SessionClient {
   readonly remoteAddress = "a sink"
-  private readonly reader: ReaderParts
+  protected override readonly parts: ReaderParts
   /** The results that the session has sent since the reader's last turn, and their size. */
   private arrived: Array<{ readonly message: Message; readonly packetIdentifier: number }> = []
   private arrivedBytes = 0
@@ -168,7 +168,7 @@ class ResultReader extends SessionClient {
 
   constructor(parts: ReaderParts) {
     super("rule reader", outletFor(nowhere, parts.services), parts)
-    this.reader = parts
+    this.parts = parts
     this.receiveMaximum = parts.window
     this.openSession()
   }
@@ -200,7 +200,7 @@ class ResultReader extends SessionClient {
       const result = opened(message)
       if (result === undefined) {
         // A damaged result must not block the others.
-        this.reader.damaged(bytes)
+        this.parts.damaged(bytes)
         done()
       } else taken.push({ done, bytes, result, expiresAt: expiresAt === 0 ? Infinity : expiresAt + clockOffset })
     }
@@ -214,7 +214,7 @@ class ResultReader extends SessionClient {
       const awaitsLease = next.batch > 0 && journal.lacksLease
       if (awaitsLease || (next.batch > journal.committed && journal.failing === null)) return journal.wait(this)
       this.held.shift()
-      this.reader.take(next.taken)
+      this.parts.take(next.taken)
     }
   }
 
@@ -229,12 +229,12 @@ class ResultReader extends SessionClient {
     this.accepting = true
     this.connectedAt = this.scheduler.now
     this.session?.wake()
-    this.reader.opened()
+    this.parts.opened()
   }
 
   protected lost(reason: string): void {
     this.detach()
     this.stop()
-    this.reader.ended(reason)
+    this.parts.ended(reason)
   }
 }

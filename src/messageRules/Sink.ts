@@ -97,9 +97,7 @@ export type OpenSink = (settings: SinkSettings, host: SinkHost) => Effect.Effect
 export const failureOfDefect = (defect: unknown): SinkFailed => {
   const { message = String(defect), name = "Error", stack = "" } = defect instanceof Error ? defect : {}
   const location = /^\s+at .*?([\w.-]+:\d+):\d+\)?$/m.exec(stack.replace(message, ""))?.[1]
-  return new SinkFailed({
-    kind: "data",
-    isDoubtful: true,
+  return sinkFailed("doubtful", {
     message: `the sink has failed with a defect (${name}${location === undefined ? "" : ` at ${location}`})`,
     response: message.replace(/\s+/g, " ").slice(0, 300)
   })

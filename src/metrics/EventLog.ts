@@ -161,22 +161,18 @@ export class EventLog {
       kind = { since: now, lines: 0, suppressed: 0 }
       this.kinds.set(message, kind)
     }
+    let suppressed = 0
     if (now - kind.since >= this.windowMillis) {
-      const suppressed = kind.suppressed
+      suppressed = kind.suppressed
       kind.since = now
       kind.lines = 0
       kind.suppressed = 0
-      if (suppressed > 0) this.sink(level, message, { ...made(fields), suppressed_before: suppressed })
-      else this.sink(level, message, made(fields))
-      kind.lines++
-      return
-    }
-    if (kind.lines >= most) {
+    } else if (kind.lines >= most) {
       kind.suppressed++
       return
     }
     kind.lines++
-    this.sink(level, message, made(fields))
+    this.sink(level, message, suppressed > 0 ? { ...made(fields), suppressed_before: suppressed } : made(fields))
   }
 }
 
@@ -185,7 +181,7 @@ interface KeptLine {
   readonly at: number
   readonly level: string
   readonly message: string
-  readonly fields: Readonly<Record<string, string | number | boolean | undefined>>
+  readonly fields: LogFields
 }
 
 const mostLastLines = 200

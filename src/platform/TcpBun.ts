@@ -151,13 +151,6 @@ class AdoptedBunSocket<S> extends BunSocket<S> {
   }
 }
 
-/** A Unix socket has no remote address. The client is on this machine. */
-class UnixBunSocket<S> extends BunSocket<S> {
-  constructor(socket: Socket<BunSocket<S> | undefined>, handlers: TcpHandlers<S>) {
-    super(socket, handlers, "127.0.0.1", 0)
-  }
-}
-
 /**
  * The limit of sockets that one turn of the event loop closes after their remote ends have gone. The kernel needs 10 to
  * 20 µs for each. If thousands of clients leave at once, the others would otherwise have to wait for all of them.
@@ -237,12 +230,14 @@ export const acceptOnBun = <S>(
 
 const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port: number; stop(): void } => {
   const path = unixPath(options.address)
-  const Seen = path === undefined ? BunSocket : UnixBunSocket
   const common: Omit<UnixSocketOptions<BunSocket<S> | undefined>, "unix"> = {
     socket: {
       ...bunHandlers<S>(errorMessage),
       open(socket) {
-        socket.data = new Seen(socket, handlers)
+        // A Unix socket has no remote address. The client is on this machine.
+        socket.data = path === undefined
+          ? new BunSocket(socket, handlers)
+          : new BunSocket(socket, handlers, "127.0.0.1", 0)
       },
       end(socket) {
         closeInTurn(() => socket.close())

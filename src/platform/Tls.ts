@@ -65,10 +65,9 @@ const readingBelow = (socket: TLSSocket): Reading | undefined => {
     : undefined
 }
 
-export class TlsNodeSocket extends NodeSocket {
+export class TlsNodeSocket extends NodeSocket<TLSSocket> {
   /** Only set if the certificate was verified. */
   readonly peerCertificate: PeerCertificate | undefined
-  private readonly encrypted: TLSSocket
 
   /**
    * Created after the handshake. `client` is set on a Unix socket or behind a proxy. Address and certificate are read
@@ -76,18 +75,17 @@ export class TlsNodeSocket extends NodeSocket {
    */
   constructor(socket: TLSSocket, client?: NamedClient) {
     super(socket, client?.address, client?.port)
-    this.encrypted = socket
     const { raw } = socket.getPeerCertificate() ?? {}
     this.peerCertificate = raw === undefined || !socket.authorized ? undefined : peerNameOf(raw)
   }
 
   override pause(): void {
     super.pause()
-    readingBelow(this.encrypted)?.readStop()
+    readingBelow(this.socket)?.readStop()
   }
 
   override resume(): void {
-    readingBelow(this.encrypted)?.readStart()
+    readingBelow(this.socket)?.readStart()
     super.resume()
   }
 }
@@ -157,6 +155,8 @@ const untrusted = (socket: TLSSocket, options: TlsOptions): string | undefined =
   return shown ? `client certificate: ${socket.authorizationError}` : "no client certificate"
 }
 
+const drop = (socket: Socket): void => void socket.on("error", () => {}).destroy()
+
 /** Number of rejected clients that may still read the reason. Others are closed at once. */
 const farewellsAtATime = 64
 const farewellMillis = 1_000
@@ -168,11 +168,8 @@ let farewells = 0
  * certificate there is only close_notify.
  */
 const closeWithAlert = (socket: Socket): void => {
+  if (farewells >= farewellsAtATime) return drop(socket)
   socket.on("error", () => {})
-  if (farewells >= farewellsAtATime) {
-    socket.destroy()
-    return
-  }
   farewells++
   const timer = setTimeout(() => socket.destroy(), farewellMillis)
   socket.once("close", () => {
@@ -211,11 +208,7 @@ const tlsServer = <S>(
     if (options.endsOldest === true && handshakes.size >= options.maxHandshakes) handshakes.endOldest()
     const isFull = handshakes.size >= options.maxHandshakes
     if (isFull) options.onRefused(address)
-    if (isFull || options.handshakeLimit?.begins(socket, address) === false) {
-      socket.on("error", () => {})
-      socket.destroy()
-      return
-    }
+    if (isFull || options.handshakeLimit?.begins(socket, address) === false) return drop(socket)
     handshakes.begin(socket, options.handshakeTimeoutMillis, (reason) => {
       options.onFailed(reason, address)
       socket.destroy()
@@ -242,24 +235,18 @@ const tlsServer = <S>(
     // The revocation list may have changed since the handshake began.
     if (contexts().revoked.has(accepted.peerCertificate?.id ?? "")) {
       options.onFailed("client certificate: revoked", client?.address ?? socket.remoteAddress ?? "")
-      socket.on("error", () => {})
-      socket.destroy()
-      return
+      return drop(socket)
     }
     accept(socket, accepted, handlers)
   })
   return server
 }
 
-interface Waiters {
-  count: number
-}
-
 /** Reads the preface of a plain socket. Then passes the socket to `on`, with the bytes after the preface. */
 const readPreface = (
   socket: Socket,
   preface: Preface,
-  waiters: Waiters,
+  waiters: { count: number },
   on: (socket: Socket, client: NamedClient | undefined) => void
 ): void => {
   const address = socket.remoteAddress ?? ""
@@ -304,25 +291,24 @@ export const makeTls = Effect.fnUntraced(function* (
   const servers = new Set<TlsServer>()
   return {
     revoked: () => contexts.revoked,
-    listen: (listenOptions, handlers) =>
-      Effect.gen(function* () {
-        const named = new WeakMap<object, NamedClient>()
-        const server = tlsServer(listenOptions, options, () => contexts, handlers, named)
-        yield* Effect.acquireRelease(
-          Effect.sync(() => servers.add(server)),
-          () => Effect.sync(() => servers.delete(server))
-        )
-        const { preface } = listenOptions
-        if (preface === undefined) return yield* serve(listenOptions, () => server)
-        const waiters: Waiters = { count: 0 }
-        const plain = createPlainServer((socket) =>
-          readPreface(socket, preface, waiters, (ready, client) => {
-            if (client !== undefined) named.set(ready, client)
-            server.emit("connection", ready)
-          })
-        )
-        return yield* serve(listenOptions, () => plain)
-      }),
+    listen: Effect.fnUntraced(function* <S>(listenOptions: TcpListenOptions, handlers: TcpHandlers<S>) {
+      const named = new WeakMap<object, NamedClient>()
+      const server = tlsServer(listenOptions, options, () => contexts, handlers, named)
+      yield* Effect.acquireRelease(
+        Effect.sync(() => servers.add(server)),
+        () => Effect.sync(() => servers.delete(server))
+      )
+      const { preface } = listenOptions
+      if (preface === undefined) return yield* serve(listenOptions, () => server)
+      const waiters = { count: 0 }
+      const plain = createPlainServer((socket) =>
+        readPreface(socket, preface, waiters, (ready, client) => {
+          if (client !== undefined) named.set(ready, client)
+          server.emit("connection", ready)
+        })
+      )
+      return yield* serve(listenOptions, () => plain)
+    }),
     exchange: (next) =>
       Effect.map(tlsContexts(next, options), (made) => {
         contexts = made

@@ -50,10 +50,7 @@ type ReasonCodes = ReadonlyArray<number>
 
 const success: ReasonCodes = [0]
 
-interface Waiter {
-  readonly resolve: (codes: ReasonCodes) => void
-  readonly reject: (error: Error) => void
-}
+type Waiter = Omit<PromiseWithResolvers<ReasonCodes>, "promise">
 
 const patienceMillis = 30_000
 /** After DISCONNECT, the broker has this time to close the connection. */
@@ -436,17 +433,8 @@ const sentAcknowledgements: ReadonlyMap<AcknowledgementType, string> = new Map([
   [PacketType.Pubcomp, "PUBCOMP (m$)"]
 ])
 
-const described = (
-  message: { readonly qos: number; readonly retain: boolean; readonly topic: string; readonly payload: Uint8Array },
-  packetIdentifier: number
-): string =>
-  [
-    `q${message.qos}`,
-    `r${message.retain ? 1 : 0}`,
-    `m${packetIdentifier}`,
-    `'${message.topic}'`,
-    `... (${message.payload.length} bytes)`
-  ].join(", ")
+const described = ({ payload, qos, retain, topic }: Message | Delivery, packetIdentifier: number): string =>
+  `q${qos}, r${retain ? 1 : 0}, m${packetIdentifier}, '${topic}', ... (${payload.length} bytes)`
 
 /** The part of a socket of node:net that a client needs. */
 interface ClientSocket {

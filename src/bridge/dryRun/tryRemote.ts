@@ -210,12 +210,8 @@ const connect = (
       secured = { step: "tls", version, alpn, certificate: seen }
     }
   }
-  const destination = {
-    address,
-    dialLimits: settings.dialLimits,
-    timeoutMillis: settings.connectTimeoutMillis,
-    tls: access.tls
-  }
+  const { connectTimeoutMillis: timeoutMillis, dialLimits } = settings
+  const destination = { address, dialLimits, timeoutMillis, tls: access.tls }
   const opening = Effect.callback<BrokerClient, StepFailed>((resume) => {
     const handlers: TcpHandlers<BrokerClient> = {
       open: (socket) => {

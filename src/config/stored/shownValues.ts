@@ -32,14 +32,8 @@ export const withoutSecrets = (values: StoredValues): StoredValues =>
     return [key, hasHiddenPart(shown) ? shown : value]
   }))
 
-export interface ValueDifference {
-  readonly key: string
-  readonly before?: Schema.Json
-  readonly after?: Schema.Json
-}
-
 /** A changed secret is listed, although it looks the same on both sides. */
-export const differenceOf = (before: StoredValues, after: StoredValues): ReadonlyArray<ValueDifference> =>
+export const differenceOf = (before: StoredValues, after: StoredValues) =>
   changedKeys(before, after).map((key) => {
     const [former, next] = [before.get(key), after.get(key)]
     return {

@@ -1,6 +1,6 @@
 // The entries of a form, and the change of the stored settings that they stand for. Pure. A change has only the keys
 // whose entries differ from the store. So it never sends a hidden secret back.
-import type { Config, FixedSetting, SettingDeclaration, TableDeclaration } from "../../manage/config/api.ts"
+import type { Config, SettingDeclaration, TableDeclaration } from "../../manage/config/api.ts"
 import type { ListedSetting } from "../../manage/support/api.ts"
 import { tryOr } from "../../std/errors.ts"
 
@@ -34,16 +34,6 @@ export interface Draft {
 export interface Change {
   readonly set: Readonly<Record<string, Value>>
   readonly unset: ReadonlyArray<string>
-}
-
-export interface FieldState {
-  readonly key: string
-  readonly declaration: SettingDeclaration
-  readonly entry: Entry
-  /** The value that applies if the field is empty. */
-  readonly fallback: Value
-  /** The file, the environment or a flag sets the key, so a form cannot. */
-  readonly fixed: FixedSetting | undefined
 }
 
 /** The broker shows this in place of a secret. */
@@ -125,7 +115,7 @@ const storedEntry = ({ config }: Basis, draft: Draft, declaration: SettingDeclar
   return entryOf(declaration, draft.isNew ? undefined : config.stored.find((one) => one.key === key)?.value)
 }
 
-export const fieldOf = (basis: Basis, draft: Draft, declaration: SettingDeclaration): FieldState => {
+export const fieldOf = (basis: Basis, draft: Draft, declaration: SettingDeclaration) => {
   const key = `${pathOf(draft)}.${declaration.key}`
   const find = <A extends { readonly key: string }>(list: ReadonlyArray<A>) =>
     draft.isNew ? undefined : list.find((one) => one.key === key)
@@ -138,7 +128,9 @@ export const fieldOf = (basis: Basis, draft: Draft, declaration: SettingDeclarat
     key,
     declaration,
     entry,
+    /** The file, the environment or a flag sets the key, so a form cannot. */
     fixed,
+    /** The value that applies if the field is empty. */
     fallback: inForce?.origin === "default" ? inForce.value : declaration.default
   }
 }

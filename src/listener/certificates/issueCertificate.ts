@@ -22,32 +22,21 @@ export const findCa = (uploads: ReadonlyArray<Upload>): CertifiedKey | undefined
     })
     .find(isOwnCa)
 
-export interface IssuedCertificate {
-  /** The caller has to store these. */
-  readonly uploads: ReadonlyArray<Upload>
-  /** The values for the settings of a listener. */
-  readonly files: { readonly certificate: string; readonly key: string }
-  /** The certificate that clients have to trust, in the format PEM. */
-  readonly ca: string
-  readonly expiresAt: number
-}
-
 const asUpload = (name: string, text: string): Upload => Result.getOrThrow(readUpload(name, Buffer.from(text)))
 
 /** `stored` are the present uploads, `hosts` come from hostNames.ts, and `now` is in ms since 1970. */
-export const issueCertificate = (
-  stored: ReadonlyArray<Upload>,
-  hosts: ReadonlyArray<string>,
-  now: number
-): IssuedCertificate => {
+export const issueCertificate = (stored: ReadonlyArray<Upload>, hosts: ReadonlyArray<string>, now: number) => {
   const existing = findCa(stored)
   const ca = existing ?? makeCa(now)
   const server = makeCertificate(ca, hosts, now)
   const [certificate, key] = [asUpload("server", server.certificate), asUpload("server-key", server.key)]
   const added = existing === undefined ? [asUpload(caName, ca.certificate + ca.key)] : []
   return {
+    /** The caller has to store these. */
     uploads: [...added, certificate, key],
+    /** The values for the settings of a listener. */
     files: { certificate: certificate.name, key: key.name },
+    /** The certificate that clients have to trust, in the format PEM. */
     ca: ca.certificate,
     expiresAt: Date.parse(new X509Certificate(server.certificate).validTo)
   }

@@ -50,19 +50,16 @@ const parameterTypes = Effect.fnUntraced(function* (connection: SqlConnection, s
     sqlFor(statement, 1, sign)
   }$sql$; END $emqttd$`
   const read = "SELECT unnest(parameter_types)::text AS type FROM pg_prepared_statements WHERE name = 'emqttd_types'"
-  let missing: BackendFailure | undefined
+  let refusal: BackendFailure | undefined
   const rows = yield* orNothing(
     ask("BEGIN").pipe(
-      Effect.andThen(Effect.tapError(ask(prepare), (failure) =>
-        Effect.sync(() => {
-          if (isMissing(failure)) missing = failure
-        }))),
+      Effect.andThen(Effect.tapError(ask(prepare), (failure) => Effect.sync(() => refusal = failure))),
       Effect.andThen(ask(read)),
       Effect.tap(ask("DEALLOCATE emqttd_types"))
     )
   )
   yield* orNothing(ask("ROLLBACK"))
-  if (missing !== undefined) return yield* Effect.fail(missing)
+  if (refusal !== undefined && isMissing(refusal)) return yield* Effect.fail(refusal)
   return rows.map(({ type }) => type)
 })
 

@@ -1,6 +1,6 @@
 // Sends a command to Redis or Valkey for each result, such as `XADD readings * temp ${temp}`. A value is one argument,
 // whatever it contains.
-import { Effect, Result } from "effect"
+import { Effect, flow, Result } from "effect"
 import { type CommandWord, commandWords } from "../../access/backends/commandWords.ts"
 import { openRedis } from "../../access/backends/openRedis.ts"
 import { InputError } from "../../std/InputError.ts"
@@ -64,35 +64,22 @@ const hasLaterKeys = /^(?:EVAL|FCALL|MSET|JSON\.MSET|TS\.MADD|DEL|UNLINK|RENAME|
 export const openSink: OpenSink = Effect.fnUntraced(function* (settings) {
   yield* needsUrl(settings)
   const name = `sinks.${settings.name}`
-  const connections = yield* sinkPool(
-    settings,
-    Effect.flatMap(
-      reach(settings),
-      (destination) => Effect.mapError(openRedis(name, destination), databaseFailure(name, classifier(true)))
-    )
-  )
-  const ping = connections.use(({ command }) =>
-    Effect.mapError(command(["PING"]), databaseFailure(name, classifier(true)))
-  )
+  const failed = Effect.mapError(databaseFailure(name, classifier(true)))
+  const open = Effect.flatMap(reach(settings), (destination) => failed(openRedis(name, destination)))
+  const connections = yield* sinkPool(settings, open)
+  const ping = connections.use(({ command }) => failed(command(["PING"])))
   return {
     probe: Effect.as(ping, "the server accepts the user"),
     writer: (template) =>
       Result.map(wordsOf(template), (words) => {
-        const failureOf = databaseFailure(
-          name,
-          classifier(words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim()))
-        )
+        const hasFixedKey = words[1]?.paths.length === 0 && !hasLaterKeys.test(template.trim())
+        const written = flow(Effect.mapError(databaseFailure(name, classifier(hasFixedKey))), Effect.asVoid)
         // Redis also runs the commands behind one that fails. So after a failure, each command waits for its reply.
         let isCareful = false
         const send = (commands: ReadonlyArray<ReadonlyArray<string | Buffer>>) => {
           const all = isCareful
-            ? eachAlone(
-              commands,
-              (one) => connections.use(({ command }) => Effect.asVoid(Effect.mapError(command(one), failureOf)))
-            )
-            : connections.use(({ command }) =>
-              together(commands, (one) => Effect.asVoid(Effect.mapError(command(one), failureOf)))
-            )
+            ? eachAlone(commands, (one) => connections.use(({ command }) => written(command(one))))
+            : connections.use(({ command }) => together(commands, (one) => written(command(one))))
           return all.pipe(
             Effect.tap(Effect.sync(() => isCareful = false)),
             Effect.tapError(({ kind }) => Effect.sync(() => isCareful = kind !== "data"))

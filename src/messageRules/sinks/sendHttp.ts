@@ -1,7 +1,7 @@
 // Sends one request of a sink over HTTP and classifies the response. It follows no redirect, and the text of a response
 // is only used for one short line. No failure contains a secret of the sink or the path of a request.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
-import { Effect, Redacted, type Scope } from "effect"
+import { Effect, Redacted } from "effect"
 import { readPem } from "../../access/readText.ts"
 import type { SinkSettings } from "../../config/Settings.ts"
 import { hidden, shownAddress } from "../../config/shownAddress.ts"
@@ -44,79 +44,74 @@ const errorOf = ({ headers, url }: HttpSend): string | undefined => {
   return isValid ? undefined : "a header or the password has a character that HTTP does not allow"
 }
 
-export const openHttp = (
-  settings: SinkSettings,
-  classify: ClassifyResponse
-): Effect.Effect<(request: HttpSend) => Effect.Effect<void, SinkFailed>, SinkFailed, Scope.Scope> =>
-  Effect.gen(function* () {
-    const name = `sinks.${settings.name}`
-    const { dialLimits, tlsVerify } = settings
-    const failed = (kind: FailureKind, message: string) => new SinkFailed({ kind, message: `${name}: ${message}` })
-    const pem = (key: string, file: string) =>
-      readPem(`${name}.${key}`, file).pipe(
-        Effect.provide(NodeFileSystem.layer),
-        Effect.mapError((message) => failed("setting", message))
-      )
-    const ca = yield* pem("ca", settings.ca)
-    const cert = yield* pem("certificate", settings.certificate)
-    const key = yield* pem("key", settings.key)
-    if ((cert === undefined) !== (key === undefined)) {
-      return yield* failed("setting", "certificate and key belong together, and one of them is missing")
-    }
-    if (!tlsVerify && !canSkipVerification) {
-      const advice = "name the server's CA in ca"
-      return yield* failed("setting", `with Deno, a web service is always verified: remove tls_verify, and ${advice}`)
-    }
-    const own = cert === undefined || key === undefined ? undefined : { cert, key }
-    const trusting = yield* Effect.acquireRelease(
-      Effect.try({
-        try: () => fetchTrusting({ dialLimits, ca, own, verify: tlsVerify }),
-        catch: () => failed("setting", "ca, certificate or key has no valid certificate or key")
-      }),
-      (opened) => Effect.sync(() => opened.close())
+export const openHttp = Effect.fnUntraced(function* (settings: SinkSettings, classify: ClassifyResponse) {
+  const name = `sinks.${settings.name}`
+  const { dialLimits, tlsVerify } = settings
+  const failed = (kind: FailureKind, message: string) => new SinkFailed({ kind, message: `${name}: ${message}` })
+  const pem = (key: string, file: string) =>
+    readPem(`${name}.${key}`, file).pipe(
+      Effect.provide(NodeFileSystem.layer),
+      Effect.mapError((message) => failed("setting", message))
     )
-    const exchange = async ({ body, headers, url }: HttpSend, signal: AbortSignal) => {
-      const response = await trusting.fetch(url, {
-        ...trusting.optionsFor(url),
-        method: body === undefined ? "HEAD" : settings.method.toUpperCase(),
-        headers: headers.map(([key, value]) => [key, value] as [string, string]),
-        body: typeof body === "object" ? new Uint8Array(body) : body ?? null,
-        redirect: "manual",
-        signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
-      })
-      if (response.ok) await response.body?.cancel()
-      return {
-        url,
-        status: response.status,
-        headers: response.headers,
-        text: response.ok ? "" : await beginningOf(response)
-      }
+  const ca = yield* pem("ca", settings.ca)
+  const cert = yield* pem("certificate", settings.certificate)
+  const key = yield* pem("key", settings.key)
+  if ((cert === undefined) !== (key === undefined)) {
+    return yield* failed("setting", "certificate and key belong together, and one of them is missing")
+  }
+  if (!tlsVerify && !canSkipVerification) {
+    const advice = "name the server's CA in ca"
+    return yield* failed("setting", `with Deno, a web service is always verified: remove tls_verify, and ${advice}`)
+  }
+  const own = cert === undefined || key === undefined ? undefined : { cert, key }
+  const trusting = yield* Effect.acquireRelease(
+    Effect.try({
+      try: () => fetchTrusting({ dialLimits, ca, own, verify: tlsVerify }),
+      catch: () => failed("setting", "ca, certificate or key has no valid certificate or key")
+    }),
+    (opened) => Effect.sync(() => opened.close())
+  )
+  const exchange = async ({ body, headers, url }: HttpSend, signal: AbortSignal) => {
+    const response = await trusting.fetch(url, {
+      ...trusting.optionsFor(url),
+      method: body === undefined ? "HEAD" : settings.method.toUpperCase(),
+      headers: headers.map(([key, value]) => [key, value] as [string, string]),
+      body: typeof body === "object" ? new Uint8Array(body) : body ?? null,
+      redirect: "manual",
+      signal: AbortSignal.any([signal, AbortSignal.timeout(settings.timeoutMillis)])
+    })
+    if (response.ok) await response.body?.cancel()
+    return {
+      url,
+      status: response.status,
+      headers: response.headers,
+      text: response.ok ? "" : await beginningOf(response)
     }
-    return (request) =>
-      Effect.gen(function* () {
-        const error = errorOf(request)
-        if (error !== undefined) return yield* failed("setting", error)
-        const response = yield* Effect.tryPromise({
-          try: (signal) => exchange(request, signal),
-          // The address may have secrets and values.
-          catch: (error) =>
-            failed("passing", messageWithCauses(error).replace(/(https?:\/\/)(?:[^\s/?]*@)?([^\s/?]*)\S*/gi, "$1$2"))
-        })
-        const verdict = classify(response)
-        if (verdict === undefined) return
-        const shown = withoutSecrets(response.text, settings.url, [
-          ...headersOf(settings),
-          ...request.headers.filter(([key]) => /^authorization$/i.test(key))
-        ]).replace(/\s+/g, " ").trim()
-        return yield* sinkFailed(verdict, {
-          message: `${name}: the response has status ${response.status}${
-            response.status < 300 ? ", but is a web page" : ""
-          }`,
-          response: shown === "" ? undefined : shown.slice(0, longestResponse),
-          ...retryAfter(response.headers.get("retry-after"))
-        })
-      })
+  }
+  return Effect.fnUntraced(function* (request: HttpSend): Effect.fn.Return<void, SinkFailed> {
+    const error = errorOf(request)
+    if (error !== undefined) return yield* failed("setting", error)
+    const response = yield* Effect.tryPromise({
+      try: (signal) => exchange(request, signal),
+      // The address may have secrets and values.
+      catch: (error) =>
+        failed("passing", messageWithCauses(error).replace(/(https?:\/\/)(?:[^\s/?]*@)?([^\s/?]*)\S*/gi, "$1$2"))
+    })
+    const verdict = classify(response)
+    if (verdict === undefined) return
+    const shown = withoutSecrets(response.text, settings.url, [
+      ...headersOf(settings),
+      ...request.headers.filter(([key]) => /^authorization$/i.test(key))
+    ]).replace(/\s+/g, " ").trim()
+    return yield* sinkFailed(verdict, {
+      message: `${name}: the response has status ${response.status}${
+        response.status < 300 ? ", but is a web page" : ""
+      }`,
+      response: shown === "" ? undefined : shown.slice(0, longestResponse),
+      ...retryAfter(response.headers.get("retry-after"))
+    })
   })
+})
 
 /** Sends a request without results. Fails if there is no response, or if `isRefusal` accepts its status. */
 export const probeHttp = Effect.fnUntraced(function* (

@@ -67,17 +67,16 @@ const outcome = (failures: ReadonlyArray<readonly [index: number, SinkFailed]>):
 }
 
 /** Sends the results one after the other. Stops at the first failure that is not caused by bad data. */
-export const eachAlone = <A>(results: ReadonlyArray<A>, write: Write<A>): Effect.Effect<void, SinkFailed> =>
-  Effect.gen(function* () {
-    const failures: Array<readonly [number, SinkFailed]> = []
-    for (const [index, result] of results.entries()) {
-      const done = yield* Effect.result(write(result))
-      if (Result.isSuccess(done)) continue
-      failures.push([index, done.failure])
-      if (done.failure.kind !== "data") break
-    }
-    yield* outcome(failures)
-  })
+export const eachAlone = Effect.fnUntraced(function* <A>(results: ReadonlyArray<A>, write: Write<A>) {
+  const failures: Array<readonly [number, SinkFailed]> = []
+  for (const [index, result] of results.entries()) {
+    const done = yield* Effect.result(write(result))
+    if (Result.isSuccess(done)) continue
+    failures.push([index, done.failure])
+    if (done.failure.kind !== "data") break
+  }
+  yield* outcome(failures)
+})
 
 /** All requests go out at once, in their order. */
 export const together = <A>(results: ReadonlyArray<A>, write: Write<A>): Effect.Effect<void, SinkFailed> =>

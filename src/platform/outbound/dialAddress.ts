@@ -11,13 +11,7 @@ export interface DialAddress {
   readonly port: number
 }
 
-interface Scheme {
-  readonly isSecure: boolean
-  readonly isWebSocket: boolean
-  readonly port: number
-}
-
-const schemes: ReadonlyMap<string, Scheme> = new Map([
+const schemes = new Map([
   ["mqtt", { isSecure: false, isWebSocket: false, port: 1883 }],
   ["mqtts", { isSecure: true, isWebSocket: false, port: 8883 }],
   ["ws", { isSecure: false, isWebSocket: true, port: 80 }],

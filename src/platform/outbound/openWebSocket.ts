@@ -168,18 +168,12 @@ const reasonOf = ({ code, error, text = "" }: StreamEnd): string | undefined => 
   return `the remote broker closed the WebSocket with code ${code}${text === "" ? "" : `: ${text}`}`
 }
 
-export interface WebSocketAttempt<S> {
-  /** For the connection below. */
-  readonly handlers: TcpHandlers<ClientSocket<S>>
-  /** Does nothing once the WebSocket is open. */
-  readonly cancel: () => void
-}
-
+/** Returns the handlers for the connection below. `cancel` does nothing once the WebSocket is open. */
 export const openWebSocket = <S>(
   wish: WebSocketWish,
   inner: TcpHandlers<S>,
   failed: (failure: DialFailure) => void
-): WebSocketAttempt<S> => {
+): { readonly handlers: TcpHandlers<ClientSocket<S>>; readonly cancel: () => void } => {
   let socket: ClientSocket<S> | undefined
   return {
     handlers: {

@@ -30,19 +30,10 @@ interface LineTemplate {
 const split = (text: string, separator: string): ReadonlyArray<string> => {
   const parts = [""]
   let isQuoted = false
-  for (let at = 0; at < text.length; at++) {
-    const character = text[at] ?? ""
-    if (character === "$" && text[at + 1] === "{") {
-      const end = text.indexOf("}", at)
-      const whole = end < 0 ? text.slice(at) : text.slice(at, end + 1)
-      parts.push((parts.pop() ?? "") + whole)
-      at += whole.length - 1
-    } else if (character === "\\") parts.push((parts.pop() ?? "") + character + (text[++at] ?? ""))
-    else if (character === separator && !isQuoted) parts.push("")
-    else {
-      if (character === `"`) isQuoted = !isQuoted
-      parts.push((parts.pop() ?? "") + character)
-    }
+  for (const [piece] of text.matchAll(/\$\{[^}]*\}?|\\?[^]/g)) {
+    if (piece === `"`) isQuoted = !isQuoted
+    if (piece === separator && !isQuoted) parts.push("")
+    else parts[parts.length - 1] += piece
   }
   return parts
 }

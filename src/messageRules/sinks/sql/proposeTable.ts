@@ -113,12 +113,6 @@ const nameOf = (path: ReadonlyArray<Step>, taken: ReadonlySet<string>): string =
   return name
 }
 
-export interface TableProposal {
-  readonly createTable: string
-  readonly template: string
-  readonly columns: ReadonlyArray<{ readonly name: string; readonly type: string; readonly guessed: boolean }>
-}
-
 export const isTableName = (table: string): boolean => /^(?:[\w-]{1,63}\.)?[\w-]{1,63}$/.test(table)
 
 /** `table` has passed `isTableName`. Returns undefined if the rule and its results give no column. */
@@ -127,7 +121,7 @@ export const proposeTable = (
   table: string,
   statement: Statement,
   results: ReadonlyArray<ValueMap>
-): TableProposal | undefined => {
+) => {
   const { quote, time, types }: Dialect = dialects[type]
   const quoted = (name: string) => quote + name + quote
   const fields = fieldsOf(statement.sources.map(({ text }) => text))

@@ -61,59 +61,55 @@ const parametersOf = <Parameter>(slots: ReadonlyArray<Slot<Parameter>>, row: Rea
     }
   })
 
-export const openSqlSink = <Connection extends DatabaseConnection, Parameter>(
+export const openSqlSink = Effect.fnUntraced(function* <Connection extends DatabaseConnection, Parameter>(
   settings: SinkSettings,
   { open, plan, sign }: SqlDialect<Connection, Parameter>
-): Effect.Effect<Sink, SinkFailed, Scope.Scope> =>
-  Effect.gen(function* () {
-    yield* needsUrl(settings)
-    const name = `sinks.${settings.name}`
-    const connections = yield* sinkPool(settings, Effect.flatMap(reach(settings), open))
-    return {
-      probe: connections.use(() => Effect.succeed("the database accepts the user")),
-      writer: (template) =>
-        Result.map(parseStatement(template), (statement) => {
-          if (statement.placeholders.some(({ isQuoted }) => isQuoted)) {
-            return failingWriter(`${name}: a placeholder must not stand in quotes, because its value is a parameter`)
-          }
-          const atOnce = resultsAtOnce(statement)
-          const texts = new Map<number, string>()
-          const sqlOf = (rows: number): string => {
-            if (texts.size > rememberedTexts) texts.clear()
-            return getOrInsert(texts, rows, () => sqlFor(statement, rows, sign))
-          }
-          const explain = Effect.fnUntraced(function* (connection: Connection) {
-            const { run, slots } = yield* plan(connection, statement, [])
-            yield* run(connection, `EXPLAIN ${sqlOf(1)}`, slots.map(() => null))
-            return "the database accepts the statement"
-          })
-          return {
-            check: canExplain.test(template) ? connections.use(explain) : Effect.undefined,
-            // The server prepares and keeps a statement for each number of rows, so only a few numbers are used.
-            fitting: (results) => {
-              if (atOnce === 1) return results
-              const most = Math.min(atOnce, settings.batchSize)
-              return results >= most ? most : 2 ** Math.floor(Math.log2(results))
-            },
-            write: (results) =>
-              Effect.gen(function* () {
-                const rows = results.map((result) => valuesOf(statement, result))
-                const { isAtomic, run, slots } = yield* connections.use((connection) =>
-                  plan(connection, statement, rows)
-                )
-                const together = (some: ReadonlyArray<ReadonlyArray<Parameter | null>>) => {
-                  const parameters: Array<Parameter | null> = []
-                  for (const row of some) parameters.push(...row)
-                  return connections.use((connection) => run(connection, sqlOf(some.length), parameters))
-                }
-                yield* writeFitting(
-                  name,
-                  rows,
-                  (row) => parametersOf(slots, row),
-                  (all) => isAtomic && all.length <= atOnce ? together(all) : eachAlone(all, (row) => together([row]))
-                )
-              })
-          }
+): Effect.fn.Return<Sink, SinkFailed, Scope.Scope> {
+  yield* needsUrl(settings)
+  const name = `sinks.${settings.name}`
+  const connections = yield* sinkPool(settings, Effect.flatMap(reach(settings), open))
+  return {
+    probe: connections.use(() => Effect.succeed("the database accepts the user")),
+    writer: (template) =>
+      Result.map(parseStatement(template), (statement) => {
+        if (statement.placeholders.some(({ isQuoted }) => isQuoted)) {
+          return failingWriter(`${name}: a placeholder must not stand in quotes, because its value is a parameter`)
+        }
+        const atOnce = resultsAtOnce(statement)
+        const texts = new Map<number, string>()
+        const sqlOf = (rows: number): string => {
+          if (texts.size > rememberedTexts) texts.clear()
+          return getOrInsert(texts, rows, () => sqlFor(statement, rows, sign))
+        }
+        const explain = Effect.fnUntraced(function* (connection: Connection) {
+          const { run, slots } = yield* plan(connection, statement, [])
+          yield* run(connection, `EXPLAIN ${sqlOf(1)}`, slots.map(() => null))
+          return "the database accepts the statement"
         })
-    }
-  })
+        return {
+          check: canExplain.test(template) ? connections.use(explain) : Effect.undefined,
+          // The server prepares and keeps a statement for each number of rows, so only a few numbers are used.
+          fitting: (results) => {
+            if (atOnce === 1) return results
+            const most = Math.min(atOnce, settings.batchSize)
+            return results >= most ? most : 2 ** Math.floor(Math.log2(results))
+          },
+          write: Effect.fnUntraced(function* (results) {
+            const rows = results.map((result) => valuesOf(statement, result))
+            const { isAtomic, run, slots } = yield* connections.use((connection) => plan(connection, statement, rows))
+            const together = (some: ReadonlyArray<ReadonlyArray<Parameter | null>>) => {
+              const parameters: Array<Parameter | null> = []
+              for (const row of some) parameters.push(...row)
+              return connections.use((connection) => run(connection, sqlOf(some.length), parameters))
+            }
+            yield* writeFitting(
+              name,
+              rows,
+              (row) => parametersOf(slots, row),
+              (all) => isAtomic && all.length <= atOnce ? together(all) : eachAlone(all, (row) => together([row]))
+            )
+          })
+        }
+      })
+  }
+})
