@@ -24,7 +24,6 @@ export class Bridge {
   readonly connections: BridgeConnections
   /** Set if an operator has started or stopped the bridge. Undefined: the settings decide. */
   ordered: "started" | "stopped" | undefined = undefined
-  /** The node that runs it. */
   node: string | undefined = undefined
   private readonly log: EventLog
   private readonly nearlyFull = new Set<QueueLimit>()

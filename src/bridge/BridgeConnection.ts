@@ -46,7 +46,6 @@ type BarredState = Exclude<BridgeState, "connected" | "waiting">
 
 export interface ConnectionParts extends ConsumerParts {
   readonly settings: BridgeSettings
-  /** The client id at the remote broker. */
   readonly remoteClientId: string
   /** Returns the name of this broker in marks. */
   readonly identity: () => string
@@ -59,7 +58,6 @@ export interface ConnectionParts extends ConsumerParts {
   readonly filters: ReadonlyMap<string, QoS>
   readonly tally: BridgeTally
   readonly supervisor: Supervisor
-  /** Runs an effect beside the actors. */
   readonly run: RunBeside
   readonly onState: OnState
 }
@@ -101,7 +99,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private state: BridgeState = "stopped"
   private reason = ""
   private since: number
-  /** The last state that was passed to `onState`. */
   private reportedState: boolean | undefined
   private failure = ""
   private failedAt: number | undefined
@@ -148,7 +145,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
 
   // --- what others ask ---------------------------------------------------------------------------------------------
 
-  /** Allows it to connect. */
   allow(): void {
     if (this.barred === undefined) return
     this.barred = undefined
@@ -176,7 +172,6 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.wake()
   }
 
-  /** Ends the connection and connects again at once. */
   reconnect(reason: string): void {
     this.connection?.disconnect(reason)
   }

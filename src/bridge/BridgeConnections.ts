@@ -33,7 +33,6 @@ export class BridgeConnections {
   private readonly parts: BridgeConnectionsParts
   private readonly spread: BridgeSpread
   private wanted = 0
-  /** Says whether the sessions of the bridge are on this node. */
   private placement: "elsewhere" | "opening" | "here" = "elsewhere"
   /** The callbacks of `open`. */
   private readonly awaiting = new Set<() => void>()

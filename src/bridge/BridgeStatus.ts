@@ -33,7 +33,6 @@ export interface ConnectionStatus extends Waiting {
   /** The client id at the remote broker. */
   readonly clientId: string
   readonly state: BridgeState
-  /** Why the bridge is in this state, in words. */
   readonly reason: string
   /** Why the last attempt or connection failed, and when. Without a failure they are "" and undefined. */
   readonly failure: string

@@ -24,7 +24,6 @@ export interface TranslationParts {
   readonly sendsRetain: boolean
   /** False: messages of the remote broker enter without RETAIN. */
   readonly takesRetain: boolean
-  /** How many bridges a message may cross. */
   readonly maxHops: number
   readonly version: ProtocolVersion
   /** All connections of a bridge share it. */
@@ -47,7 +46,6 @@ export class BridgeTranslation implements Translation {
     this.sendsRetain = parts.sendsRetain
   }
 
-  /** The remote broker has named its limits. */
   limitTo({ maximumQoS, retainAvailable }: Pick<ReceivedConnack, "maximumQoS" | "retainAvailable">): void {
     this.limitQoS(maximumQoS, "its CONNACK has this limit")
     if (!retainAvailable) this.sendsRetain = false

@@ -36,17 +36,14 @@ export interface RemoteParts extends ConsumerParts, Omit<InputParts, "services">
   readonly isCautious: boolean
 }
 
-/** How a connection ended. */
 export interface RemoteEnding {
   /** For the log and the status. */
   readonly reason: string
-  /** The remote broker's reason code, if it gave one. */
   readonly reasonCode?: number | undefined
   /** True if the remote broker or the network has caused the end. The next attempt then comes after a back-off. */
   readonly isByRemote: boolean
   /** True if a message may have caused the end. False after a time-out. */
   readonly mayBlameMessage: boolean
-  /** The step that the connection had reached. */
   readonly step: "connack" | "session" | "connected"
 }
 
@@ -63,7 +60,6 @@ const lingerMillis = 2_000
 
 /** [MQTT-7.0.0-1] The broker is a client of the remote broker. */
 export class RemoteConnection extends SessionClient implements Publisher, Timed {
-  /** The limits from the remote broker's CONNACK. */
   limits: ReceivedConnack | undefined = undefined
   /** The time from a PINGREQ or a message to the response of the remote broker, in ms. */
   roundTripMillis: number | undefined = undefined
@@ -450,7 +446,6 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
 
   // --- the end -----------------------------------------------------------------------------------------------------
 
-  /** The broker ends the connection. */
   disconnect(reason: string): void {
     this.finish({ reason, isByRemote: false, mayBlameMessage: false, step: this.step })
   }

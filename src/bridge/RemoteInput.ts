@@ -21,7 +21,6 @@ export interface InputParts {
 }
 
 export class RemoteInput {
-  /** Has the current packet. */
   readonly reader: FrameReader
   readonly chunks: ChunkMailbox
   /** Set if the remote broker has ignored the Maximum Packet Size. No packet follows, and the connection has to end. */

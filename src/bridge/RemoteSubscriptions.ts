@@ -29,7 +29,6 @@ const filtersAtATime = 100
 const packetBytes = 8
 const filterBytes = 3
 
-/** The parts of CONNACK that concern subscriptions. */
 export type RemoteOffer = Pick<
   ReceivedConnack,
   "maximumPacketSize" | "sessionPresent" | "sharedAvailable" | "wildcardAvailable"

@@ -68,7 +68,6 @@ export const statusPacket = (
   return Buffer.concat([Buffer.of(PacketType.Publish << 4 | Number(retain)), variableByteInteger(body.length), body])
 }
 
-/** False if the settings or the service allow no RETAIN. */
 export const sendsRetain = ({ outgoingRetain, peer }: BridgeSettings): boolean =>
   outgoingRetain && remoteLimits(peer).retainAvailable
 
@@ -129,7 +128,6 @@ export class RemoteHabits {
   private refusesQoS = false
   private refusesProperties = false
 
-  /** The remote broker has refused a CONNECT with this reason. */
   refused(reasonCode: number): void {
     if (reasonCode === ReasonCode.RetainNotSupported) this.refusesRetain = true
     else if (reasonCode === ReasonCode.QoSNotSupported) this.refusesQoS = true

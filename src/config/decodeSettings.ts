@@ -129,7 +129,6 @@ const streamErrors = ({ streams }: Settings): ReadonlyArray<CrossError> =>
       : []
   )
 
-/** Errors that depend on several settings. */
 const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
   const found = [
     ...listenerErrors(settings),

@@ -78,7 +78,6 @@ export const tableList = <F extends Fields>(key: string, expected: string, field
 interface Table<F extends Fields> {
   /** True if a reload applies the table. Otherwise a change needs a restart. */
   readonly isLive?: true
-  /** True if no setting of the table can be stored. */
   readonly isFileOnly?: true
   readonly explanation?: string
   readonly fields: F

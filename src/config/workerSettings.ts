@@ -85,7 +85,6 @@ export const workersError = ({ cluster, listeners, node }: Settings): string | u
   return undefined
 }
 
-/** The settings of the worker with the number `settings.node.worker`. */
 export const workerSettings = (settings: Settings): Settings => {
   const { cluster, listeners, node } = settings
   const { worker, workers } = node

@@ -60,7 +60,6 @@ const List = () => {
   )
 }
 
-/** The form for a bridge, with the test of its connection. */
 const BridgeForm = ({ name }: FormProps) => {
   const bridge = useDraft("bridges", name, () => ({ entries: { topics: [{}] } }))
   const hasTls = /^(?:mqtts|wss):/m.test(bridge.text("addresses"))

@@ -75,7 +75,6 @@ const Guarded = ({ children }: { readonly children: ComponentChildren }) => {
   return <div class="part">{defect === undefined ? children : <Alert of={texts.page.defect(String(defect))} />}</div>
 }
 
-/** The form that a browser shows until it is logged in. */
 const LoginForm = () => (
   <main class="login card">
     <h1 class="brand">emqttd</h1>

@@ -41,7 +41,6 @@ export interface HttpError {
   readonly principal?: string | undefined
 }
 
-/** The server as a connection sees it. */
 export interface ConnectionHost {
   readonly limits: HttpLimits
   /** Calls `onTimer` after this time in ms. The returned function cancels the call. */
@@ -101,7 +100,6 @@ export class HttpConnection {
     this.stopTimer = server.after(server.limits.requestMillis, this)
   }
 
-  /** True while the broker works on a request or sends its response. */
   get isResponding(): boolean {
     return this.state === "responding"
   }

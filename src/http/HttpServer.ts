@@ -10,7 +10,6 @@ import type { HttpRequest } from "./parseRequest.ts"
 import type { LimitedPrincipal } from "./principalLimits.ts"
 import { Slots, tooManyConnections } from "./Slots.ts"
 
-/** The client of a request. */
 export interface HttpRemote {
   /**
    * If the request comes through a proxy on this machine, this is the address that the proxy names, or
@@ -84,7 +83,6 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     return this.rules.limits
   }
 
-  /** The number of open connections. */
   get size(): number {
     return this.connections.size
   }
@@ -143,7 +141,6 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
     this.after(retireMillis, { onTimer: () => this.closeAll() })
   }
 
-  /** Closes all connections. */
   closeAll(): void {
     this.isClosing = true
     for (const { socket } of [...this.connections, ...this.extras.keys()]) socket.destroy()

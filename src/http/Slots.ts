@@ -8,7 +8,6 @@ import { getOrInsert } from "../std/collections.ts"
 import type { HttpError, HttpLimits } from "./HttpConnection.ts"
 import { admitsStrangers, admitsWithin, type LimitedPrincipal, type Wanted } from "./principalLimits.ts"
 
-/** A connection, as far as it matters here. */
 export interface Occupant {
   /** False while the broker works for it. */
   readonly waitsForClient: boolean

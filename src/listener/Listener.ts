@@ -26,7 +26,6 @@ export interface ListenerOptions {
   readonly settings: ListenerSettings
   readonly services: ConnectionServices
   readonly sessions: Sessions
-  /** Supervises the connections of this listener. */
   readonly supervisor: Supervisor
   /** Shared by all listeners. */
   readonly overload: Overload

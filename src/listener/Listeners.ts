@@ -42,7 +42,6 @@ interface Running {
   readonly scope: Scope.Closeable
   transport: Transport
   bound: TcpListener
-  /** The scope of the listening socket. */
   boundScope: Scope.Closeable
 }
 
@@ -107,7 +106,6 @@ export class Listeners {
     )
   }
 
-  /** The open listeners. */
   get open(): ReadonlyArray<Listener> {
     return [...this.running.values()].map(({ listener }) => listener)
   }

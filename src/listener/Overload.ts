@@ -21,7 +21,6 @@ export interface OverloadOptions {
 
 interface Entered {
   readonly since: number
-  /** The last time at which the limit was reached. */
   reachedAt: number
   refused: number
 }
@@ -155,7 +154,6 @@ export class Overload {
     return [...this.entered].map(([setting, { refused, since }]) => ({ setting, since, refused }))
   }
 
-  /** True if no listener can accept another connection. */
   get isFull(): boolean {
     return this.hasNoSlot || this.hasNoFile
   }

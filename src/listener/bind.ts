@@ -10,7 +10,6 @@ import { ListenerFailed, type Transport } from "./transport.ts"
 const everyIpv4 = "0.0.0.0"
 const localhostIpv6 = "::1"
 
-/** Gets the events of the sockets. */
 export interface Accepting<S> extends TcpHandlers<S> {
   /** Called when a connection was closed because it has no valid PROXY header. */
   readonly onPrefaceFailed: (reason: string, remoteAddress: string) => void

@@ -10,7 +10,6 @@ const day = 86_400_000
 /** The warnings begin this number of days before the expiry. */
 export const warningDays = 7
 
-/** The expiry of a certificate or revocation list. */
 export interface Expiry {
   /** The key of its setting. */
   readonly setting: "certificate" | "sni_certificates" | "crl"

@@ -42,6 +42,5 @@ export const shareOpenFiles = (limit: number, listeners: ReadonlyArray<ListenerS
   return { connections, refusals, handshakes, isLow: connections < fewClients }
 }
 
-/** Reduces `maxHandshakes` of a listener to its share. */
 export const withinShares = (listener: ListenerSettings, { handshakes }: OpenFileShares): ListenerSettings =>
   hasHandshakes(listener) && listener.maxHandshakes > handshakes ? { ...listener, maxHandshakes: handshakes } : listener

@@ -15,7 +15,6 @@ export interface UnreadableExample extends MessageLabel {
   readonly excerpt: string
 }
 
-/** The message that a notice is about. */
 interface MessageLabel {
   readonly topic: string
   readonly clientId: string

@@ -9,7 +9,6 @@ import { Session, type SessionRegistry } from "../session/Session.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
 
-/** The results of a session's rule for one message. */
 export type ResultsOf = (session: RuleSession, message: Message) => ReadonlyArray<Message>
 
 const events = ownSubscription("$events", { local: true, qos: 1 })

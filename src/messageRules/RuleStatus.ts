@@ -42,7 +42,6 @@ export interface RuleHealth {
   readonly rule: RunningRule
   /** Why the sink fails. Undefined while it works. */
   sinkError?: string | undefined
-  /** The words of the sink about its failure. */
   response?: string | undefined
   /** The end of the back-off after a failure, as a time of `performance.now()`. */
   retryAt?: number

@@ -57,7 +57,6 @@ export const newMessageId = (): string => {
 const proportionalBytes = (messageBytes: number, results: number, labelBytes: number): number =>
   1024 * 1024 + 2 * messageBytes + results * (256 + labelBytes)
 
-/** A rule as the settings have it. */
 export interface RuleDefinition {
   readonly settings: MessageRuleSettings
   readonly rule: ParsedRule
@@ -80,7 +79,6 @@ export class RunningRule {
   settings: MessageRuleSettings
   rule: ParsedRule
   isAbout: (message: Message) => boolean = () => true
-  /** The warnings about the rule, one line each. */
   warnings: ReadonlyArray<string> = []
   readonly notices: RuleNotices
   readonly tally: RuleTally = {

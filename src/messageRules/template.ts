@@ -12,7 +12,6 @@ export interface Template {
 
 export class TemplateInvalid extends Data.TaggedError("TemplateInvalid")<{ readonly message: string }> {}
 
-/** The outcome of reading the text of a template. */
 export type Parsed<A> = Result.Result<A, TemplateInvalid>
 
 export const invalidTemplate = (message: string): Parsed<never> => Result.fail(new TemplateInvalid({ message }))

@@ -3,7 +3,6 @@
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 
-/** Information about a client that connects or disconnects. */
 export interface FollowedClientInfo {
   readonly clientId: string
   readonly userName: string | undefined

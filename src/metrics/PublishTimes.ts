@@ -8,7 +8,6 @@
 import type { Message } from "../mqtt/Message.ts"
 import { Histogram } from "./Histogram.ts"
 
-/** The part of the scheduler that a measurement needs. */
 export interface TurnSource {
   readonly now: number
   readonly turns: number

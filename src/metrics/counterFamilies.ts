@@ -52,7 +52,6 @@ const familyOf = (key: string): { readonly name: string; readonly help: string; 
   return { name: key, help: `Since the start: ${words}.`, labels: {} }
 }
 
-/** The histograms of a process. */
 export const timeFamilies = ({ times }: Counters): ReadonlyArray<Family> => [
   histogramFamily(
     "publish_delivery_seconds",

@@ -50,11 +50,9 @@ const clientOf = ({ client }: PrefaceRead, proxyAddress: string): NamedClient | 
 
 export interface PrefaceEnd {
   readonly client: NamedClient | undefined
-  /** The bytes after the preface. */
   readonly rest: Buffer
 }
 
-/** Collects bytes until the preface is complete. */
 export class PrefaceReader {
   private readonly preface: Preface
   private readonly proxyAddress: string

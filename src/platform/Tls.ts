@@ -90,7 +90,6 @@ export class TlsNodeSocket extends NodeSocket<TLSSocket> {
   }
 }
 
-/** The sockets whose handshake is not finished. */
 class Handshakes {
   private readonly under = new Map<
     object,

@@ -40,7 +40,6 @@ const startsWith = (bytes: Uint8Array, ...begin: ReadonlyArray<number>): boolean
 
 const isUtf16 = (bytes: Uint8Array): boolean => startsWith(bytes, 0xff, 0xfe) || startsWith(bytes, 0xfe, 0xff)
 
-/** Recognises files that are not plain text. */
 const binaryForm = (bytes: Uint8Array): string | undefined =>
   startsWith(bytes, 0xff, 0xfe, 0, 0) || startsWith(bytes, 0, 0, 0xfe, 0xff)
     ? "UTF-32. Save it as UTF-8."

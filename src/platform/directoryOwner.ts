@@ -8,7 +8,6 @@ import * as path from "node:path"
 export interface DirectoryInfo {
   /** The user id of the directory's owner. */
   readonly owner: number
-  /** The permissions of the directory. */
   readonly mode: number
   /** The user id that owns new files of this process. */
   readonly self: number

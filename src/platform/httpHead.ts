@@ -42,7 +42,6 @@ export const parseHeaders = (head: Buffer, start: number): HttpHeaders | undefin
   return headers
 }
 
-/** Splits the value of a header that is a list. */
 export const listOf = (value: string | undefined): ReadonlyArray<string> =>
   (value ?? "").split(",").map((one) => one.trim()).filter((one) => one !== "")
 

@@ -19,7 +19,6 @@ export const privateKeyIn = (text: string): string | undefined => {
   return label === undefined ? undefined : pemBlocks(text, label)[0] ?? text
 }
 
-/** The binary content of a block. */
 export const derOf = (block: string): Buffer => Buffer.from(block.replace(/-----[^-\n]+-----/g, ""), "base64")
 
 export const hasPrivateKey = (text: string): boolean => text.includes("PRIVATE KEY-----")

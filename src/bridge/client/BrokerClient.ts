@@ -59,7 +59,6 @@ const farewellMillis = 1_000
 const connackKey = -1
 
 export class BrokerClient {
-  /** See ClientWatch. */
   onDelivery: (delivery: Delivery) => void
   /** The client's own id, or the one that the broker has assigned. "" if both are unknown. */
   clientId: string
@@ -240,7 +239,6 @@ export class BrokerClient {
     return this.writer.isFull
   }
 
-  /** Stops reading, until `resume`. */
   pause(): void {
     this.socket.pause()
   }

@@ -14,7 +14,6 @@ export type Failure =
 /** A failure with one line for the operator. */
 export class BrokerFailed extends Error {
   readonly failure: Failure
-  /** The address of the broker. */
   readonly address: string
 
   constructor(message: string, failure: Failure = { _tag: "Lost" }, address = "") {

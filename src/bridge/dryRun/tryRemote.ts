@@ -64,7 +64,6 @@ export class StepFailed extends Data.TaggedError("StepFailed")<{
   /** The code of the system or of TLS, or the name of MQTT's reason code. "" = the remote broker gave none. */
   readonly code: string
   readonly reason: string
-  /** The certificate of the remote broker, if it has shown one. */
   readonly certificate?: SeenCertificate | undefined
 }> {}
 

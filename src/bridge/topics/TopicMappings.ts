@@ -13,7 +13,6 @@ export interface Mapped {
   readonly maxAgeMillis: number
   /** Why the other side refuses this topic, in words that follow it. Undefined: no known limit forbids it. */
   readonly error: string | undefined
-  /** The entry of the settings. */
   readonly entry: BridgeTopic
 }
 
@@ -131,7 +130,6 @@ export class TopicMappings {
     }))
   }
 
-  /** The filters that the bridge subscribes to at the remote broker. */
   get remoteFilters(): ReadonlyMap<string, QoS> {
     return filtersOf(this.in.mappings)
   }

@@ -6,7 +6,6 @@ import { valueAt } from "../SettingsSource.ts"
 import { hidden } from "../shownAddress.ts"
 import type { Section, Setting } from "../table.ts"
 
-/** An error in one setting. */
 export interface KeyError {
   /** As in "bridges.cloud.password". */
   readonly key: string
@@ -35,7 +34,6 @@ export const entriesOf = (name: string, { example, fields }: Section, table: unk
     .filter(({ value }) => value !== undefined)
 }
 
-/** The values of each table. */
 export const tablesOf = (settings: Settings): ReadonlyArray<ReadonlyArray<Entry>> =>
   Record.toEntries(sections).flatMap(([name, section]) =>
     [settings[name]].flat().map((table) => entriesOf(name, section, table))
@@ -45,7 +43,6 @@ export const tablesOf = (settings: Settings): ReadonlyArray<ReadonlyArray<Entry>
 export const textsOf = (value: unknown): ReadonlyArray<string> =>
   [value].flat().filter(Predicate.isString).filter((text) => text !== "")
 
-/** The paths that a value names. */
 export const pathsOf = ({ setting: { codec: { use } }, value }: Entry): ReadonlyArray<string> => {
   const found: Array<string> = []
   if (use !== undefined && "mapPaths" in use) use.mapPaths(value, (path) => (found.push(path), path))

@@ -25,7 +25,6 @@ export interface Draft {
   /** It is empty for a table without a name, such as `[queue]`. */
   readonly name: string
   readonly isNew: boolean
-  /** True once the user has entered something. */
   readonly isTouched?: boolean
   /** The fields that the user has changed, by their keys within the table. */
   readonly entries: Readonly<Record<string, Entry>>

@@ -15,7 +15,6 @@ import { Differences } from "./Differences.tsx"
 const t = texts.outcome
 
 const saved = new Shared<ConfigChanged | undefined>(undefined)
-/** The address at which the outcome is shown. */
 let savedAt = ""
 route.listeners.add(() => location.hash !== savedAt && saved.set(undefined))
 

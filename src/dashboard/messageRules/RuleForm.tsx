@@ -173,7 +173,6 @@ interface TableProps {
   readonly name: string
   readonly rename: (name: string) => void
   readonly proposal: DryRun<ProposedTable>
-  /** The template that the form has now. */
   readonly template: string
   readonly adopt: (template: string) => void
 }

@@ -14,7 +14,6 @@ export interface Question extends Pick<FormProps, "isDangerous" | "run"> {
   readonly subject?: string
   /** True if the change shows its own outcome. */
   readonly isQuiet?: boolean
-  /** The fields of the form. */
   readonly children?: ComponentChildren
 }
 

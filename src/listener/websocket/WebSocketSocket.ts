@@ -42,7 +42,6 @@ export interface WebSocketOptions {
   readonly after: (millis: number, timed: { onTimer(): void }) => () => void
 }
 
-/** Data that all connections of a listener share. */
 interface Shared<S> {
   readonly options: WebSocketOptions
   readonly inner: TcpHandlers<S>
@@ -76,7 +75,6 @@ export class WebSocketSocket<S> extends WrappedSocket {
   private clientAddress: string | undefined = undefined
   /** After this is true, nothing is sent and received bytes are ignored. */
   private ending = false
-  /** True after `close` of the inner handlers was called. */
   private isCloseReported = false
   /** Cancels the timer of the next Ping, or of the wait for the client to close. */
   private stopTimer: (() => void) | undefined = undefined

@@ -26,10 +26,8 @@ export interface UpgradeRules {
   readonly favoursLoopback: boolean
 }
 
-/** The socket of the request. */
 export interface UpgradeClient {
   readonly remoteAddress: string
-  /** True if the client has a verified certificate. */
   readonly hasCertificate: boolean
 }
 

@@ -115,7 +115,6 @@ export const checkFraction = (fraction: string, precision: number): void => {
   if (/[1-9]/.test(fraction.slice(precision))) throw new Unfit("the fraction of a second would be rounded")
 }
 
-/** Returns the text to send, or throws Unfit. */
 export const asTime = (value: Value, { hasClock, hasDate, hasZone, precision }: TimeType): string => {
   const text = textOf(value).trim()
   if (/^-?infinity$/i.test(text)) return text

@@ -55,7 +55,6 @@ export type Selection = Selected | "*"
 
 export interface Each {
   readonly list: Expression
-  /** The name of the element. */
   readonly name: string
   readonly selections: ReadonlyArray<Selection>
   readonly condition: Expression | undefined
@@ -99,7 +98,6 @@ export const operandsOf = (expression: Expression): ReadonlyArray<Expression> =>
   }
 }
 
-/** Returns the expression and all expressions within it. */
 export const allWithin = (expression: Expression | undefined, found: Array<Expression> = []): Array<Expression> => {
   if (expression === undefined) return found
   found.push(expression)

@@ -41,7 +41,6 @@ export const parseJson = (text: string): Value | undefined => orUndefined(readVa
 export const textOfBytes = (bytes: Uint8Array): string | undefined =>
   isUtf8(bytes) ? bytesOf(bytes).toString("utf8") : undefined
 
-/** Makes a value of bytes. */
 export const textOrBytes = (bytes: Uint8Array): string | Uint8Array => textOfBytes(bytes) ?? bytes
 
 /** For contexts that hold only text. Lists and maps become JSON, null becomes "", and bytes become base64. */

@@ -23,7 +23,6 @@ const fewNames = 32
 
 type Target = Array<Json> | { [name: string]: Json }
 
-/** Returns the value that begins at `at`. */
 export const lazyValue = (source: CheckedJson, at: number): Json => {
   const cursor = new JsonCursor(source.text, at)
   const code = cursor.next()

@@ -40,7 +40,6 @@ export interface Database extends Dialling {
   readonly methods: ReadonlyArray<string> | undefined
   /** True if a standby of PostgreSQL will not do. */
   readonly needsPrimary: boolean
-  /** The parameters of a PostgreSQL URL. */
   readonly parameters: ReadonlyMap<string, string>
   readonly warnings: ReadonlyArray<string>
 }

@@ -25,7 +25,6 @@ export const dialerTo = (limits: DialLimits | undefined, destination: Destinatio
   }
 }
 
-/** Begins TLS on a socket that is already open. */
 export const startTls = (
   socket: NonNullable<tls.ConnectionOptions["socket"]>,
   options: tls.ConnectionOptions

@@ -61,7 +61,6 @@ const tlsNameOf = (error: Error): string | undefined => {
   return name?.replace(/^(?:TLSV1|TLSV13|SSLV3)_ALERT_/, "")
 }
 
-/** Returns why a connection ended or could not be opened. */
 export const connectionReason = (error: Error): string => {
   const name = tlsNameOf(error)
   if (name !== undefined) return tlsReasons.get(name) ?? `TLS: ${name.toLowerCase().replaceAll("_", " ")}`

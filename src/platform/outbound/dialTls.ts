@@ -26,7 +26,6 @@ export interface DialTls {
   readonly verifyName: boolean
 }
 
-/** The certificate of a remote broker in readable form. */
 export interface SeenCertificate {
   /** The DNS names and IP addresses that it is for. */
   readonly names: ReadonlyArray<string>
@@ -104,7 +103,6 @@ export const describeCertificate = (certificate: X509Certificate): SeenCertifica
 }
 
 const shownNames = 5
-/** Formats the names for a message. */
 export const listedNames = (names: ReadonlyArray<string>): string => {
   const more = names.length - shownNames
   return names.length === 0 ? "no host" : names.slice(0, shownNames).join(", ") + (more > 0 ? ` and ${more} more` : "")
@@ -113,7 +111,6 @@ export const listedNames = (names: ReadonlyArray<string>): string => {
 export const dayOf = (date: Date): string =>
   Number.isNaN(date.getTime()) ? "an unknown day" : date.toISOString().slice(0, 10)
 
-/** Codes of certificates whose CA is not trusted. */
 export const unknownCaCodes: ReadonlyArray<string> = [
   "CERT_UNTRUSTED",
   "SELF_SIGNED_CERT_IN_CHAIN",

@@ -29,7 +29,6 @@ class ClientSocket<S> extends WrappedSocket {
   /** The response, as long as it is incomplete. */
   private head: GrowingBytes | undefined = new GrowingBytes()
   private readonly frames = new FrameDecoder(Number.MAX_SAFE_INTEGER, "server")
-  /** Set when the WebSocket is open. */
   private opened: { readonly state: S } | undefined = undefined
   /** After this is true, nothing is sent and received bytes are ignored. */
   private isEnding = false

@@ -68,7 +68,6 @@ export const parseLine = (template: string): Parsed<LineTemplate> => {
 export interface Point {
   /** The measurement and the tags. */
   readonly series: string
-  /** The values by their keys. */
   readonly fields: ReadonlyMap<string, string>
   /** Undefined: the result has none. */
   readonly time: bigint | undefined

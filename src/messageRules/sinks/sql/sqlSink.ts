@@ -33,7 +33,6 @@ export interface Plan<Connection, Parameter> {
   ) => Effect.Effect<void, SinkFailed>
 }
 
-/** The parts that differ between the databases. */
 export interface SqlDialect<Connection, Parameter> {
   readonly open: (settings: ReachSettings) => Effect.Effect<Connection, SinkFailed, Scope.Scope>
   /** Writes the nth parameter, counted from 1: `$1` or `?`. */

@@ -78,7 +78,6 @@ const mostParameters = 65_535
 export const resultsAtOnce = ({ rows }: SqlStatement): number =>
   rows === undefined ? 1 : Math.floor(mostParameters / Math.max(1, rows.row.paths.length))
 
-/** Returns the statement for this number of results. */
 export const sqlFor = ({ rows, template }: SqlStatement, results: number, sign: (n: number) => string): string => {
   if (rows === undefined) return numbered(template, sign, 1)
   const { after, before, row } = rows
@@ -241,7 +240,6 @@ class TargetFinder {
   }
 }
 
-/** Describes each placeholder. */
 export const findPlaceholders = ({ paths, texts }: Template): ReadonlyArray<Placeholder> => {
   const marked = texts.reduce((sql, text, index) => `${sql}${mark}${index - 1}${mark}${text}`)
   const tokens = (marked.match(token) ?? []).filter((one) => !isComment(one))
