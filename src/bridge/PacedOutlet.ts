@@ -1,7 +1,7 @@
 // A rate limiter with fixed windows: the output to a remote broker that accepts a limited number of PUBLISH packets and
 // bytes a second. Above that, the session keeps its messages as if the socket were full (backpressure). The remote
-// broker never gets more than its rate, measured over a tenth of a second. After a large packet, the pause is as long
-// as its bytes need.
+// broker never gets more than its rate, measured over a tenth of a second. After a large packet, the pause is its size
+// divided by the byte rate.
 import type { RemoteLimits } from "../config/remoteLimits.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { PacketType } from "../mqtt/Packet.ts"

@@ -1,7 +1,7 @@
-// Decides which node of the cluster runs a bridge. Each node tells the others which bridges its settings have, and
-// since when it runs them. A bridge stays where it is; if its node goes away, all others choose the same next one, by
-// rendezvous hashing. This code runs in the cluster's turns, but `nodeOf` may be asked in any turn. Nodes of earlier
-// versions ignore its frames.
+// Decides which node runs a bridge, without leader election. Each node tells the others which bridges its settings
+// have, and since when it runs them. A bridge stays where it is; if its node goes away, all others choose the same next
+// one, by rendezvous hashing. This code runs in the cluster's turns, but `nodeOf` may be asked in any turn. Nodes of
+// earlier versions ignore its frames.
 // Invariant: while all nodes see each other, one of them runs a bridge. After a split brain, the node that took the
 // bridge later keeps it.
 import { rendezvous } from "../std/hash.ts"

@@ -1,6 +1,6 @@
-// Workers that share a core with many others respond late, and each wake-up finds the caches of the processor cold. So
-// they do regular work less often, and wait longer for each other. Plain functions of the settings of one worker.
-// All members of a cluster have the same slowdown. So a node with members on other machines has none.
+// CPU oversubscription: workers that share a core respond late, and each wake-up finds the caches of the processor
+// cold. So they do regular work less often, and wait longer for each other. Plain functions of the settings of one
+// worker. All members of a cluster have the same slowdown. So a node with members on other machines is not slowed down.
 import { availableParallelism } from "node:os"
 import type { Settings } from "./Settings.ts"
 

@@ -39,7 +39,7 @@ export class PublishDecoder {
   private topicAlias = -1
   private expiryInterval = -1
   private propertiesAt = 0
-  /** The mark of bridges, and the offset of its property. */
+  /** The bridge mark, and the offset of its property. */
   private mark: Mark | undefined = undefined
   private markFrom = 0
   private markTo = 0
@@ -113,7 +113,7 @@ export class PublishDecoder {
     return new Message(topicName, publisher, buffer, reader.start, end, end - at, shape, now, expiresAt)
   }
 
-  /** Takes the mark of bridges out of the bytes. A message with the mark of another payload is a new message. */
+  /** Takes the bridge mark out of the bytes. A message with the mark of another payload is a new message. */
   private marked(
     { buffer, end, start }: FrameReader,
     payload: number,

@@ -1,4 +1,4 @@
-// Takes the mark of bridges out of the bytes of a PUBLISH.
+// Takes the bridge mark out of the bytes of a PUBLISH.
 import { Buffer } from "node:buffer"
 import { readMark } from "./bridgeMark.ts"
 import { copyBytes } from "./copyBytes.ts"
@@ -9,7 +9,7 @@ import { skipPublishProperty } from "./publishProperties.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
 /**
- * Moves the mark of bridges from the bytes of a message into `Message.mark`. Messages from the store and from other
+ * Moves the bridge mark from the bytes of a message into `Message.mark`. Messages from the store and from other
  * nodes need this. Returns a copy, or the message itself if there is no mark.
  */
 export const markApart = (message: Message): Message => {

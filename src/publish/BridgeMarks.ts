@@ -1,4 +1,4 @@
-// Loop detection and deduplication for bridges. Adds a mark (mqtt/bridgeMark.ts) to messages that go to other brokers.
+// Loop prevention and deduplication for bridges. Adds a mark (mqtt/bridgeMark.ts) to messages that go to other brokers.
 // It uses incoming marks to recognise messages that were here before. So messages never loop or arrive twice, however
 // the brokers are connected. Plain code that runs only for messages of bridges.
 // A message gets its number once, so all its copies have the same number. A mark only suppresses a message

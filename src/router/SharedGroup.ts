@@ -1,4 +1,4 @@
-// A shared group: the sessions that subscribed to one filter with one share name. It chooses the member that gets a
+// The group of a shared subscription: the sessions with one filter and share name. It chooses the member that gets a
 // message. If no member can take it, or older messages wait, the queue of the group gets it. Owned by the RouteTable.
 // Invariant: a message goes to one member, and each session is a member once.
 import type { SharedStrategy } from "../config/Settings.ts"

@@ -1,4 +1,4 @@
-// Maps topic filters to values, and finds the values of all filters that match a topic. Plain code; the RouteTable
+// The topic trie. It maps topic filters to values, and finds those that match a topic. Plain code; the RouteTable
 // stores its routes here. Filters without wildcards are in a Map. Filters with wildcards are in a compressed trie
 // (radix tree) of their levels.
 // Invariant: each node below the root has a value or at least two children. So there are at most twice as many nodes as

@@ -1,4 +1,4 @@
-// Exponential back-off for plain code. Effects use `Schedule`.
+// Exponential backoff (back-off) with jitter, for plain code. Effects use `Schedule`.
 
 /** The delay doubles with each earlier retry, up to `maxMillis`. */
 export const backoffMillis = (firstMillis: number, maxMillis: number, retries: number): number =>

@@ -4,8 +4,8 @@
 import type { Authorization } from "./Authorization.ts"
 
 /** Most filters take microseconds. A filter with wildcards takes up to 2 ms if there are 10,000 deny rules. */
-const filtersATurn = 128
-const millisATurn = 1
+const filtersPerTurn = 128
+const millisPerTurn = 1
 
 interface Begun<Filter, Result> {
   readonly authorization: Authorization
@@ -30,8 +30,8 @@ export class LongCheck<Key extends WeakKey, Filter, Result> {
     const { filters, results }: Begun<Filter, Result> = begun?.authorization === authorization
       ? begun
       : { authorization, filters: list(), results: [] }
-    const last = Math.min(filters.length, results.length + filtersATurn)
-    const end = filters.length > 1 ? performance.now() + millisATurn : Infinity
+    const last = Math.min(filters.length, results.length + filtersPerTurn)
+    const end = filters.length > 1 ? performance.now() + millisPerTurn : Infinity
     while (results.length < last) {
       if (results.push(authorize(filters[results.length] as Filter)) < last && performance.now() >= end) break
     }

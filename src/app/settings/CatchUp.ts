@@ -20,7 +20,7 @@ const progress = requestKind<{ compares: boolean }, { hasCaughtUp: boolean; hasS
 })
 
 const retryMillis = 100
-/** The start itself waits this long for members that run. */
+/** The start itself waits this long for running members. */
 const startMillis = 5_000
 
 interface Host {

@@ -49,10 +49,10 @@ interface Job {
 }
 
 /** How many entries are checked in one turn. */
-const entriesATime = 2_048
+const entriesAtATime = 2_048
 /** The largest number of keys for one message. If there are more, the message is copied. */
 const mostKeys = 1_000
-const idsATime = 500
+const idsAtATime = 500
 const busyAtMost = 3_000
 
 export class GapFiller implements BusPart, MembersListener {
@@ -159,10 +159,10 @@ export class GapFiller implements BusPart, MembersListener {
     const { forwarder } = this.options
     job.source ??= job.sources.pop()
     if (job.source === undefined) return true
-    const entries = forwarder.known(job.source)?.entriesAfter(job.from, entriesATime) ?? []
+    const entries = forwarder.known(job.source)?.entriesAfter(job.from, entriesAtATime) ?? []
     for (const entry of entries) this.copy(job, job.source, entry)
     // After a slice that is not full, the next source is read from its beginning.
-    const last = entries[entriesATime - 1]
+    const last = entries[entriesAtATime - 1]
     job.from = last === undefined ? nowhere : { epoch: last.epoch, sequence: last.sequence }
     if (last === undefined) job.source = undefined
     return false
@@ -245,8 +245,8 @@ export class GapFiller implements BusPart, MembersListener {
     if (ids.length === 0 || node === bus.self.name) return
     forwarder.whenSent(node, () => {
       // If the link has no room, the peer reports the gap again on the next link.
-      for (let at = 0; at < ids.length; at += idsATime) {
-        bus.send(node, FrameKind.GapsFilled, Layout.texts.write(ids.slice(at, at + idsATime)))
+      for (let at = 0; at < ids.length; at += idsAtATime) {
+        bus.send(node, FrameKind.GapsFilled, Layout.texts.write(ids.slice(at, at + idsAtATime)))
       }
     })
   }

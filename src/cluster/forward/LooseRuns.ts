@@ -1,6 +1,6 @@
-// The messages for one peer that may get lost, because no subscriber there needs more than QoS 0. They are sent with
-// the next flush, or dropped and counted. Plain code, part of a PeerStream. Invariant: the list is empty after each
-// flush.
+// The best-effort messages for one peer. They may get lost, because no subscriber there needs more than QoS 0. They are
+// sent with the next flush, or dropped and counted. Plain code, part of a PeerStream. Invariant: the list is empty
+// after each flush.
 import type { Counters } from "../../metrics/Counters.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { BodyWriter } from "../frameBody.ts"

@@ -51,7 +51,7 @@ export interface StreamOwner extends OutboxOwner {
 
 const closeGapFrom = 1_024
 /** How many entries one tick puts into their shares, so that little is left to do when the outbox is full. */
-const assignedATick = 5_000
+const assignedPerTick = 5_000
 /** Many broken links are up again within this time. After it, messages go to disk at once, so that no publisher waits. */
 const brokenLinkMillis = 200
 /** A peer that acknowledges nothing for this long while messages wait may be frozen. It counts as away too. */
@@ -459,7 +459,7 @@ export class PeerStream {
   tick(now: number): void {
     const { outbox } = this
     if (!outbox.isHalfFull) this.forgetShares()
-    else if (!this.ready) this.assignShares(assignedATick)
+    else if (!this.ready) this.assignShares(assignedPerTick)
     outbox.reportRoom()
     this.secureOverdue(now)
   }

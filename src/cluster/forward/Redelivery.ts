@@ -49,7 +49,7 @@ interface Job {
 }
 
 /** How many entries are copied in one turn. */
-const entriesATime = 512
+const entriesAtATime = 512
 
 export class Redelivery implements BusPart {
   private readonly options: RedeliveryOptions
@@ -125,13 +125,13 @@ export class Redelivery implements BusPart {
   private step(job: Job): void {
     const { forwarder, journal } = this.options
     const next = [...job.delivered.keys()].flatMap((member) =>
-      forwarder.stream(member).entriesAfter(job.read, entriesATime).map((entry) => ({ member, entry }))
+      forwarder.stream(member).entriesAfter(job.read, entriesAtATime).map((entry) => ({ member, entry }))
     ).sort((one, other) => isAfter(one.entry, other.entry) ? 1 : -1)
     job.isRead = next.length === 0
     for (const [index, { entry, member }] of next.entries()) {
       // Entries with the same position belong into one step.
       const isNew = isAfter(entry, job.read)
-      if (isNew && (index >= entriesATime || this.isCongested)) break
+      if (isNew && (index >= entriesAtATime || this.isCongested)) break
       job.read = { epoch: entry.epoch, sequence: entry.sequence }
       if (entry.isOwed) job.delivered.set(member, this.deliveredOf(member) + this.pass(job, member, entry))
     }

@@ -147,6 +147,7 @@ export class Membership implements BusPart, Members {
     this.learnOfItself(this.table.entryOf(this.own, this.now))
   }
 
+  /** The quorum is a majority of the members. Without it, this node may be on the smaller side of a split brain. */
   private checkMajority(): void {
     this.majorityIsKnown = true
     let seen = 0

@@ -117,7 +117,7 @@ const closedForDead = 500
 const closedAtLeast = 200
 
 /** How many members of shared groups one tick checks for clients that came or went. */
-const membersATick = 4_096
+const membersPerTick = 4_096
 /** Counting of connected members stops at this number. */
 const countedAtMost = 4_096
 
@@ -390,7 +390,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     if (this.expected.size > 0) this.tickExpected(now)
     if (this.groups.size === 0) return
     let looked = 0
-    for (let steps = this.groups.size; steps > 0 && looked < membersATick; steps--) {
+    for (let steps = this.groups.size; steps > 0 && looked < membersPerTick; steps--) {
       let next = (this.walk ??= this.groups.entries()).next()
       if (next.done === true) next = (this.walk = this.groups.entries()).next()
       if (next.done === true) return

@@ -1,4 +1,4 @@
-// Carries out the moves of sessions between nodes. The ownership decides which moves take place (Ownership.ts). Sessions
+// Session takeover: moves sessions between nodes. The ownership decides which moves take place (Ownership.ts). Sessions
 // of other nodes arrive in parts (Arrivals.ts), and sessions of this node leave on an order (Departures.ts). This code
 // runs in the cluster's turns, but the registry calls `mustResync`, `sessionEnded` and `post` in its own.
 // Invariant: a session leaves only when all of its parts have arrived here.

@@ -1,4 +1,4 @@
-// A sink first brings each result into the form of its target. A value that the target would change is refused there,
+// A sink first converts each result to the format of its target. A value that the target would change is refused there,
 // and the other results of the batch are written.
 import { Effect, Result } from "effect"
 import { type Refusal, SinkFailed } from "../Sink.ts"

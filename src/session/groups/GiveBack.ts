@@ -1,4 +1,4 @@
-// Gives the messages of shared subscriptions back to the queues of their groups: first those in memory, then those on
+// Requeues the messages of shared subscriptions in their groups: first those in memory, then those on
 // disk, page by page.
 //
 //   the client         unsent   sent with QoS 1                 sent with QoS 2

@@ -34,7 +34,7 @@ export class Reserve {
 
   /** `stores` share the disk. Undefined: the disk is not watched. */
   constructor(file: string, stores: number | undefined) {
-    // The log is beside the target of a link.
+    // The WAL is beside the target of a symbolic link.
     this.file = fs.realpathSync(file)
     this.stores = stores
   }

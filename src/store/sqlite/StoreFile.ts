@@ -1,6 +1,6 @@
 // The database of one node, in the writer's thread. It opens and locks the file, runs the LogStore on it, and decides
-// when checkpoints of the LogStore, SQLite's own WAL checkpoints and the return of free pages take place. While it is
-// open, no other process can open the same file for writing. The lock file beside it ensures that.
+// when checkpoints of the LogStore, SQLite's own WAL checkpoints and compaction (incremental vacuum) take place. While
+// it is open, no other process can open the same file for writing. The lock file beside it ensures that.
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import type { LogSink } from "../../metrics/EventLog.ts"

@@ -1,5 +1,5 @@
-// The newest messages of a log, in memory and in the order in which they came. When the head is large or old enough, its
-// log cuts it into the blocks of a segment. Plain state of one StreamLog.
+// The memtable of a log: its newest messages, in the order in which they came. When the head is large or old enough,
+// its log cuts it into the blocks of a segment. Plain state of one StreamLog.
 // Invariant: nobody keeps a selection beyond the present turn, because a later head may get the same buffer.
 import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
