@@ -87,7 +87,7 @@ export const EventsApi = group("events", {
     {
       summary: "Show the latest events of a client",
       description:
-        "Returns the reasons why the client was refused or disconnected, with its subscriptions, and with what was denied or dropped, oldest first. Also works for clients that are away or were never let in. The node keeps the events in memory, within the limits of [history].",
+        "Returns the reasons why the client was refused or disconnected, its subscriptions, and what was denied or dropped, oldest first. Also works for clients that are away or were never let in. The node keeps the events in memory, within the limits of [history].",
       combining: merged("members", combinedEvents)
     }
   ),

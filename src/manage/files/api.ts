@@ -55,7 +55,7 @@ export const FilesApi = group("files", {
 }, [
   endpoint(HttpApiEndpoint.get("list", "/", { success: FilesList }), {
     summary: "List the uploaded files",
-    description: "Returns the kind of each file, and with the settings that use it.",
+    description: "Returns the kind of each file, and the settings that use it.",
     combining: alone
   }),
   endpoint(HttpApiEndpoint.post("add", "/", { payload: NewFile, success: ListedFile, error: [Invalid, Refused] }), {

@@ -183,7 +183,7 @@ export const StreamsApi = group("streams", {
     {
       summary: "List the streams",
       description:
-        "Returns the filters, limits and size of each stream, and with the part that each node keeps. covering is a topic or a topic filter. It selects the streams that keep all of its messages.",
+        "Returns the filters, limits and size of each stream, and the part that each node keeps. covering is a topic or a topic filter. It selects the streams that keep all of its messages.",
       combining: merged("members", combinedStreams)
     }
   ),
