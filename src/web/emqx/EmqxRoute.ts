@@ -16,11 +16,10 @@ export interface EmqxRequest {
 
 export type EmqxHandler = (asked: EmqxRequest) => Effect.Effect<Response, EmqxError | Refused>
 
-export interface EmqxRoute {
-  /** The path below /api/v5. `*` stands for one segment. */
-  readonly path: string
-  readonly methods: Readonly<Partial<Record<"GET" | "POST" | "PUT" | "DELETE", EmqxHandler>>>
-}
+export type EmqxRoute = Readonly<Partial<Record<"GET" | "POST" | "PUT" | "DELETE", EmqxHandler>>>
+
+/** The key is the path below /api/v5. `*` stands for one segment. */
+export type EmqxRoutes = Readonly<Record<string, EmqxRoute>>
 
 export const noContent = (): Response => new Response(null, { status: 204 })
 

@@ -10,7 +10,7 @@ import { compileRegex, type Regex } from "../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../platform/regex/RegexSearch.ts"
 import { catching } from "../../std/errors.ts"
-import { badRequest, EmqxError, type EmqxRoute, noContent, notFound, readBody } from "./EmqxRoute.ts"
+import { badRequest, EmqxError, type EmqxRoutes, noContent, notFound, readBody } from "./EmqxRoute.ts"
 import { pageAsked, pageOf } from "./pages.ts"
 import { quoted, textParameter, timeOf } from "./parameters.ts"
 
@@ -52,44 +52,37 @@ const timeIn = (field: string, time: string | number): Effect.Effect<number, Emq
   )
 }
 
-export const bannedRoutes = (node: ManagedNode): ReadonlyArray<EmqxRoute> => [
-  {
-    path: "/banned",
-    methods: {
-      GET: ({ query }) =>
-        Effect.flatMap(
-          pageAsked(query),
-          (asked) => Effect.map(filteredBans(node, query), (bans) => pageOf(bans, asked, asEmqx))
-        ),
-      POST: Effect.fnUntraced(function* ({ request }) {
-        const { as, at = null, by, reason = "", until = "infinity", who } = yield* readBody(request, NewBan)
-        const kind = yield* kindOf(as)
-        const since = at === null ? undefined : yield* timeIn("at", at)
-        const end = until === "infinity" ? Infinity : yield* timeIn("until", until)
-        const value = banValue(kind, who)
-        const known = bansInForce(node).find((one) => one.kind === kind && one.value === value)
-        if (known !== undefined) {
-          const message = `There is a ban of ${as} ${who} already.`
-          // EMQX responds with 400 here, unlike for users.
-          return yield* new EmqxError({ status: 400, code: "ALREADY_EXISTS", message })
-        }
-        return Response.json(
-          asEmqx(yield* addBan(node, { kind, value: who, reason, since, until: end, by: by ?? undefined }))
-        )
-      })
-    }
+export const bannedRoutes = (node: ManagedNode): EmqxRoutes => ({
+  "/banned": {
+    GET: Effect.fnUntraced(function* ({ query }) {
+      const asked = yield* pageAsked(query)
+      return pageOf(yield* filteredBans(node, query), asked, asEmqx)
+    }),
+    POST: Effect.fnUntraced(function* ({ request }) {
+      const { as, at = null, by, reason = "", until = "infinity", who } = yield* readBody(request, NewBan)
+      const kind = yield* kindOf(as)
+      const since = at === null ? undefined : yield* timeIn("at", at)
+      const end = until === "infinity" ? Infinity : yield* timeIn("until", until)
+      const value = banValue(kind, who)
+      const known = bansInForce(node).find((one) => one.kind === kind && one.value === value)
+      if (known !== undefined) {
+        const message = `There is a ban of ${as} ${who} already.`
+        // EMQX responds with 400 here, unlike for users.
+        return yield* new EmqxError({ status: 400, code: "ALREADY_EXISTS", message })
+      }
+      return Response.json(
+        asEmqx(yield* addBan(node, { kind, value: who, reason, since, until: end, by: by ?? undefined }))
+      )
+    })
   },
-  {
-    path: "/banned/*/*",
-    methods: {
-      DELETE: Effect.fnUntraced(function* ({ names: [as = "", who = ""] }) {
-        const kind = yield* kindOf(as)
-        if (!(yield* removeBan(node, kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
-        return noContent()
-      })
-    }
+  "/banned/*/*": {
+    DELETE: Effect.fnUntraced(function* ({ names: [as = "", who = ""] }) {
+      const kind = yield* kindOf(as)
+      if (!(yield* removeBan(node, kind, who))) return yield* notFound(`There is no ban of ${as} ${who}.`)
+      return noContent()
+    })
   }
-]
+})
 
 /** EMQX's names for the kinds of bans. */
 const banKinds: ReadonlyMap<string, Ban["kind"]> = new Map([

@@ -9,7 +9,7 @@ import type { Principal } from "../../manage/Principal.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import type { ListedSession } from "../../manage/sessions/api.ts"
 import type { ApiReply, AskApi } from "./askApi.ts"
-import { badRequest, EmqxError, type EmqxRequest, type EmqxRoute, noContent } from "./EmqxRoute.ts"
+import { badRequest, EmqxError, type EmqxRequest, type EmqxRoutes, noContent } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { foundResponse, pageAsked, pageOf, pageOfList } from "./pages.ts"
 import {
@@ -39,13 +39,11 @@ export const askAboutClient = <A>(
   )
 }
 
-export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Settings): ReadonlyArray<EmqxRoute> => {
+export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Settings): EmqxRoutes => {
   const nameOf = nodeNames(node)
-  const askAbout = <A>(principal: Principal, method: string, clientId: string) =>
-    askAboutClient<A>(ask, principal, method, clientId)
   const shown = (principal: Principal, clientId: string) =>
     Effect.map(
-      askAbout<ClientDetails>(principal, "GET", clientId),
+      askAboutClient<ClientDetails>(ask, principal, "GET", clientId),
       (reply) => clientDetails(reply.body, nameOf(reply.node ?? nodeName(node)))
     )
   const listed = ({ principal, query }: EmqxRequest, filter: ClientFilter) =>
@@ -53,9 +51,7 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
       const asked = yield* pageAsked(query)
       const isAway = filter.state === "disconnected"
       const asEmqx = (row: Client | ListedSession) =>
-        "peer" in row
-          ? connectedClient(row, nameOf(row.node ?? nodeName(node)))
-          : absentClient(row, nameOf(row.node ?? nodeName(node)))
+        clientOf(row, "peer" in row ? row : null, nameOf(row.node ?? nodeName(node)))
       const found = yield* pageOfList<Client | ListedSession>(ask, principal, {
         name: isAway ? "sessions" : "clients",
         filters: { ...filter.common, node: filter.node, sort: "client_id", connected: isAway ? "false" : undefined },
@@ -63,43 +59,37 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
       }, asked)
       return foundResponse(found, asked, (row) => filter.shown(asEmqx(row)))
     })
-  return [
-    {
-      path: "/clients",
-      methods: {
-        GET: (asked) =>
-          Effect.flatMap(
-            clientFilter(asked.query),
-            (filter) => asked.query.has("clientid") ? named(asked, filter, shown) : listed(asked, filter)
-          )
-      }
+  return {
+    "/clients": {
+      GET: (asked) =>
+        Effect.flatMap(
+          clientFilter(asked.query),
+          (filter) => asked.query.has("clientid") ? named(asked, filter, shown) : listed(asked, filter)
+        )
     },
-    {
-      path: "/clients/*",
-      methods: {
-        GET: ({ principal, names: [name = ""] }) =>
-          Effect.map(shown(principal, name), (client) => Response.json(client)),
-        DELETE: ({ principal, names: [name = ""] }) => Effect.map(askAbout(principal, "DELETE", name), noContent)
-      }
+    "/clients/*": {
+      GET: ({ principal, names: [name = ""] }) => Effect.map(shown(principal, name), (client) => Response.json(client)),
+      DELETE: ({ principal, names: [name = ""] }) =>
+        Effect.map(askAboutClient(ask, principal, "DELETE", name), noContent)
     },
-    {
-      path: "/clients/*/authorization/cache",
-      methods: {
-        // A change of files and built-in rules holds at once. Only responses of services and databases are remembered.
-        DELETE: Effect.fnUntraced(function* ({ principal, names: [name = ""] }) {
-          if (!settings().authorization.sources.some(({ type }) => remembered.has(type))) return noContent()
-          const of = yield* Effect.catch(
-            Effect.map(askAbout<ClientDetails>(principal, "GET", name), (reply) => reply.node ?? nodeName(node)),
-            // A client that is away may come back to this node.
-            (error) => error.status === 404 ? Effect.succeed(nodeName(node)) : error
-          )
-          const isHere = nameOf(of) === nameOf(nodeName(node))
-          yield* ask(principal, "POST", `/rules/reload${isHere ? "" : `?node=${encodeURIComponent(of)}`}`)
-          return noContent()
-        })
-      }
+    "/clients/*/authorization/cache": {
+      // A change of files and built-in rules holds at once. Only responses of services and databases are remembered.
+      DELETE: Effect.fnUntraced(function* ({ principal, names: [name = ""] }) {
+        if (!settings().authorization.sources.some(({ type }) => remembered.has(type))) return noContent()
+        const of = yield* Effect.catch(
+          Effect.map(
+            askAboutClient<ClientDetails>(ask, principal, "GET", name),
+            (reply) => reply.node ?? nodeName(node)
+          ),
+          // A client that is away may come back to this node.
+          (error) => error.status === 404 ? Effect.succeed(nodeName(node)) : error
+        )
+        const isHere = nameOf(of) === nameOf(nodeName(node))
+        yield* ask(principal, "POST", `/rules/reload${isHere ? "" : `?node=${encodeURIComponent(of)}`}`)
+        return noContent()
+      })
     }
-  ]
+  }
 }
 
 const remembered: ReadonlySet<string> = new Set(["http", ...databaseTypes])
@@ -237,10 +227,6 @@ const clientOf = (session: Session, connection: Connection | null, node: string)
   expiry_interval: session.expiry_seconds === null ? 0xffff_ffff : session.expiry_seconds ?? 0,
   subscriptions_cnt: session.subscriptions
 })
-
-const connectedClient = (client: Client, node: string): EmqxClient => clientOf(client, client, node)
-
-const absentClient = (session: ListedSession, node: string): EmqxClient => clientOf(session, null, node)
 
 const clientDetails = (
   { client_id, connected, connection, in_flight, queue, session, user_name }: ClientDetails,

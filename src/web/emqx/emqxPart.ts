@@ -8,7 +8,16 @@ import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { askApi } from "./askApi.ts"
 import { bannedRoutes } from "./banned.ts"
 import { clientsRoutes } from "./clients.ts"
-import { EmqxError, emqxError, type EmqxRequest, type EmqxRoute, errorOf, readBody } from "./EmqxRoute.ts"
+import {
+  badRequest,
+  EmqxError,
+  emqxError,
+  type EmqxHandler,
+  type EmqxRoute,
+  errorOf,
+  notFound,
+  readBody
+} from "./EmqxRoute.ts"
 import { nodesRoutes } from "./nodes.ts"
 import { refuseNamespace } from "./parameters.ts"
 import { retainedRoutes } from "./retained.ts"
@@ -25,7 +34,7 @@ const prefix = "/api/v5"
 export const emqxPart = (parts: EmqxParts): SitePart => {
   const { node } = parts
   const ask = askApi(parts.api)
-  const routes = [
+  const routes = Object.entries({
     ...usersRoutes(node, parts.log),
     ...rulesRoutes(node),
     ...clientsRoutes(node, ask, parts.settings),
@@ -33,16 +42,14 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
     ...retainedRoutes(node, ask),
     ...bannedRoutes(node),
     ...nodesRoutes(node, ask)
-  ].map(({ methods, path }) => ({ methods, segments: path.split("/") }))
+  }).map(([path, methods]) => ({ methods, segments: path.split("/") }))
   const respond = async (asked: SiteRequest, path: string): Promise<Response> => {
     const { remote, request, url } = asked
     if (path === "/login" && request.method === "POST") return run(login(parts, asked))
     const segments = segmentsOf(path)
-    if (segments === undefined) {
-      return emqxError({ status: 400, code: "BAD_REQUEST", message: "The path has a % that is not valid." })
-    }
+    if (segments === undefined) return emqxError(badRequest("The path has a % that is not valid."))
     const route = routes.find((one) => matches(one.segments, segments))
-    if (route === undefined) return emqxError({ status: 404, code: "NOT_FOUND", message: unsupported(path) })
+    if (route === undefined) return emqxError(notFound(unsupported(path)))
     const handler = isMethod(request.method) ? route.methods[request.method] : undefined
     if (handler === undefined) {
       const allow = Object.keys(route.methods).join(", ")
@@ -67,7 +74,7 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
   }
 }
 
-const isMethod = (method: string): method is keyof EmqxRoute["methods"] =>
+const isMethod = (method: string): method is keyof EmqxRoute =>
   method === "GET" || method === "POST" || method === "PUT" || method === "DELETE"
 
 /** Returns undefined if the path is not valid. A slash at its end does not matter. */
@@ -78,10 +85,7 @@ const matches = (route: ReadonlyArray<string>, path: ReadonlyArray<string>): boo
   route.length === path.length &&
   route.every((segment, index) => segment === "*" ? path[index] !== "" : segment === path[index])
 
-const run = (
-  handled: Effect.Effect<Response, EmqxError | Parameters<typeof errorOf>[0]>,
-  principal?: Principal
-): Promise<Response> =>
+const run = (handled: ReturnType<EmqxHandler>, principal?: Principal): Promise<Response> =>
   Effect.runPromise(
     handled.pipe(
       Effect.catch((error) => Effect.succeed(emqxError(error instanceof EmqxError ? error : errorOf(error)))),
@@ -122,7 +126,7 @@ const refused = (status: number, message: string) => new EmqxError({ status, cod
  */
 const login = (
   { identify, keys, tokens }: EmqxParts,
-  { remote, request }: Pick<EmqxRequest, "remote" | "request">
+  { remote, request }: SiteRequest
 ): Effect.Effect<Response, EmqxError> =>
   Effect.gen(function* () {
     const { password, username } = yield* readBody(request, Login)

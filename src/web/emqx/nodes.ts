@@ -7,10 +7,10 @@ import { recordersOf } from "../../manage/server/recorders.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
 import { RateMeter } from "../../std/RateMeter.ts"
 import type { AskApi } from "./askApi.ts"
-import { type EmqxHandler, type EmqxRequest, type EmqxRoute, notFound } from "./EmqxRoute.ts"
+import { type EmqxRequest, type EmqxRoutes, notFound } from "./EmqxRoute.ts"
 import { type NodeNames, nodeNames } from "./nodeNames.ts"
 
-export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
+export const nodesRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => {
   const nameOf = nodeNames(node)
   const all = ({ principal }: EmqxRequest) =>
     Effect.map(ask<JointStatus>(principal, "GET", "/status"), ({ body }) => {
@@ -45,24 +45,17 @@ export const nodesRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxR
         ...ratesAt(counters, performance.now())
       })
     })
-  const currentOfNode: EmqxHandler = (asked) => current(asked, asked.names[0] ?? "")
-  return [
-    { path: "/nodes", methods: { GET: (asked) => Effect.map(all(asked), (nodes) => Response.json(nodes)) } },
-    {
-      path: "/nodes/*",
-      methods: {
-        GET: (asked) =>
-          Effect.flatMap(all(asked), (nodes) => {
-            const found = nodes.find((one) => one.node === asked.names[0])
-            return found === undefined
-              ? notFound(`There is no node ${asked.names[0]}.`)
-              : Effect.succeed(Response.json(found))
-          })
-      }
+  return {
+    "/nodes": { GET: (asked) => Effect.map(all(asked), (nodes) => Response.json(nodes)) },
+    "/nodes/*": {
+      GET: Effect.fnUntraced(function* (asked) {
+        const found = (yield* all(asked)).find((one) => one.node === asked.names[0])
+        return found === undefined ? yield* notFound(`There is no node ${asked.names[0]}.`) : Response.json(found)
+      })
     },
-    { path: "/monitor_current", methods: { GET: (asked) => current(asked, "") } },
-    { path: "/monitor_current/nodes/*", methods: { GET: currentOfNode } }
-  ]
+    "/monitor_current": { GET: (asked) => current(asked, "") },
+    "/monitor_current/nodes/*": { GET: (asked) => current(asked, asked.names[0] ?? "") }
+  }
 }
 
 /** The rates are those since the previous request. The first ones are the average since the start of the broker. */
@@ -84,16 +77,9 @@ export const messageRates = (uptimeMillis: number) => {
 }
 
 /** The workers of a node count as one node. */
-const nodesOf = (all: ReadonlyArray<Status>, nameOf: NodeNames): ReadonlyArray<Status> => {
-  const nodes = new Map<string, [Status, ...Array<Status>]>()
-  for (const one of all) {
-    const name = nameOf(one.node)
-    const workers = nodes.get(name)
-    if (workers === undefined) nodes.set(name, [one])
-    else workers.push(one)
-  }
-  return [...nodes].map(([node, workers]) => ({ ...combinedStatus(workers), node }))
-}
+const nodesOf = (all: ReadonlyArray<Status>, nameOf: NodeNames): ReadonlyArray<Status> =>
+  [...Map.groupBy(all, ({ node }) => nameOf(node))]
+    .flatMap(([node, [first, ...rest]]) => first === undefined ? [] : { ...combinedStatus([first, ...rest]), node })
 
 const loads = () => {
   const [load1, load5, load15] = loadavg()

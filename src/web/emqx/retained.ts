@@ -9,7 +9,7 @@ import { firstRetainedTopic, removeAllRetained, removeRetained, showRetained } f
 import { type ManagedNode, showsPayloads } from "../../manage/server/ManagedNode.ts"
 import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
-import { badRequest, EmqxError, type EmqxRoute, noContent, notFound } from "./EmqxRoute.ts"
+import { badRequest, EmqxError, type EmqxRoutes, noContent, notFound } from "./EmqxRoute.ts"
 import { foundResponse, pageAsked, pageOfList } from "./pages.ts"
 import { quoted, refuseParameters, textParameter } from "./parameters.ts"
 
@@ -32,50 +32,44 @@ const orBadRequest = <A>(effect: Effect.Effect<A, Invalid | Refused>): Effect.Ef
 
 const noMessage = (topic: string): EmqxError => notFound(`There is no retained message for ${quoted(topic)}.`)
 
-export const retainedRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => [
-  {
-    path: "/mqtt/retainer/messages",
-    methods: {
-      GET: Effect.fnUntraced(function* ({ principal, query }) {
-        const asked = yield* pageAsked(query)
-        const filter = yield* checkFilter((yield* textParameter(query, "topic")) ?? "#")
-        const found = yield* pageOfList<ListedRetained>(
-          ask,
-          principal,
-          { name: "retained", filters: { filter } },
-          asked
-        )
-        return foundResponse(found, asked, asEmqx)
-      }),
-      DELETE: Effect.fnUntraced(function* ({ query }) {
-        yield* refuseParameters(query, [...query.keys()], "this request deletes all retained messages")
-        yield* orBadRequest(removeAllRetained(node, { filter: "#" }, "any"))
-        return noContent()
-      })
-    }
+export const retainedRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => ({
+  "/mqtt/retainer/messages": {
+    GET: Effect.fnUntraced(function* ({ principal, query }) {
+      const asked = yield* pageAsked(query)
+      const filter = yield* checkFilter((yield* textParameter(query, "topic")) ?? "#")
+      const found = yield* pageOfList<ListedRetained>(
+        ask,
+        principal,
+        { name: "retained", filters: { filter } },
+        asked
+      )
+      return foundResponse(found, asked, asEmqx)
+    }),
+    DELETE: Effect.fnUntraced(function* ({ query }) {
+      yield* refuseParameters(query, [...query.keys()], "this request deletes all retained messages")
+      yield* orBadRequest(removeAllRetained(node, { filter: "#" }, "any"))
+      return noContent()
+    })
   },
-  {
-    path: "/mqtt/retainer/message/*",
-    methods: {
-      // As in EMQX, a filter stands for the first message that it matches.
-      GET: Effect.fnUntraced(function* ({ principal, names: [filter = ""] }) {
-        if (!showsPayloads(node, principal.role)) {
-          return yield* new EmqxError({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
-        }
-        const topic = yield* firstRetainedTopic(node, yield* checkFilter(filter))
-        const message = topic === undefined ? undefined : showRetained(node, topic)
-        if (message === undefined) return yield* noMessage(filter)
-        const { payload, payload_encoding, truncated } = message
-        const base64 = payload_encoding === "base64" ? payload : Buffer.from(payload).toString("base64")
-        // EMQX leaves a long payload out, too.
-        return Response.json({ ...asEmqx(message), payload: truncated ? undefined : base64 })
-      }),
-      DELETE: Effect.fnUntraced(function* ({ names: [filter = ""] }) {
-        const isFound = hasWildcard(yield* checkFilter(filter))
-          ? (yield* orBadRequest(removeAllRetained(node, { filter }, "any"))).matching > 0
-          : yield* removeRetained(node, filter)
-        return isFound ? noContent() : yield* noMessage(filter)
-      })
-    }
+  "/mqtt/retainer/message/*": {
+    // As in EMQX, a filter stands for the first message that it matches.
+    GET: Effect.fnUntraced(function* ({ principal, names: [filter = ""] }) {
+      if (!showsPayloads(node, principal.role)) {
+        return yield* new EmqxError({ status: 403, code: "UNAUTHORIZED_ROLE", message: withoutPayloads })
+      }
+      const topic = yield* firstRetainedTopic(node, yield* checkFilter(filter))
+      const message = topic === undefined ? undefined : showRetained(node, topic)
+      if (message === undefined) return yield* noMessage(filter)
+      const { payload, payload_encoding, truncated } = message
+      const base64 = payload_encoding === "base64" ? payload : Buffer.from(payload).toString("base64")
+      // EMQX leaves a long payload out, too.
+      return Response.json({ ...asEmqx(message), payload: truncated ? undefined : base64 })
+    }),
+    DELETE: Effect.fnUntraced(function* ({ names: [filter = ""] }) {
+      const isFound = hasWildcard(yield* checkFilter(filter))
+        ? (yield* orBadRequest(removeAllRetained(node, { filter }, "any"))).matching > 0
+        : yield* removeRetained(node, filter)
+      return isFound ? noContent() : yield* noMessage(filter)
+    })
   }
-]
+})

@@ -1,7 +1,7 @@
 // Implements EMQX's endpoints for the access rules of its built-in database. They use the built-in rules of this
 // broker. EMQX asks the rules of the client id first, then those of the user name, then those for all. Here the order
 // of one list decides, so this file puts each rule where it has the same effect.
-import { Effect, Schema } from "effect"
+import { Effect, Record, Schema } from "effect"
 import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import type { RuleTable } from "../../access/rules/RuleDatabase.ts"
 import type { NewRule } from "../../manage/accessRules/api.ts"
@@ -16,7 +16,7 @@ import {
   type EmqxError,
   type EmqxHandler,
   type EmqxRoute,
-  errorOf,
+  type EmqxRoutes,
   noContent,
   notFound,
   readBody
@@ -132,22 +132,19 @@ const noSource = notFound(
 /** The kinds of owners in the order in which their rules are asked. */
 const order = ["client", "user", "all"] as const
 
-export const rulesRoutes = (node: ManagedNode): ReadonlyArray<EmqxRoute> => [
+export const rulesRoutes = (node: ManagedNode): EmqxRoutes => ({
   ...ownedRoutes(node, "users", "user", "username"),
   ...ownedRoutes(node, "clients", "client", "clientid"),
-  {
-    path: `${path}/all`,
-    methods: ifAsked(node, {
-      GET: () => Effect.sync(() => Response.json({ rules: rulesOf(node, everybody) })),
-      POST: Effect.fnUntraced(function* ({ request }) {
-        const { rules: wanted } = yield* readBody(request, Rules)
-        yield* replaceRules(node, everybody, wanted)
-        return noContent()
-      }),
-      DELETE: () => Effect.map(replaceRules(node, everybody, []), noContent)
-    })
-  }
-]
+  [`${path}/all`]: ifAsked(node, {
+    GET: () => Effect.sync(() => Response.json({ rules: rulesOf(node, everybody) })),
+    POST: Effect.fnUntraced(function* ({ request }) {
+      const { rules: wanted } = yield* readBody(request, Rules)
+      yield* replaceRules(node, everybody, wanted)
+      return noContent()
+    }),
+    DELETE: () => Effect.map(replaceRules(node, everybody, []), noContent)
+  })
+})
 
 const everybody: RuleOwner = { kind: "all", name: "" }
 
@@ -157,74 +154,60 @@ const ownedRoutes = (
   folder: string,
   kind: "user" | "client",
   key: "username" | "clientid"
-): ReadonlyArray<EmqxRoute> => {
+): EmqxRoutes => {
   const Entry = Schema.Struct({ [key]: Schema.String, rules: Schema.Array(EmqxRule) })
   const shown = (name: string, found: ReadonlyArray<EmqxRule>) => ({ [key]: name, rules: found })
   const none = (name: string): EmqxError => notFound(`There are no rules for the ${kind} ${name}.`)
-  return [
-    {
-      path: `${path}/${folder}`,
-      methods: ifAsked(node, {
-        GET: Effect.fnUntraced(function* ({ query }) {
-          const asked = yield* pageAsked(query)
-          const like = (yield* textParameter(query, `like_${key}`)) ?? ""
-          const all = [...allRules(node, kind)].filter(([name]) => name.includes(like))
-          return pageOf(all, asked, ([name, found]) => shown(name, found))
-        }),
-        POST: Effect.fnUntraced(function* ({ request }) {
-          const list = yield* readBody(request, Schema.Array(Schema.Unknown))
-          const entries: Array<Owned> = []
-          for (const one of list) {
-            const { rules: wanted, ...rest } = yield* decodeAs(Entry, one)
-            const name = String(rest[key])
-            entries.push({ name, tables: yield* checkRules({ kind, name }, wanted) })
-            if (entries.length % entriesAtATime === 0) yield* Effect.yieldNow
-          }
-          const seen = new Set(allRules(node, kind).keys())
-          const twice = entries.filter(({ name }) => seen.has(name) || !seen.add(name))
-          if (twice.length > 0) {
-            return yield* alreadyExists(`There are rules already for: ${twice.map(({ name }) => name).join(", ")}.`)
-          }
-          yield* addAll(node, kind, entries)
-          return noContent()
-        })
+  return {
+    [`${path}/${folder}`]: ifAsked(node, {
+      GET: Effect.fnUntraced(function* ({ query }) {
+        const asked = yield* pageAsked(query)
+        const like = (yield* textParameter(query, `like_${key}`)) ?? ""
+        const all = [...allRules(node, kind)].filter(([name]) => name.includes(like))
+        return pageOf(all, asked, ([name, found]) => shown(name, found))
+      }),
+      POST: Effect.fnUntraced(function* ({ request }) {
+        const list = yield* readBody(request, Schema.Array(Schema.Unknown))
+        const entries: Array<Owned> = []
+        for (const one of list) {
+          const { rules: wanted, ...rest } = yield* decodeAs(Entry, one)
+          const name = String(rest[key])
+          entries.push({ name, tables: yield* checkRules({ kind, name }, wanted) })
+          if (entries.length % entriesAtATime === 0) yield* Effect.yieldNow
+        }
+        const seen = new Set(allRules(node, kind).keys())
+        const twice = entries.filter(({ name }) => seen.has(name) || !seen.add(name))
+        if (twice.length > 0) {
+          return yield* alreadyExists(`There are rules already for: ${twice.map(({ name }) => name).join(", ")}.`)
+        }
+        yield* addAll(node, kind, entries)
+        return noContent()
       })
-    },
-    {
-      path: `${path}/${folder}/*`,
-      methods: ifAsked(node, {
-        GET: ({ names: [name = ""] }) =>
-          Effect.suspend(() => {
-            const found = rulesOf(node, { kind, name })
-            return found.length === 0 ? none(name) : Effect.succeed(Response.json(shown(name, found)))
-          }),
-        PUT: Effect.fnUntraced(function* ({ names: [name = ""], request }) {
-          const { rules: wanted, [key]: inBody = name } = yield* readBody(request, OwnRules)
-          if (inBody !== name) {
-            return yield* badRequest(`The body names ${quoted(inBody)}, and the path ${quoted(name)}.`)
-          }
-          yield* replaceRules(node, { kind, name }, wanted)
-          return noContent()
-        }),
-        DELETE: ({ names: [name = ""] }) =>
-          Effect.suspend(() =>
-            rulesOf(node, { kind, name }).length === 0
-              ? none(name)
-              : Effect.map(replaceRules(node, { kind, name }, []), noContent)
-          )
-      })
-    }
-  ]
+    }),
+    [`${path}/${folder}/*`]: ifAsked(node, {
+      GET: ({ names: [name = ""] }) => {
+        const found = rulesOf(node, { kind, name })
+        return found.length === 0 ? none(name) : Effect.succeed(Response.json(shown(name, found)))
+      },
+      PUT: Effect.fnUntraced(function* ({ names: [name = ""], request }) {
+        const { rules: wanted, [key]: inBody = name } = yield* readBody(request, OwnRules)
+        if (inBody !== name) {
+          return yield* badRequest(`The body names ${quoted(inBody)}, and the path ${quoted(name)}.`)
+        }
+        yield* replaceRules(node, { kind, name }, wanted)
+        return noContent()
+      }),
+      DELETE: ({ names: [name = ""] }) =>
+        rulesOf(node, { kind, name }).length === 0
+          ? none(name)
+          : Effect.map(replaceRules(node, { kind, name }, []), noContent)
+    })
+  }
 }
 
 /** The HTTP client must learn that a rule has no effect, or it would rely on the rule. */
-const ifAsked = (node: ManagedNode, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute["methods"] =>
-  Object.fromEntries(
-    Object.entries(methods).map(([method, handler]): [string, EmqxHandler] => [
-      method,
-      (asked) => Effect.suspend(() => asksBuiltInRules(node) ? handler(asked) : noSource)
-    ])
-  )
+const ifAsked = (node: ManagedNode, methods: Readonly<Record<string, EmqxHandler>>): EmqxRoute =>
+  Record.map(methods, (handler): EmqxHandler => (asked) => asksBuiltInRules(node) ? handler(asked) : noSource)
 
 /** Returns the rules of each user or client that has some. */
 const allRules = (node: ManagedNode, kind: RuleOwner["kind"]): ReadonlyMap<string, ReadonlyArray<EmqxRule>> => {
@@ -265,11 +248,7 @@ const entriesAtATime = 50
 const rulesAtATime = 100
 
 /** Adds the rules of many users or clients. If they do not all fit, none is added. */
-const addAll = (
-  node: ManagedNode,
-  kind: RuleOwner["kind"],
-  entries: ReadonlyArray<Owned>
-): Effect.Effect<void, EmqxError> => {
+const addAll = (node: ManagedNode, kind: RuleOwner["kind"], entries: ReadonlyArray<Owned>) => {
   const tables = entries.flatMap((one) => one.tables)
   const names = new Set(entries.map(({ name }) => name))
   const removeAdded = Effect.suspend(() => {
@@ -284,10 +263,7 @@ const addAll = (
       const before = firstAfter(node, kind)
       yield* changeRules(node, [], tables.slice(at, at + rulesAtATime).map((rule) => ({ rule, before })))
     }
-  }).pipe(
-    Effect.tapError(() => Effect.ignore(removeAdded)),
-    Effect.mapError(errorOf)
-  )
+  }).pipe(Effect.tapError(() => Effect.ignore(removeAdded)))
 }
 
 /** Returns the number of the first rule that EMQX would ask after all rules of this kind. */
@@ -308,8 +284,5 @@ const replaceRules = (
     const tables = yield* checkRules(owner, wanted)
     const former = listRules(node).filter(({ rule }) => isSame(ruleOwnerOf(rule), owner))
     const before = firstAfter(node, owner.kind)
-    yield* Effect.mapError(
-      changeRules(node, former.map(({ number }) => number), tables.map((rule) => ({ rule, before }))),
-      errorOf
-    )
+    yield* changeRules(node, former.map(({ number }) => number), tables.map((rule) => ({ rule, before })))
   })

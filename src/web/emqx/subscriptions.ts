@@ -6,7 +6,7 @@ import type { ListedSubscription } from "../../manage/subscriptions/api.ts"
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { askAboutClient } from "./clients.ts"
-import { badRequest, type EmqxError, type EmqxRoute } from "./EmqxRoute.ts"
+import { badRequest, type EmqxError, type EmqxRoutes } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
 import { foundResponse, type ListSource, pageAsked, pageOfList } from "./pages.ts"
 import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
@@ -14,7 +14,7 @@ import { choiceParameter, invalidParameter, quoted, refuseParameters, textParame
 /** The list of one client has no pages. */
 const mostOfClient = 10_000
 
-export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArray<EmqxRoute> => {
+export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => {
   const nameOf = nodeNames(node)
   const asEmqx = (one: ListedSubscription) => ({
     node: nameOf(one.node ?? nodeName(node)),
@@ -25,32 +25,26 @@ export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): ReadonlyArr
     rap: Number(one.retain_as_published),
     rh: one.retain_handling
   })
-  return [
-    {
-      path: "/subscriptions",
-      methods: {
-        GET: Effect.fnUntraced(function* ({ principal, query }) {
-          const asked = yield* pageAsked(query)
-          return foundResponse(yield* pageOfList(ask, principal, yield* sourceOf(query), asked), asked, asEmqx)
-        })
-      }
+  return {
+    "/subscriptions": {
+      GET: Effect.fnUntraced(function* ({ principal, query }) {
+        const asked = yield* pageAsked(query)
+        return foundResponse(yield* pageOfList(ask, principal, yield* sourceOf(query), asked), asked, asEmqx)
+      })
     },
-    {
-      path: "/clients/*/subscriptions",
-      methods: {
-        GET: Effect.fnUntraced(function* ({ principal, names: [client_id = ""] }) {
-          const { body: { session } } = yield* askAboutClient<ClientDetails>(ask, principal, "GET", client_id)
-          const source = { name: "subscriptions", filters: { client_id } } as const
-          const all = yield* pageOfList<ListedSubscription>(ask, principal, source, { page: 1, limit: mostOfClient })
-          if (all.hasNext) {
-            return yield* badRequest(`The client has over ${mostOfClient} subscriptions. /subscriptions has pages.`)
-          }
-          const rows = all.rows.map((one) => ({ ...asEmqx(one), durable: session.stored }))
-          return Response.json(rows, { headers: all.missing })
-        })
-      }
+    "/clients/*/subscriptions": {
+      GET: Effect.fnUntraced(function* ({ principal, names: [client_id = ""] }) {
+        const { body: { session } } = yield* askAboutClient<ClientDetails>(ask, principal, "GET", client_id)
+        const source = { name: "subscriptions", filters: { client_id } } as const
+        const all = yield* pageOfList<ListedSubscription>(ask, principal, source, { page: 1, limit: mostOfClient })
+        if (all.hasNext) {
+          return yield* badRequest(`The client has over ${mostOfClient} subscriptions. /subscriptions has pages.`)
+        }
+        const rows = all.rows.map((one) => ({ ...asEmqx(one), durable: session.stored }))
+        return Response.json(rows, { headers: all.missing })
+      })
     }
-  ]
+  }
 }
 
 /** The filter without its `$share/GROUP/`. */

@@ -5,7 +5,7 @@ import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { KeptUser } from "../../manage/users/api.ts"
 import { addUser, changeUser, findUser, listUsers, removeUser } from "../../manage/users/handlers.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
-import { badRequest, type EmqxError, type EmqxRoute, noContent, notFound, readBody } from "./EmqxRoute.ts"
+import { badRequest, type EmqxError, type EmqxRoutes, noContent, notFound, readBody } from "./EmqxRoute.ts"
 import { type PageAsked, pageAsked, pageResponse } from "./pages.ts"
 import { booleanParameter, textParameter } from "./parameters.ts"
 import { type ImportedUser, NewUser, readImport } from "./readImport.ts"
@@ -21,65 +21,55 @@ const asEmqx = ({ name, superuser }: KeptUser) => ({ user_id: name, is_superuser
 
 const noUser = (name: string): EmqxError => notFound(`There is no user ${name}.`)
 
-export const usersRoutes = (node: ManagedNode, log: EventLog): ReadonlyArray<EmqxRoute> => {
-  const shown = (name: string): Effect.Effect<Response, EmqxError> =>
-    Effect.suspend(() => {
-      const user = findUser(node, name)
-      return user === undefined ? Effect.fail(noUser(name)) : Effect.succeed(Response.json(asEmqx(user)))
-    })
-  return [
-    {
-      path: `${path}/users`,
-      methods: {
-        GET: ({ query }) => Effect.flatMap(pageAsked(query), (asked) => listed(node, asked, query)),
-        POST: Effect.fnUntraced(function* ({ request }) {
-          const { is_superuser: superuser = false, password, user_id: name } = yield* readBody(request, NewUser)
-          yield* addUser(node, { name, password, superuser })
-          return Response.json({ user_id: name, is_superuser: superuser }, { status: 201 })
-        })
-      }
+export const usersRoutes = (node: ManagedNode, log: EventLog): EmqxRoutes => {
+  const shown = (name: string): Effect.Effect<Response, EmqxError> => {
+    const user = findUser(node, name)
+    return user === undefined ? Effect.fail(noUser(name)) : Effect.succeed(Response.json(asEmqx(user)))
+  }
+  return {
+    [`${path}/users`]: {
+      GET: ({ query }) => Effect.flatMap(pageAsked(query), (asked) => listed(node, asked, query)),
+      POST: Effect.fnUntraced(function* ({ request }) {
+        const { is_superuser: superuser = false, password, user_id: name } = yield* readBody(request, NewUser)
+        yield* addUser(node, { name, password, superuser })
+        return Response.json({ user_id: name, is_superuser: superuser }, { status: 201 })
+      })
     },
-    {
-      path: `${path}/users/*`,
-      methods: {
-        GET: ({ names: [name = ""] }) => shown(name),
-        PUT: Effect.fnUntraced(function* ({ names: [name = ""], request }) {
-          const { is_superuser: superuser, password } = yield* readBody(request, UserChange)
-          if (superuser === undefined && password === undefined) {
-            return yield* badRequest("The body has neither password nor is_superuser.")
-          }
-          if (!(yield* changeUser(node, name, { password, superuser }))) return yield* noUser(name)
-          return yield* shown(name)
-        }),
-        DELETE: ({ names: [name = ""] }) =>
-          Effect.flatMap(removeUser(node, name), (found) => found ? Effect.sync(noContent) : noUser(name))
-      }
+    [`${path}/users/*`]: {
+      GET: ({ names: [name = ""] }) => shown(name),
+      PUT: Effect.fnUntraced(function* ({ names: [name = ""], request }) {
+        const { is_superuser: superuser, password } = yield* readBody(request, UserChange)
+        if (superuser === undefined && password === undefined) {
+          return yield* badRequest("The body has neither password nor is_superuser.")
+        }
+        if (!(yield* changeUser(node, name, { password, superuser }))) return yield* noUser(name)
+        return yield* shown(name)
+      }),
+      DELETE: ({ names: [name = ""] }) =>
+        Effect.flatMap(removeUser(node, name), (found) => found ? Effect.sync(noContent) : noUser(name))
     },
-    {
-      path: `${path}/import_users`,
-      methods: {
-        POST: Effect.fnUntraced(function* (asked) {
-          const rows = yield* readImport(asked)
-          const counts = { total: rows.length, success: 0, override: 0, skipped: 0, failed: 0 }
-          for (const row of rows) {
-            // The HTTP client has gone. It will send the users again.
-            if (asked.request.signal.aborted) break
-            const outcome = yield* Effect.catch(imported(node, row), ({ message }) =>
-              Effect.sync(() => {
-                log.warning("user not imported", {
-                  user_name: row.user_id,
-                  reason: message,
-                  by: asked.principal.name
-                })
-                return "failed" as const
-              }))
-            counts[outcome]++
-          }
-          return Response.json(counts)
-        })
-      }
+    [`${path}/import_users`]: {
+      POST: Effect.fnUntraced(function* (asked) {
+        const rows = yield* readImport(asked)
+        const counts = { total: rows.length, success: 0, override: 0, skipped: 0, failed: 0 }
+        for (const row of rows) {
+          // The HTTP client has gone. It will send the users again.
+          if (asked.request.signal.aborted) break
+          const outcome = yield* Effect.catch(imported(node, row), ({ message }) =>
+            Effect.sync(() => {
+              log.warning("user not imported", {
+                user_name: row.user_id,
+                reason: message,
+                by: asked.principal.name
+              })
+              return "failed" as const
+            }))
+          counts[outcome]++
+        }
+        return Response.json(counts)
+      })
     }
-  ]
+  }
 }
 
 /** A user that exists already gets the new password. */
