@@ -31,12 +31,11 @@ export const fetchBackup = Effect.fnUntraced(
     // All stores are fetched at the same time, because a member drops a copy for which nobody asks.
     const nodes = yield* Effect.forEach(
       Object.entries(Array.groupBy(stores, ({ node }) => node)),
-      ([node, workers]) =>
-        Effect.gen(function* () {
-          const name = `${encodeURIComponent(node).replaceAll("%40", "@")}.sqlite`
-          const bytes = yield* fetchNode(id, workers, path.join(unfinished, name))
-          return { node, workers: workers.length, file: path.join(given, name), bytes }
-        }),
+      Effect.fnUntraced(function* ([node, workers]) {
+        const name = `${encodeURIComponent(node).replaceAll("%40", "@")}.sqlite`
+        const bytes = yield* fetchNode(id, workers, path.join(unfinished, name))
+        return { node, workers: workers.length, file: path.join(given, name), bytes }
+      }),
       { concurrency: "unbounded" }
     )
     yield* attempt(() => fs.renameSync(unfinished, directory))

@@ -70,23 +70,22 @@ export const remoteNode = Effect.fnUntraced(function* (flags: RemoteFlags): Effe
 })
 
 /** An HTTP client that fails with `RemoteFailed` if the response does not come from the API. */
-export const overHttp = ({ ca, key, url }: RemoteNode): Effect.Effect<HttpClient.HttpClient> =>
-  Effect.gen(function* () {
-    const client = yield* HttpClient.HttpClient
-    // The process ends after the command, which closes the connections.
-    const init = fetchTrusting({ dialLimits: undefined, ca }).optionsFor(url)
-    return HttpClient.make((request) => {
-      const failed = (cause: RemoteFailed) =>
-        new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })
-      const withKey = key === undefined ? request : HttpClientRequest.basicAuth(request, key.name, key.secret)
-      return client.execute(withKey).pipe(
-        Effect.mapError((error) => failed(unreached(url, error))),
-        Effect.flatMap((response) => Effect.mapError(checked(url, response), failed)),
-        Effect.provideService(FetchHttpClient.RequestInit, { ...init, redirect: "manual" }),
-        Effect.provideService(HttpClient.TracerPropagationEnabled, false)
-      )
-    })
-  }).pipe(Effect.provide(FetchHttpClient.layer))
+export const overHttp = Effect.fnUntraced(function* ({ ca, key, url }: RemoteNode) {
+  const client = yield* HttpClient.HttpClient
+  // The process ends after the command, which closes the connections.
+  const init = fetchTrusting({ dialLimits: undefined, ca }).optionsFor(url)
+  return HttpClient.make((request) => {
+    const failed = (cause: RemoteFailed) =>
+      new HttpClientError.HttpClientError({ reason: new HttpClientError.TransportError({ request, cause }) })
+    const withKey = key === undefined ? request : HttpClientRequest.basicAuth(request, key.name, key.secret)
+    return client.execute(withKey).pipe(
+      Effect.mapError((error) => failed(unreached(url, error))),
+      Effect.flatMap((response) => Effect.mapError(checked(url, response), failed)),
+      Effect.provideService(FetchHttpClient.RequestInit, { ...init, redirect: "manual" }),
+      Effect.provideService(HttpClient.TracerPropagationEnabled, false)
+    )
+  })
+}, Effect.provide(FetchHttpClient.layer))
 
 const reasons: ReadonlyMap<string, string> = new Map([
   ["ECONNREFUSED", "nothing listens there"],
@@ -118,28 +117,24 @@ const unreached = (url: string, { reason }: HttpClientError.HttpClientError): Re
 /**
  * Passes on the responses that the API client understands. It names missing and left-out nodes on stderr.
  */
-export const checked = (
-  url: string,
-  response: HttpClientResponse.HttpClientResponse
-): Effect.Effect<HttpClientResponse.HttpClientResponse, RemoteFailed> =>
-  Effect.gen(function* () {
-    const { headers, status } = response
-    const isJson = /^application\/json\b/i.test(headers["content-type"] ?? "")
-    if ((status >= 200 && status < 300) || (isJson && (status === 404 || status === 409))) {
-      for (const { node, reason } of listIn<Missing>(headers[missingHeader])) {
-        yield* Console.error(`emqttd: ${plain(node)} has not responded: ${plain(reason)}`)
-      }
-      const leftOut = listIn<string>(headers[leftOutHeader]).map(plain).join(", ")
-      if (leftOut !== "") yield* Console.error(`emqttd: this command covers one node, and leaves out ${leftOut}`)
-      return response
+export const checked = Effect.fnUntraced(function* (url: string, response: HttpClientResponse.HttpClientResponse) {
+  const { headers, status } = response
+  const isJson = /^application\/json\b/i.test(headers["content-type"] ?? "")
+  if ((status >= 200 && status < 300) || (isJson && (status === 404 || status === 409))) {
+    for (const { node, reason } of listIn<Missing>(headers[missingHeader])) {
+      yield* Console.error(`emqttd: ${plain(node)} has not responded: ${plain(reason)}`)
     }
-    const body = isJson ? yield* Effect.orElseSucceed(response.json, () => undefined) : undefined
-    const message = Predicate.hasProperty(body, "message") ? plain(String(body.message)) : ""
-    return yield* new RemoteFailed({
-      message: message === "" ? `${url} responded with the status ${status}` : message,
-      tag: Predicate.hasProperty(body, "_tag") ? plain(String(body._tag)) : undefined,
-      exitCode: status >= 500 ? ExitCode.Unavailable : ExitCode.Refused
-    })
+    const leftOut = listIn<string>(headers[leftOutHeader]).map(plain).join(", ")
+    if (leftOut !== "") yield* Console.error(`emqttd: this command covers one node, and leaves out ${leftOut}`)
+    return response
+  }
+  const body = isJson ? yield* Effect.orElseSucceed(response.json, () => undefined) : undefined
+  const message = Predicate.hasProperty(body, "message") ? plain(String(body.message)) : ""
+  return yield* new RemoteFailed({
+    message: message === "" ? `${url} responded with the status ${status}` : message,
+    tag: Predicate.hasProperty(body, "_tag") ? plain(String(body._tag)) : undefined,
+    exitCode: status >= 500 ? ExitCode.Unavailable : ExitCode.Refused
   })
+})
 
 const listIn = <A>(header: string | undefined): ReadonlyArray<A> => tryOr(() => JSON.parse(header ?? "[]"), [])

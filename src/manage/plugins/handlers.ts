@@ -7,11 +7,9 @@ import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedPlugin, PluginsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof PluginsApi> = (node) => ({
-  list: () =>
-    Effect.map(
-      maySeePayloads(node),
-      (withErrors) => ({ node: nodeName(node), plugins: listPlugins(node, withErrors) })
-    ),
+  list: Effect.fnUntraced(function* () {
+    return { node: nodeName(node), plugins: listPlugins(node, yield* maySeePayloads(node)) }
+  }),
   load: Effect.fnUntraced(function* ({ params: { name } }) {
     const loading = node.plugins.current?.load(name) ?? Effect.succeed(false)
     yield* changedOrNotFound(Effect.mapError(loading, asRefused), noPlugin(name))

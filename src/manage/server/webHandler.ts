@@ -91,20 +91,18 @@ export type UnknownFields = "refuse" | "ignore"
 const roleCheck = (principalOf: (request: object) => Principal | undefined, node: ManagedNode) =>
   Layer.succeed(
     RoleCheck,
-    RoleCheck.of((response, { endpoint }) =>
-      Effect.gen(function* () {
-        const { source } = yield* HttpServerRequest.HttpServerRequest
-        const principal = principalOf(source)
-        const message = principal?.role === "viewer" && declarationOf(endpoint).showsPayloads
-          ? showsPayloads(node, principal.role) ? undefined : withoutPayloads
-          : refusalOf(principal, rolesFor(endpoint))
-        if (principal === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
-        return yield* response.pipe(
-          Effect.provideService(CurrentPrincipal, principal),
-          Effect.provideService(Author, principal.name)
-        )
-      })
-    )
+    RoleCheck.of(Effect.fnUntraced(function* (response, { endpoint }) {
+      const { source } = yield* HttpServerRequest.HttpServerRequest
+      const principal = principalOf(source)
+      const message = principal?.role === "viewer" && declarationOf(endpoint).showsPayloads
+        ? showsPayloads(node, principal.role) ? undefined : withoutPayloads
+        : refusalOf(principal, rolesFor(endpoint))
+      if (principal === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
+      return yield* response.pipe(
+        Effect.provideService(CurrentPrincipal, principal),
+        Effect.provideService(Author, principal.name)
+      )
+    }))
   )
 
 /**
@@ -114,34 +112,32 @@ const roleCheck = (principalOf: (request: object) => Principal | undefined, node
 export const checkRequest = (unknownFields: UnknownFields, onDefect: (request: object, defect: unknown) => void) =>
   Layer.succeed(
     RequestCheck,
-    RequestCheck.of((response, { endpoint }) =>
-      Effect.gen(function* () {
-        const request = yield* HttpServerRequest.HttpServerRequest
-        const { params } = yield* HttpRouter.RouteContext
-        const options = { onExcessProperty: unknownFields === "refuse" ? "error" : "ignore" } as const
-        if (endpoint.params !== undefined) yield* checkValue("parameter", endpoint.params, params, {})
-        const query = yield* HttpServerRequest.ParsedSearchParams
-        if (endpoint.query !== undefined) yield* checkValue("parameter", endpoint.query, query, options)
-        else if (unknownFields === "refuse") yield* refuseAny(query)
-        const type = mediaType(request.headers["content-type"], endpoint)
-        if (endpoint.payload.size > 0 && endpoint.method !== "GET") {
-          const body = endpoint.payload.get(type)
-          if (body === undefined) return wrongType(type, endpoint)
-          if (body.encoding._tag === "Json") {
-            const value = yield* Effect.promise(() => bodyOf(request.source))
-            if (value instanceof BodyError) return yield* new Invalid({ message: value.message })
-            yield* checkValue("field", Schema.Union(body.schemas), value, options)
-          }
+    RequestCheck.of(Effect.fnUntraced(function* (response, { endpoint }) {
+      const request = yield* HttpServerRequest.HttpServerRequest
+      const { params } = yield* HttpRouter.RouteContext
+      const options = { onExcessProperty: unknownFields === "refuse" ? "error" : "ignore" } as const
+      if (endpoint.params !== undefined) yield* checkValue("parameter", endpoint.params, params, {})
+      const query = yield* HttpServerRequest.ParsedSearchParams
+      if (endpoint.query !== undefined) yield* checkValue("parameter", endpoint.query, query, options)
+      else if (unknownFields === "refuse") yield* refuseAny(query)
+      const type = mediaType(request.headers["content-type"], endpoint)
+      if (endpoint.payload.size > 0 && endpoint.method !== "GET") {
+        const body = endpoint.payload.get(type)
+        if (body === undefined) return wrongType(type, endpoint)
+        if (body.encoding._tag === "Json") {
+          const value = yield* Effect.promise(() => bodyOf(request.source))
+          if (value instanceof BodyError) return yield* new Invalid({ message: value.message })
+          yield* checkValue("field", Schema.Union(body.schemas), value, options)
         }
-        return yield* response.pipe(
-          Effect.provideService(
-            HttpServerRequest.HttpServerRequest,
-            request.modify({ headers: Headers.set(request.headers, "content-type", type) })
-          ),
-          Effect.tapDefect((defect) => Effect.sync(() => onDefect(request.source, defect)))
-        )
-      })
-    )
+      }
+      return yield* response.pipe(
+        Effect.provideService(
+          HttpServerRequest.HttpServerRequest,
+          request.modify({ headers: Headers.set(request.headers, "content-type", type) })
+        ),
+        Effect.tapDefect((defect) => Effect.sync(() => onDefect(request.source, defect)))
+      )
+    }))
   )
 
 /** Refuses all parameters, for endpoints that have none. */

@@ -25,11 +25,9 @@ export const handlers: Handlers<typeof StreamsApi> = (node) => ({
   }),
   messages: ({ params: { name }, query }) => Effect.scoped(readPage(node, name, query)),
   export: ({ headers, params: { name }, query }) => exportRange(node, name, query, headers["emqttd-gaps"] === "append"),
-  chart: ({ params: { name }, query }) =>
-    Effect.map(
-      Effect.scoped(reduceRange(node, name, query)),
-      (chart) => jsonResponse(Buffer.from(JSON.stringify(chart)))
-    ),
+  chart: Effect.fnUntraced(function* ({ params: { name }, query }) {
+    return jsonResponse(Buffer.from(JSON.stringify(yield* reduceRange(node, name, query))))
+  }, Effect.scoped),
   clear: Effect.fnUntraced(function* ({ params: { name } }) {
     yield* findStream(node, name)
     const deleted = yield* Effect.mapError(

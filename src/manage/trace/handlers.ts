@@ -50,12 +50,11 @@ const headers = {
   "transfer-encoding": "chunked"
 }
 
-const filterOf = (query: TraceQuery) =>
-  Effect.gen(function* () {
-    const [subject, other] = traceSubjects.filter((name) => query[name] !== undefined)
-    if (subject === undefined || other !== undefined) {
-      return yield* new Invalid({ message: "name one of client, topic and address" })
-    }
-    const filter = TraceFilter.of(subject, query[subject] ?? "")
-    return filter ?? (yield* new Invalid({ message: `${subject}: ${JSON.stringify(query[subject])} is not valid` }))
-  })
+const filterOf = Effect.fnUntraced(function* (query: TraceQuery) {
+  const [subject, other] = traceSubjects.filter((name) => query[name] !== undefined)
+  if (subject === undefined || other !== undefined) {
+    return yield* new Invalid({ message: "name one of client, topic and address" })
+  }
+  const filter = TraceFilter.of(subject, query[subject] ?? "")
+  return filter ?? (yield* new Invalid({ message: `${subject}: ${JSON.stringify(query[subject])} is not valid` }))
+})

@@ -104,28 +104,24 @@ const filters = [...banKinds.keys()].flatMap((as) => [as, `${like}${as}`])
  * Applies the filters of `GET /api/v5/banned`. The filters `like_…` are regular expressions, as in EMQX. An expression
  * takes time in proportion to the names, and the broker serves its clients meanwhile.
  */
-const filteredBans = (
-  node: ManagedNode,
-  query: URLSearchParams
-): Effect.Effect<ReadonlyArray<Ban>, EmqxError> =>
-  Effect.gen(function* () {
-    const [filter, other] = filters.filter((name) => query.has(name))
-    if (filter === undefined) return bansInForce(node)
-    if (other !== undefined) return yield* badRequest(`A request can have ${filter} or ${other}, but not both.`)
-    const text = (yield* textParameter(query, filter)) ?? ""
-    const kind = banKinds.get(filter)
-    if (kind !== undefined) {
-      const value = banValue(kind, text)
-      if (value === undefined && kind === "address") {
-        return yield* badRequest(`${filter}: ${quoted(text)} is no address.`)
-      }
-      return bansInForce(node).filter((ban) => ban.kind === kind && ban.value === value)
+const filteredBans = Effect.fnUntraced(function* (node: ManagedNode, query: URLSearchParams) {
+  const [filter, other] = filters.filter((name) => query.has(name))
+  if (filter === undefined) return bansInForce(node)
+  if (other !== undefined) return yield* badRequest(`A request can have ${filter} or ${other}, but not both.`)
+  const text = (yield* textParameter(query, filter)) ?? ""
+  const kind = banKinds.get(filter)
+  if (kind !== undefined) {
+    const value = banValue(kind, text)
+    if (value === undefined && kind === "address") {
+      return yield* badRequest(`${filter}: ${quoted(text)} is no address.`)
     }
-    const regex = regexOf(text)
-    if (regex instanceof RegexRefused) return yield* badRequest(`${filter}: ${regex.message}.`)
-    const found = yield* runInSlices(node, () => matching(bansInForce(node), filter.slice(like.length), regex))
-    return found ?? (yield* badRequest(`${filter}: the expression needs too much work.`))
-  })
+    return bansInForce(node).filter((ban) => ban.kind === kind && ban.value === value)
+  }
+  const regex = regexOf(text)
+  if (regex instanceof RegexRefused) return yield* badRequest(`${filter}: ${regex.message}.`)
+  const found = yield* runInSlices(node, () => matching(bansInForce(node), filter.slice(like.length), regex))
+  return found ?? (yield* badRequest(`${filter}: the expression needs too much work.`))
+})
 
 const regexOf = (pattern: string): Regex | RegexRefused =>
   catching(RegexRefused, () => compileRegex(Buffer.from(pattern).toString("latin1"), false))

@@ -46,19 +46,18 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
       askAboutClient<ClientDetails>(ask, principal, "GET", clientId),
       (reply) => clientDetails(reply.body, nameOf(reply.node ?? nodeName(node)))
     )
-  const listed = ({ principal, query }: EmqxRequest, filter: ClientFilter) =>
-    Effect.gen(function* () {
-      const asked = yield* pageAsked(query)
-      const isAway = filter.state === "disconnected"
-      const asEmqx = (row: Client | ListedSession) =>
-        clientOf(row, "peer" in row ? row : null, nameOf(row.node ?? nodeName(node)))
-      const found = yield* pageOfList<Client | ListedSession>(ask, principal, {
-        name: isAway ? "sessions" : "clients",
-        filters: { ...filter.common, node: filter.node, sort: "client_id", connected: isAway ? "false" : undefined },
-        matches: filter.hasOthers ? (row) => filter.matches(asEmqx(row)) : undefined
-      }, asked)
-      return foundResponse(found, asked, (row) => filter.shown(asEmqx(row)))
-    })
+  const listed = Effect.fnUntraced(function* ({ principal, query }: EmqxRequest, filter: ClientFilter) {
+    const asked = yield* pageAsked(query)
+    const isAway = filter.state === "disconnected"
+    const asEmqx = (row: Client | ListedSession) =>
+      clientOf(row, "peer" in row ? row : null, nameOf(row.node ?? nodeName(node)))
+    const found = yield* pageOfList<Client | ListedSession>(ask, principal, {
+      name: isAway ? "sessions" : "clients",
+      filters: { ...filter.common, node: filter.node, sort: "client_id", connected: isAway ? "false" : undefined },
+      matches: filter.hasOthers ? (row) => filter.matches(asEmqx(row)) : undefined
+    }, asked)
+    return foundResponse(found, asked, (row) => filter.shown(asEmqx(row)))
+  })
   return {
     "/clients": {
       GET: (asked) =>
@@ -95,12 +94,12 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
 const remembered: ReadonlySet<string> = new Set(["http", ...databaseTypes])
 
 /** Responds to `clientid=…`, which may be repeated. Unknown clients are left out. */
-const named = (
-  { principal, query }: EmqxRequest,
-  filter: ClientFilter,
-  shown: (principal: Principal, clientId: string) => Effect.Effect<EmqxClient, EmqxError>
-): Effect.Effect<Response, EmqxError> =>
-  Effect.gen(function* () {
+const named = Effect.fnUntraced(
+  function* (
+    { principal, query }: EmqxRequest,
+    filter: ClientFilter,
+    shown: (principal: Principal, clientId: string) => Effect.Effect<EmqxClient, EmqxError>
+  ) {
     const asked = yield* pageAsked(query)
     const names = [...new Set(query.getAll("clientid"))]
     if (names.length > maximumNames) return yield* badRequest(`A request can name at most ${maximumNames} clients.`)
@@ -114,7 +113,8 @@ const named = (
       if (client !== undefined && filter.matches(client) && isOnNode(client)) found.push(client)
     }
     return pageOf(found, asked, filter.shown)
-  })
+  }
+)
 
 interface ClientFilter {
   readonly state: "connected" | "disconnected" | undefined
@@ -131,42 +131,41 @@ interface ClientFilter {
 const ofConnections = ["ip_address", "proto_ver", "clean_start", "gte_connected_at", "lte_connected_at"]
 
 /** Reads the filters of `GET /api/v5/clients`. */
-const clientFilter = (query: URLSearchParams): Effect.Effect<ClientFilter, EmqxError> =>
-  Effect.gen(function* () {
-    yield* refuseParameters(query, ["gte_created_at", "lte_created_at"], "the broker does not keep this time")
-    const state = yield* choiceParameter(query, "conn_state", ["connected", "disconnected"])
-    if (state === "disconnected") yield* refuseParameters(query, ofConnections, "these clients have no connection")
-    const users = new Set(query.getAll("username"))
-    const likeClient = yield* textParameter(query, "like_clientid")
-    const likeUser = (yield* textParameter(query, "like_username")) ?? ""
-    const protocol = yield* choiceParameter(query, "proto_ver", ["3", "4", "5"])
-    const cleanStart = yield* booleanParameter(query, "clean_start")
-    const from = yield* timeParameter(query, "gte_connected_at")
-    const to = yield* timeParameter(query, "lte_connected_at")
-    const hasTimes = from !== undefined || to !== undefined
-    const address = yield* textParameter(query, "ip_address")
-    const range = address === undefined ? undefined : AddressRange.parse(address)
-    if (address !== undefined && range === undefined) {
-      return yield* invalidParameter(`ip_address: expected an IP address, not ${quoted(address)}.`)
-    }
-    const isInTime = (at: number) => at >= (from ?? 0) && at <= (to ?? Infinity)
-    const [user] = users
-    return {
-      state,
-      node: yield* textParameter(query, "node"),
-      common: { user_name: users.size === 1 ? user : undefined, search: likeClient, address, protocol },
-      hasOthers: users.size > 1 || likeUser !== "" || cleanStart !== undefined || hasTimes,
-      matches: (client) =>
-        (state === undefined || client.connected === (state === "connected")) &&
-        (users.size === 0 || (client.username !== null && users.has(client.username))) &&
-        client.clientid.includes(likeClient ?? "") && (client.username ?? "").includes(likeUser) &&
-        (protocol === undefined || String(client.proto_ver) === protocol) &&
-        (cleanStart === undefined || client.clean_start === cleanStart) &&
-        (!hasTimes || isInTime(Date.parse(client.connected_at ?? ""))) &&
-        (range === undefined || range.contains(client.ip_address?.replace(/^\[|\]$/g, "") ?? "")),
-      shown: yield* fieldsOf(query)
-    }
-  })
+const clientFilter = Effect.fnUntraced(function* (query: URLSearchParams): Effect.fn.Return<ClientFilter, EmqxError> {
+  yield* refuseParameters(query, ["gte_created_at", "lte_created_at"], "the broker does not keep this time")
+  const state = yield* choiceParameter(query, "conn_state", ["connected", "disconnected"])
+  if (state === "disconnected") yield* refuseParameters(query, ofConnections, "these clients have no connection")
+  const users = new Set(query.getAll("username"))
+  const likeClient = yield* textParameter(query, "like_clientid")
+  const likeUser = (yield* textParameter(query, "like_username")) ?? ""
+  const protocol = yield* choiceParameter(query, "proto_ver", ["3", "4", "5"])
+  const cleanStart = yield* booleanParameter(query, "clean_start")
+  const from = yield* timeParameter(query, "gte_connected_at")
+  const to = yield* timeParameter(query, "lte_connected_at")
+  const hasTimes = from !== undefined || to !== undefined
+  const address = yield* textParameter(query, "ip_address")
+  const range = address === undefined ? undefined : AddressRange.parse(address)
+  if (address !== undefined && range === undefined) {
+    return yield* invalidParameter(`ip_address: expected an IP address, not ${quoted(address)}.`)
+  }
+  const isInTime = (at: number) => at >= (from ?? 0) && at <= (to ?? Infinity)
+  const [user] = users
+  return {
+    state,
+    node: yield* textParameter(query, "node"),
+    common: { user_name: users.size === 1 ? user : undefined, search: likeClient, address, protocol },
+    hasOthers: users.size > 1 || likeUser !== "" || cleanStart !== undefined || hasTimes,
+    matches: (client) =>
+      (state === undefined || client.connected === (state === "connected")) &&
+      (users.size === 0 || (client.username !== null && users.has(client.username))) &&
+      client.clientid.includes(likeClient ?? "") && (client.username ?? "").includes(likeUser) &&
+      (protocol === undefined || String(client.proto_ver) === protocol) &&
+      (cleanStart === undefined || client.clean_start === cleanStart) &&
+      (!hasTimes || isInTime(Date.parse(client.connected_at ?? ""))) &&
+      (range === undefined || range.contains(client.ip_address?.replace(/^\[|\]$/g, "") ?? "")),
+    shown: yield* fieldsOf(query)
+  }
+})
 
 const fieldsOf = (query: URLSearchParams): Effect.Effect<ClientFilter["shown"], EmqxError> => {
   const wanted = new Set(query.getAll("fields").flatMap((list) => list.split(",")))

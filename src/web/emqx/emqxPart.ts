@@ -124,31 +124,27 @@ const refused = (status: number, message: string) => new EmqxError({ status, cod
  * Implements EMQX's dashboard login for API keys. The HTTP client sends name and secret, and gets a token that is valid
  * for an hour. Checks the secret like that of any other request, so the limit of wrong passwords applies.
  */
-const login = (
-  { identify, keys, tokens }: EmqxParts,
-  { remote, request }: SiteRequest
-): Effect.Effect<Response, EmqxError> =>
-  Effect.gen(function* () {
-    const { password, username } = yield* readBody(request, Login)
-    const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`
-    const principal = yield* Effect.promise(() =>
-      identify(new Request(request.url, { headers: { authorization } }), remote)
+const login = Effect.fnUntraced(function* ({ identify, keys, tokens }: EmqxParts, { remote, request }: SiteRequest) {
+  const { password, username } = yield* readBody(request, Login)
+  const authorization = `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`
+  const principal = yield* Effect.promise(() =>
+    identify(new Request(request.url, { headers: { authorization } }), remote)
+  )
+  if (principal instanceof Response) {
+    return yield* refused(
+      principal.status,
+      principal.status === 401
+        ? `The name or the secret is wrong. Log in with an API key: "emqttd ctl keys add NAME" makes one.`
+        : "The broker refuses this name or address for now."
     )
-    if (principal instanceof Response) {
-      return yield* refused(
-        principal.status,
-        principal.status === 401
-          ? `The name or the secret is wrong. Log in with an API key: "emqttd ctl keys add NAME" makes one.`
-          : "The broker refuses this name or address for now."
-      )
-    }
-    const key = keys.find(username)
-    if (key === undefined || (principal.role !== "administrator" && principal.role !== "viewer")) {
-      return yield* refused(403, "Only API keys with the role administrator or viewer can log in.")
-    }
-    const token = tokens.make(key, Date.now())
-    return Response.json({ token, version: packageJson.version, license: { edition: "opensource" }, role: key.role })
-  })
+  }
+  const key = keys.find(username)
+  if (key === undefined || (principal.role !== "administrator" && principal.role !== "viewer")) {
+    return yield* refused(403, "Only API keys with the role administrator or viewer can log in.")
+  }
+  const token = tokens.make(key, Date.now())
+  return Response.json({ token, version: packageJson.version, license: { edition: "opensource" }, role: key.role })
+})
 
 /**
  * Endpoints of EMQX that this broker does not have, and the endpoint of /api/v1 that comes closest. The key is the

@@ -27,24 +27,23 @@ export const nodesRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => {
     })
   const rates = new Map<string, ReturnType<typeof messageRates>>()
   /** `name` is "" for the whole cluster. */
-  const current = (asked: EmqxRequest, name: string) =>
-    Effect.gen(function* () {
-      const query = name === "" ? "" : `?node=${encodeURIComponent(name)}`
-      const { body: status } = yield* ask<Status>(asked.principal, "GET", `/status${query}`)
-      const { body: counters } = yield* ask<Counts>(asked.principal, "GET", `/counters${query}`)
-      // Only valid node names get here. Any other name has already caused an error.
-      const ratesAt = getOrInsert(rates, name, () => messageRates(status.uptime_seconds * 1_000))
-      const { families } = yield* Effect.promise(recordersOf(node).metrics.read)
-      const topics = families.find((family) => family.name === "emqttd_topic_filters")?.samples[0]?.value ?? 0
-      return Response.json({
-        connections: status.sessions,
-        live_connections: status.connections,
-        subscriptions: status.subscriptions,
-        topics,
-        retained_msg_count: status.retained.messages,
-        ...ratesAt(counters, performance.now())
-      })
+  const current = Effect.fnUntraced(function* (asked: EmqxRequest, name: string) {
+    const query = name === "" ? "" : `?node=${encodeURIComponent(name)}`
+    const { body: status } = yield* ask<Status>(asked.principal, "GET", `/status${query}`)
+    const { body: counters } = yield* ask<Counts>(asked.principal, "GET", `/counters${query}`)
+    // Only valid node names get here. Any other name has already caused an error.
+    const ratesAt = getOrInsert(rates, name, () => messageRates(status.uptime_seconds * 1_000))
+    const { families } = yield* Effect.promise(recordersOf(node).metrics.read)
+    const topics = families.find((family) => family.name === "emqttd_topic_filters")?.samples[0]?.value ?? 0
+    return Response.json({
+      connections: status.sessions,
+      live_connections: status.connections,
+      subscriptions: status.subscriptions,
+      topics,
+      retained_msg_count: status.retained.messages,
+      ...ratesAt(counters, performance.now())
     })
+  })
   return {
     "/nodes": { GET: (asked) => Effect.map(all(asked), (nodes) => Response.json(nodes)) },
     "/nodes/*": {

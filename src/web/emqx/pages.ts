@@ -14,15 +14,14 @@ const defaultLimit = 100
 const maximumLimit = 10_000
 const maximumPage = 1_000_000
 
-export const pageAsked = (query: URLSearchParams): Effect.Effect<PageAsked, EmqxError> =>
-  Effect.gen(function* () {
-    const page = wholeNumber(yield* textParameter(query, "page"), 1)
-    const limit = wholeNumber(yield* textParameter(query, "limit"), defaultLimit)
-    if (page >= 1 && page <= maximumPage && limit >= 1 && limit <= maximumLimit) return { page, limit }
-    return yield* invalidParameter(
-      `page has to be a number from 1 to ${maximumPage}, and limit one from 1 to ${maximumLimit}.`
-    )
-  })
+export const pageAsked = Effect.fnUntraced(function* (query: URLSearchParams): Effect.fn.Return<PageAsked, EmqxError> {
+  const page = wholeNumber(yield* textParameter(query, "page"), 1)
+  const limit = wholeNumber(yield* textParameter(query, "limit"), defaultLimit)
+  if (page >= 1 && page <= maximumPage && limit >= 1 && limit <= maximumLimit) return { page, limit }
+  return yield* invalidParameter(
+    `page has to be a number from 1 to ${maximumPage}, and limit one from 1 to ${maximumLimit}.`
+  )
+})
 
 const wholeNumber = (text: string | undefined, otherwise: number): number =>
   text === undefined ? otherwise : /^\d{1,9}$/.test(text) ? Number(text) : 0
@@ -68,13 +67,13 @@ type ListResponse<Row> = Record<ListSource<Row>["name"], ReadonlyArray<Row>> & {
  * Makes a numbered page of EMQX out of a list of /api/v1, which has cursors. A request looks at a limited number of
  * entries. /api/v1 has no such limit.
  */
-export const pageOfList = <Row>(
-  ask: AskApi,
-  principal: Principal,
-  { filters, matches, name }: ListSource<Row>,
-  { limit, page }: PageAsked
-): Effect.Effect<FoundPage<Row>, EmqxError> =>
-  Effect.gen(function* () {
+export const pageOfList = Effect.fnUntraced(
+  function* <Row>(
+    ask: AskApi,
+    principal: Principal,
+    { filters, matches, name }: ListSource<Row>,
+    { limit, page }: PageAsked
+  ) {
     const [from, to] = [(page - 1) * limit, page * limit]
     const tooFar = badRequest(
       `The page is not among the first ${mostLooked} entries. Add a filter, or use /api/v1/${name}, which has no limit.`
@@ -100,7 +99,8 @@ export const pageOfList = <Row>(
       search.set("after", next)
     }
     return yield* tooFar
-  })
+  }
+)
 
 export const foundResponse = <Row>(
   { count, hasNext, missing, rows }: FoundPage<Row>,

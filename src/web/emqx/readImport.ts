@@ -23,19 +23,16 @@ const maximumRows = 10_000
 const tooMany = badRequest(`A request can import at most ${maximumRows} users.`)
 const errorIn = ({ line, message }: CsvError): EmqxError => badRequest(`No user was imported. Line ${line}: ${message}`)
 
-export const readImport = (
-  { query, request }: Pick<EmqxRequest, "query" | "request">
-): Effect.Effect<ReadonlyArray<ImportedUser>, EmqxError> =>
-  Effect.gen(function* () {
-    if ((yield* choiceParameter(query, "type", ["plain", "hash"])) === "hash") return yield* badRequest(onlyPasswords)
-    const text = decodeText(yield* bytesOf(request))
-    if (Result.isFailure(text)) return yield* errorIn(text.failure)
-    // HTTP clients give a file any name and any type, so its content decides.
-    const users = /^\s*[[{]/.test(text.success) ? yield* jsonUsers(text.success) : csvUsers(text.success)
-    if ("message" in users) return yield* errorIn(users)
-    if (users.length === 0) return yield* badRequest("There are no users in the request.")
-    return users.length > maximumRows ? yield* tooMany : users
-  })
+export const readImport = Effect.fnUntraced(function* ({ query, request }: Pick<EmqxRequest, "query" | "request">) {
+  if ((yield* choiceParameter(query, "type", ["plain", "hash"])) === "hash") return yield* badRequest(onlyPasswords)
+  const text = decodeText(yield* bytesOf(request))
+  if (Result.isFailure(text)) return yield* errorIn(text.failure)
+  // HTTP clients give a file any name and any type, so its content decides.
+  const users = /^\s*[[{]/.test(text.success) ? yield* jsonUsers(text.success) : csvUsers(text.success)
+  if ("message" in users) return yield* errorIn(users)
+  if (users.length === 0) return yield* badRequest("There are no users in the request.")
+  return users.length > maximumRows ? yield* tooMany : users
+})
 
 const jsonUsers = (text: string): Effect.Effect<ReadonlyArray<ImportedUser>, EmqxError> => {
   const value = readJson(text)
@@ -49,20 +46,19 @@ const jsonUsers = (text: string): Effect.Effect<ReadonlyArray<ImportedUser>, Emq
     : decodeAs(Schema.Array(NewUser), rows)
 }
 
-const bytesOf = (request: Request): Effect.Effect<Uint8Array, EmqxError> =>
-  Effect.gen(function* () {
-    const isForm = /^multipart\/form-data/i.test(request.headers.get("content-type") ?? "")
-    const [source, other] = !isForm ? [request] : yield* Effect.tryPromise({
-      try: async () => (await request.formData()).getAll("filename"),
-      catch: () => badRequest("The form cannot be read.")
-    })
-    if (source === undefined || other !== undefined) {
-      return yield* badRequest("The form must have one file with the name filename.")
-    }
-    if (typeof source !== "string") return new Uint8Array(yield* Effect.promise(() => source.arrayBuffer()))
-    // The runtime has decoded this field already, and has replaced what is not UTF-8.
-    return source.includes("\ufffd") ? yield* badRequest("The field filename is not in UTF-8.") : Buffer.from(source)
+const bytesOf = Effect.fnUntraced(function* (request: Request): Effect.fn.Return<Uint8Array, EmqxError> {
+  const isForm = /^multipart\/form-data/i.test(request.headers.get("content-type") ?? "")
+  const [source, other] = !isForm ? [request] : yield* Effect.tryPromise({
+    try: async () => (await request.formData()).getAll("filename"),
+    catch: () => badRequest("The form cannot be read.")
   })
+  if (source === undefined || other !== undefined) {
+    return yield* badRequest("The form must have one file with the name filename.")
+  }
+  if (typeof source !== "string") return new Uint8Array(yield* Effect.promise(() => source.arrayBuffer()))
+  // The runtime has decoded this field already, and has replaced what is not UTF-8.
+  return source.includes("\ufffd") ? yield* badRequest("The field filename is not in UTF-8.") : Buffer.from(source)
+})
 
 export interface ImportedUser {
   readonly user_id: string

@@ -275,14 +275,11 @@ const firstAfter = (node: ManagedNode, kind: RuleOwner["kind"]): number | undefi
   })?.number
 }
 
-const replaceRules = (
-  node: ManagedNode,
-  owner: RuleOwner,
-  wanted: ReadonlyArray<EmqxRule>
-): Effect.Effect<void, EmqxError> =>
-  Effect.gen(function* () {
+const replaceRules = Effect.fnUntraced(
+  function* (node: ManagedNode, owner: RuleOwner, wanted: ReadonlyArray<EmqxRule>) {
     const tables = yield* checkRules(owner, wanted)
     const former = listRules(node).filter(({ rule }) => isSame(ruleOwnerOf(rule), owner))
     const before = firstAfter(node, owner.kind)
     yield* changeRules(node, former.map(({ number }) => number), tables.map((rule) => ({ rule, before })))
-  })
+  }
+)

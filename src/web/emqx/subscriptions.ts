@@ -6,9 +6,9 @@ import type { ListedSubscription } from "../../manage/subscriptions/api.ts"
 import { matches, parseSharedFilter, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { AskApi } from "./askApi.ts"
 import { askAboutClient } from "./clients.ts"
-import { badRequest, type EmqxError, type EmqxRoutes } from "./EmqxRoute.ts"
+import { badRequest, type EmqxRoutes } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
-import { foundResponse, type ListSource, pageAsked, pageOfList } from "./pages.ts"
+import { foundResponse, pageAsked, pageOfList } from "./pages.ts"
 import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
 
 /** The list of one client has no pages. */
@@ -51,28 +51,27 @@ export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes 
 const innerFilter = ({ topic_filter }: ListedSubscription): string =>
   parseSharedFilter(topic_filter)?.filter ?? topic_filter
 
-const sourceOf = (query: URLSearchParams): Effect.Effect<ListSource<ListedSubscription>, EmqxError> =>
-  Effect.gen(function* () {
-    yield* refuseParameters(query, ["durable"], "/api/v1/sessions says which sessions are stored")
-    const group = yield* textParameter(query, "share_group")
-    const topic = yield* textParameter(query, "topic")
-    const wide = yield* textParameter(query, "match_topic")
-    if (wide !== undefined && (!validateTopicFilter(wide) || wide.startsWith("$share/"))) {
-      return yield* invalidParameter(`match_topic: expected a topic filter without a group, not ${quoted(wide)}.`)
-    }
-    const isInGroup = group !== undefined && topic !== undefined
-    return {
-      name: "subscriptions",
-      filters: {
-        client_id: yield* textParameter(query, "clientid"),
-        qos: yield* choiceParameter(query, "qos", ["0", "1", "2"]),
-        node: yield* textParameter(query, "node"),
-        group,
-        [isInGroup ? "search" : "topic_filter"]: topic
-      },
-      // As in EMQX, match_topic is the filter, and the filter of a subscription stands for a topic.
-      matches: wide === undefined && !isInGroup
-        ? undefined
-        : (one) => (!isInGroup || innerFilter(one) === topic) && (wide === undefined || matches(wide, innerFilter(one)))
-    }
-  })
+const sourceOf = Effect.fnUntraced(function* (query: URLSearchParams) {
+  yield* refuseParameters(query, ["durable"], "/api/v1/sessions says which sessions are stored")
+  const group = yield* textParameter(query, "share_group")
+  const topic = yield* textParameter(query, "topic")
+  const wide = yield* textParameter(query, "match_topic")
+  if (wide !== undefined && (!validateTopicFilter(wide) || wide.startsWith("$share/"))) {
+    return yield* invalidParameter(`match_topic: expected a topic filter without a group, not ${quoted(wide)}.`)
+  }
+  const isInGroup = group !== undefined && topic !== undefined
+  return {
+    name: "subscriptions",
+    filters: {
+      client_id: yield* textParameter(query, "clientid"),
+      qos: yield* choiceParameter(query, "qos", ["0", "1", "2"]),
+      node: yield* textParameter(query, "node"),
+      group,
+      [isInGroup ? "search" : "topic_filter"]: topic
+    },
+    // As in EMQX, match_topic is the filter, and the filter of a subscription stands for a topic.
+    matches: wide === undefined && !isInGroup
+      ? undefined
+      : (one) => (!isInGroup || innerFilter(one) === topic) && (wide === undefined || matches(wide, innerFilter(one)))
+  }
+})

@@ -1,6 +1,5 @@
 // Implements EMQX's endpoints for the users of its built-in database. They use the built-in users of this broker.
 import { Effect, Schema } from "effect"
-import type { Refused } from "../../manage/errors.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import type { KeptUser } from "../../manage/users/api.ts"
 import { addUser, changeUser, findUser, listUsers, removeUser } from "../../manage/users/handlers.ts"
@@ -73,36 +72,34 @@ export const usersRoutes = (node: ManagedNode, log: EventLog): EmqxRoutes => {
 }
 
 /** A user that exists already gets the new password. */
-const imported = (node: ManagedNode, row: ImportedUser): Effect.Effect<"success" | "override", Refused | EmqxError> =>
-  Effect.gen(function* () {
-    const { is_superuser: superuser = false, password, user_id: name } = row
-    if (findUser(node, name) === undefined) {
-      return yield* Effect.as(addUser(node, { name, password, superuser }), "success" as const)
-    }
-    return (yield* changeUser(node, name, { password, superuser })) ? "override" : yield* noUser(name)
-  })
+const imported = Effect.fnUntraced(function* (node: ManagedNode, row: ImportedUser) {
+  const { is_superuser: superuser = false, password, user_id: name } = row
+  if (findUser(node, name) === undefined) {
+    return yield* Effect.as(addUser(node, { name, password, superuser }), "success" as const)
+  }
+  return (yield* changeUser(node, name, { password, superuser })) ? "override" : yield* noUser(name)
+})
 
 const usersAtATime = 1_000
 
-const listed = (node: ManagedNode, asked: PageAsked, query: URLSearchParams): Effect.Effect<Response, EmqxError> =>
-  Effect.gen(function* () {
-    const from = (asked.page - 1) * asked.limit
-    const like = (yield* textParameter(query, "like_user_id")) ?? ""
-    const superuser = yield* booleanParameter(query, "is_superuser")
-    if (like === "" && superuser === undefined) {
-      const page = listUsers(node, "", asked.limit, from)
-      return pageResponse(page.users.map(asEmqx), asked, page.total)
+const listed = Effect.fnUntraced(function* (node: ManagedNode, asked: PageAsked, query: URLSearchParams) {
+  const from = (asked.page - 1) * asked.limit
+  const like = (yield* textParameter(query, "like_user_id")) ?? ""
+  const superuser = yield* booleanParameter(query, "is_superuser")
+  if (like === "" && superuser === undefined) {
+    const page = listUsers(node, "", asked.limit, from)
+    return pageResponse(page.users.map(asEmqx), asked, page.total)
+  }
+  const found: Array<KeptUser> = []
+  let count = 0
+  for (let skip = 0;; skip += usersAtATime) {
+    const some = listUsers(node, "", usersAtATime, skip).users
+    for (const user of some) {
+      if (!user.name.includes(like) || (superuser !== undefined && user.superuser !== superuser)) continue
+      if (count >= from && found.length < asked.limit) found.push(user)
+      count++
     }
-    const found: Array<KeptUser> = []
-    let count = 0
-    for (let skip = 0;; skip += usersAtATime) {
-      const some = listUsers(node, "", usersAtATime, skip).users
-      for (const user of some) {
-        if (!user.name.includes(like) || (superuser !== undefined && user.superuser !== superuser)) continue
-        if (count >= from && found.length < asked.limit) found.push(user)
-        count++
-      }
-      if (some.length < usersAtATime) return pageResponse(found.map(asEmqx), asked, count)
-      yield* Effect.yieldNow
-    }
-  })
+    if (some.length < usersAtATime) return pageResponse(found.map(asEmqx), asked, count)
+    yield* Effect.yieldNow
+  }
+})
