@@ -183,24 +183,11 @@ const exampleOf = (schema: JsonSchema, schemas: Schemas, name = "name", depth = 
   }
 }
 
-interface ExampleRequest {
-  readonly method: string
-  /** The path includes the query. */
-  readonly path: string
-  /** The body is JSON. */
-  readonly body?: string
-}
-
 /**
  * Makes requests that fit the schemas of the OpenAPI document: for the examples in /docs, and for the tests that try
  * every operation. The values name nothing that exists, so a request with them disturbs no client.
  */
-export const exampleRequest = (
-  method: string,
-  path: string,
-  operation: Operation,
-  schemas: Schemas
-): ExampleRequest => {
+export const exampleRequest = (method: string, path: string, operation: Operation, schemas: Schemas) => {
   const query = new URLSearchParams()
   let filled = path
   for (const { example, in: location, name, required, schema } of operation.parameters) {

@@ -54,7 +54,11 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
         unauthorized("This request needs credentials.", haveUsers)
     }
     const token = bearerToken(header)
-    if (token !== undefined) return principalWithToken(parts, token, remote)
+    if (token !== undefined) {
+      const key = parts.tokens.find(token, Date.now())
+      if (key === undefined) return unauthorized("The token is not valid, or it has expired.", haveUsers)
+      return unlessBanned(bans, key, remote)
+    }
     const basic = basicCredentials(header)
     if (basic === undefined) return unauthorized("The Authorization header has no Basic credentials.", haveUsers)
     const { name, secret } = basic
@@ -121,18 +125,6 @@ const unauthorized = (message: string, haveUsers: boolean): Response => {
 
 /** The client id of a principal in access rules and in the log. */
 const httpClientId = (name: string): string => `http:${name}`
-
-const principalWithToken = (
-  { bans, settings, tokens }: IdentifyParts,
-  token: string,
-  remote: HttpRemote
-): Principal | Response => {
-  const key = tokens.find(token, Date.now())
-  if (key === undefined) {
-    return unauthorized("The token is not valid, or it has expired.", usersMayCall(settings()))
-  }
-  return unlessBanned(bans, key, remote)
-}
 
 /** Returns undefined if the request has no valid cookie. A session with a key ends with its key. */
 const principalWithCookie = (

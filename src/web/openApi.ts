@@ -2,7 +2,7 @@
 // and docsPage.ts shows it to people.
 // Nothing in the document is secret or belongs to this node, because it needs no credentials.
 import packageJson from "../../package.json" with { type: "json" }
-import { Context, Option, SchemaAST } from "effect"
+import { Context, Option, Record, SchemaAST } from "effect"
 import { HttpApi, type HttpApiEndpoint, OpenApi } from "effect/http-api"
 import { Api } from "../manage/Api.ts"
 import { declarationOf, rolesFor } from "../manage/endpoint.ts"
@@ -114,22 +114,17 @@ const makeDocument = (): ApiDocument => {
     onEndpoint: ({ endpoint, group }) => void endpoints.set(`${group.identifier}.${endpoint.identifier}`, endpoint)
   })
   const document = tidy(OpenApi.fromApi(Api)) as ApiDocument
-  const schemas = Object.entries(document.components.schemas).map(([name, schema]) => [withoutSuffix(name), schema])
-  const paths = Object.entries(document.paths).map(([path, operations]) => [
-    path,
-    Object.fromEntries(
-      Object.entries(operations).map(([method, operation]) => {
-        const endpoint = endpoints.get(operation.operationId)
-        return [method, endpoint === undefined ? operation : completed(operation, endpoint)]
-      })
-    )
-  ])
+  const paths = Record.map(document.paths, (operations) =>
+    Record.map(operations, (operation) => {
+      const endpoint = endpoints.get(operation.operationId)
+      return endpoint === undefined ? operation : completed(operation, endpoint)
+    }))
   return {
     ...document,
     tags: document.tags.map((tag) => ({ ...tag, "x-displayName": titles.get(tag.name) ?? tag.name })),
     info: { title: "emqttd", version: packageJson.version, description: introduction },
-    paths: Object.fromEntries(paths),
-    components: { schemas: Object.fromEntries(schemas), ...{ securitySchemes } }
+    paths,
+    components: { schemas: Record.mapKeys(document.components.schemas, withoutSuffix), securitySchemes }
   }
 }
 

@@ -7,9 +7,7 @@ import { upgradeOf } from "../http/Upgrade.ts"
 import type { ApiHandler, Principal } from "../manage/Principal.ts"
 import { allNodes } from "../manage/server/allNodes.ts"
 import { lazyApi } from "../manage/server/lazyApi.ts"
-import { type ManagedNode, showsPayloads } from "../manage/server/ManagedNode.ts"
-import type { Counters } from "../metrics/Counters.ts"
-import type { EventLog } from "../metrics/EventLog.ts"
+import { showsPayloads } from "../manage/server/ManagedNode.ts"
 import { lockAdvice, lockReason } from "../store/Losses.ts"
 import { dashboardPart } from "./dashboard/dashboardPart.ts"
 import { docsPart } from "./docsPage.ts"
@@ -20,23 +18,17 @@ import { metricsPart } from "./metrics/metricsPart.ts"
 import { refusePage, withOrigin } from "./pageGuard.ts"
 import { publishPart } from "./publish/publishPart.ts"
 import { errorResponse } from "./responses.ts"
-import type { SitePart, SiteRequest } from "./SiteRequest.ts"
+import type { SitePart, SiteRequest, SiteServices } from "./SiteRequest.ts"
 import { whileAllowed } from "./whileAllowed.ts"
 
-export interface SiteParts extends IdentifyParts {
-  readonly node: ManagedNode
-  readonly counters: Counters
-  readonly log: EventLog
-}
-
-export const site = (parts: SiteParts): HttpHandler => {
+export const site = (parts: IdentifyParts & Omit<SiteServices, "api">): HttpHandler => {
   const identify = identifyPrincipal(parts)
   const api = allNodes(lazyApi(parts.node, "refuse"), parts.node)
   const siteParts: ReadonlyArray<SitePart> = [
     metricsPart(parts.node, parts.settings),
     docsPart(() => parts.settings().http),
     dashboardPart({ ...parts, api }),
-    publishPart(parts.node, api, () => parts.settings().http),
+    publishPart({ ...parts, api }),
     apiPart(api),
     // This part comes last, because it responds to all paths below /api/v5.
     emqxPart({ ...parts, api, identify })

@@ -42,49 +42,39 @@ export const Config = Schema.Struct({
   missing
 })
 
-export interface SettingDeclaration {
+const settingFields = {
   /** The key within its table, such as "port". In a zone it has two levels, such as "queue.capacity". */
-  readonly key: string
-  readonly kind: "boolean" | "text" | "path" | "choice" | "list" | "number" | "tables" | "other"
-  readonly choices?: ReadonlyArray<string | number> | undefined
+  key: Schema.String,
+  kind: Schema.Literals(["boolean", "text", "path", "choice", "list", "number", "tables", "other"]),
+  choices: Schema.optional(Schema.Array(Schema.Union([Schema.String, Schema.Finite]))),
   /** For a number. Durations and sizes are written as texts, such as "30s" and "4KiB". */
-  readonly unit?: "count" | "factor" | "milliseconds" | "bytes" | undefined
-  readonly minimum?: number | undefined
-  readonly maximum?: number | undefined
+  unit: Schema.optional(Schema.Literals(["count", "factor", "milliseconds", "bytes"])),
+  minimum: Schema.optional(Schema.Finite),
+  maximum: Schema.optional(Schema.Finite),
   /** A value that is allowed although it is outside the range. */
-  readonly also?: string | undefined
+  also: Schema.optional(Schema.String),
   /** The broker opens this file, connects or listens there, or runs it. A "pem" file can be an upload. */
-  readonly use?: "pem" | "input" | "output" | "dial" | "listen" | "command" | undefined
+  use: Schema.optional(Schema.Literals(["pem", "input", "output", "dial", "listen", "command"])),
   /** One text for each paragraph. */
-  readonly explanation: ReadonlyArray<string>
+  explanation: Lines,
   /** As in the file. For a required setting it is only an example. */
-  readonly default: Schema.Json
-  readonly required: boolean
+  default: Schema.Json,
+  required: Schema.Boolean,
   /** The value is a secret or can contain one. */
-  readonly secret: boolean
+  secret: Schema.Boolean,
   /** Only the file, the environment or a flag can set it. */
-  readonly file_only: boolean
+  file_only: Schema.Boolean,
   /** False if a change needs a restart. */
-  readonly live: boolean
+  live: Schema.Boolean
+}
+
+export interface SettingDeclaration extends Schema.Struct.Type<typeof settingFields> {
   /** For the kind "tables": the settings of each table in the list. */
   readonly fields?: ReadonlyArray<SettingDeclaration> | undefined
 }
 
 export const SettingDeclaration: Schema.Codec<SettingDeclaration> = Schema.Struct({
-  key: Schema.String,
-  kind: Schema.Literals(["boolean", "text", "path", "choice", "list", "number", "tables", "other"]),
-  choices: Schema.optional(Schema.Array(Schema.Union([Schema.String, Schema.Finite]))),
-  unit: Schema.optional(Schema.Literals(["count", "factor", "milliseconds", "bytes"])),
-  minimum: Schema.optional(Schema.Finite),
-  maximum: Schema.optional(Schema.Finite),
-  also: Schema.optional(Schema.String),
-  use: Schema.optional(Schema.Literals(["pem", "input", "output", "dial", "listen", "command"])),
-  explanation: Lines,
-  default: Schema.Json,
-  required: Schema.Boolean,
-  secret: Schema.Boolean,
-  file_only: Schema.Boolean,
-  live: Schema.Boolean,
+  ...settingFields,
   fields: Schema.optional(Schema.Array(Schema.suspend((): Schema.Codec<SettingDeclaration> => SettingDeclaration)))
 }).annotate({ identifier: "SettingDeclaration" })
 

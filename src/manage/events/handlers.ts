@@ -2,7 +2,6 @@
 import { Effect } from "effect"
 import type { RecordedEvent } from "../../metrics/ClientEvents.ts"
 import { describeEvent } from "../../metrics/describeEvent.ts"
-import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ClientEvent, EventsApi } from "./api.ts"
@@ -13,29 +12,26 @@ export const handlers: Handlers<typeof EventsApi> = (node) => ({
 })
 
 /** The client may be offline, or the broker may have refused it. */
-export const clientEvents = (
-  { services: { log, scheduler } }: ManagedNode,
-  clientId: string
-): ReadonlyArray<ClientEvent> => log.history.ofClient(clientId).map((recorded) => rowOf(recorded, scheduler.clock))
+export const clientEvents = (node: ManagedNode, clientId: string): ReadonlyArray<ClientEvent> =>
+  rowsOf(node, node.services.log.history.ofClient(clientId))
 
 /** Returns the events of connections that had no client id yet. */
-export const addressEvents = (
-  { services: { log, scheduler } }: ManagedNode,
-  address: string
-): ReadonlyArray<ClientEvent> => log.history.ofAddress(address).map((recorded) => rowOf(recorded, scheduler.clock))
+export const addressEvents = (node: ManagedNode, address: string): ReadonlyArray<ClientEvent> =>
+  rowsOf(node, node.services.log.history.ofAddress(address))
 
-const rowOf = ({ at, info, times, until }: RecordedEvent, clock: SteadyClock): ClientEvent => {
-  const { by, event, peer, reason, reasonCode, topic } = info
-  return {
-    at: clock.toSystemTime(at),
-    until: clock.toSystemTime(until),
-    times,
-    event,
-    message: describeEvent(info, times),
-    ...(peer === undefined ? {} : { peer }),
-    ...(reason === undefined ? {} : { reason }),
-    ...(reasonCode === undefined ? {} : { reason_code: reasonCode }),
-    ...(topic === undefined ? {} : { topic }),
-    ...(by === undefined ? {} : { by })
-  }
-}
+const rowsOf = ({ services: { scheduler: { clock } } }: ManagedNode, events: ReadonlyArray<RecordedEvent>) =>
+  events.map(({ at, info, times, until }): ClientEvent => {
+    const { by, event, peer, reason, reasonCode, topic } = info
+    return {
+      at: clock.toSystemTime(at),
+      until: clock.toSystemTime(until),
+      times,
+      event,
+      message: describeEvent(info, times),
+      ...(peer === undefined ? {} : { peer }),
+      ...(reason === undefined ? {} : { reason }),
+      ...(reasonCode === undefined ? {} : { reason_code: reasonCode }),
+      ...(topic === undefined ? {} : { topic }),
+      ...(by === undefined ? {} : { by })
+    }
+  })

@@ -28,16 +28,19 @@ export const eventStream = (stream: StreamReader, asLines: boolean, signal: Abor
     },
     cancel: close
   }, { highWaterMark: 0 })
-  return new Response(body, {
+  return streamResponse(body, asLines ? "application/x-ndjson" : "text/event-stream")
+}
+
+export const streamResponse = (body: ReadableStream<Uint8Array>, contentType: string): Response =>
+  new Response(body, {
     headers: {
-      "content-type": asLines ? "application/x-ndjson" : "text/event-stream",
+      "content-type": contentType,
       "transfer-encoding": "chunked",
       "cache-control": "no-store",
       // Without this header, nginx collects the events before it passes them on.
       "x-accel-buffering": "no"
     }
   })
-}
 
 const lineOf = (entry: StreamEntry): string => `${JSON.stringify(dataOf(entry))}\n`
 

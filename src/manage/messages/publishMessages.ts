@@ -5,7 +5,7 @@ import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import { sessionIdOf } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { type ConnectionServices, publishLimitsOf } from "../../connection/ConnectionServices.ts"
+import { publishLimitsOf } from "../../connection/ConnectionServices.ts"
 import { rateQuota } from "../../connection/publish/PublishRate.ts"
 import { ownerOf } from "../../ledger/Owner.ts"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -47,7 +47,7 @@ type Outcome = { readonly results: ReadonlyArray<PublishedResult> } | {
   readonly index: number
 }
 
-const partsOf = oncePerNode(({ services }): PublishingParts => ({
+const partsOf = oncePerNode(({ services }) => ({
   services,
   permissions: new PrincipalPermissions(services),
   rates: new PrincipalRates(services)
@@ -67,37 +67,30 @@ export const publishMessages = (
     if (isOutOfCluster(node.clusteredNode)) {
       return resolve({ error: { reasonCode: ReasonCode.ServerMoved, message: leavingReason }, index: 0 })
     }
-    const publishing = new Publishing(partsOf(node), settingsFor(node, principal), messages, principal, resolve, reject)
-    node.services.scheduler.enqueue(publishing)
+    const request = { settings: settingsFor(node, principal), requested: messages, principal, resolve, reject }
+    node.services.scheduler.enqueue(new Publishing(node, request))
   })
 
 /** Returns the limit of messages in one request. */
 export const maxPublishList = ({ builtIn }: ManagedNode): number => builtIn.settings().http.maxPublishList
 
 /** An MQTT user gets the settings of the listener `http.users_of` and its zone. A key gets those of the node. */
-export const settingsFor = ({ builtIn, listeners }: ManagedNode, { subject }: Principal): Settings => {
-  if (subject.listener === undefined) return builtIn.settings()
-  for (const { currentSettings, settings } of listeners.open) {
-    if (settings.name === subject.listener) return currentSettings
-  }
-  return builtIn.settings()
-}
+export const settingsFor = ({ builtIn, listeners }: ManagedNode, { subject }: Principal): Settings =>
+  listeners.open.find(({ settings }) => settings.name === subject.listener)?.currentSettings ?? builtIn.settings()
 
-interface PublishingParts {
-  readonly services: ConnectionServices
-  readonly permissions: PrincipalPermissions
-  readonly rates: PrincipalRates
+interface PublishRequest {
+  readonly settings: Settings
+  readonly requested: ReadonlyArray<RequestedMessage>
+  readonly principal: Principal
+  readonly resolve: (result: Outcome) => void
+  readonly reject: (defect: unknown) => void
 }
 
 /** The messages of one request. Long lists take several turns. */
 class Publishing implements Task {
-  private readonly parts: PublishingParts
-  private readonly settings: Settings
-  private readonly requested: ReadonlyArray<RequestedMessage>
-  private readonly principal: Principal
+  private readonly parts: ReturnType<typeof partsOf>
+  private readonly request: PublishRequest
   private readonly origin: Identity
-  private readonly resolve: (result: Outcome) => void
-  private readonly reject: (defect: unknown) => void
   private readonly decoder: PublishDecoder
   private readonly messages: Array<Message> = []
   private readonly results: Array<PublishedResult> = []
@@ -106,37 +99,26 @@ class Publishing implements Task {
   private published = 0
   private waiting: number
 
-  constructor(
-    parts: PublishingParts,
-    settings: Settings,
-    requested: ReadonlyArray<RequestedMessage>,
-    principal: Principal,
-    resolve: (result: Outcome) => void,
-    reject: (defect: unknown) => void
-  ) {
-    this.parts = parts
-    this.settings = settings
-    this.requested = requested
-    this.principal = principal
+  constructor(node: ManagedNode, request: PublishRequest) {
+    const { principal, requested, settings } = this.request = request
+    this.parts = partsOf(node)
     this.origin = originOf(principal.subject, sessionIdOf(principal.subject.clientId))
-    this.resolve = resolve
-    this.reject = reject
     this.waiting = requested.length
-    this.decoder = new PublishDecoder(parts.services.topics, publishLimitsOf(settings))
+    this.decoder = new PublishDecoder(node.services.topics, publishLimitsOf(settings))
   }
 
   run(): void {
     try {
       if (this.readAll() && this.publishAll()) return
     } catch (defect) {
-      return this.reject(defect)
+      return this.request.reject(defect)
     }
     if (this.waiting > 0) this.parts.services.scheduler.enqueue(this)
   }
 
   /** Returns false if the next turn has to go on, or if the request is complete. */
   private readAll(): boolean {
-    const { requested, messages } = this
+    const { messages, request: { principal, requested, settings } } = this
     if (messages.length === requested.length) return true
     while (messages.length < requested.length) {
       const one = requested[messages.length]
@@ -147,12 +129,12 @@ class Publishing implements Task {
       if (this.parts.services.scheduler.spend(stepsPerMessage)) return false
     }
     const bytes = sumOf(messages, ({ end, start }) => end - start)
-    const excess = this.parts.rates.excessOf(this.principal, this.settings, messages.length, bytes, this.now) ??
+    const excess = this.parts.rates.excessOf(principal, settings, messages.length, bytes, this.now) ??
       this.quotaExcess()
     if (excess === undefined) return true
     const error = {
       reasonCode: excess.setting === rateQuota ? ReasonCode.QuotaExceeded : ReasonCode.MessageRateTooHigh,
-      message: `${this.principal.name} publishes faster than ${excess.setting} allows`,
+      message: `${principal.name} publishes faster than ${excess.setting} allows`,
       retryAfterSeconds: Math.ceil(excess.waitMillis / 1_000)
     }
     return this.end({ error, index: 0 })
@@ -166,7 +148,7 @@ class Publishing implements Task {
 
   /** Returns false if the next turn has to go on. */
   private publishAll(): boolean {
-    const { principal: { mountpoint, subject }, messages, parts: { permissions, services } } = this
+    const { request: { principal: { mountpoint, subject } }, messages, parts: { permissions, services } } = this
     this.permissions ??= permissions.take(subject)
     this.queue ??= new PublishQueue(
       services,
@@ -185,20 +167,20 @@ class Publishing implements Task {
   }
 
   private acknowledged(index: number, message: Message, { denied, reasonCode, receivers }: Acknowledgement): void {
-    const { counters, log } = this.parts.services
+    const { parts: { services: { counters, log } }, request: { principal: { subject } } } = this
     if (denied !== undefined) {
       counters.messages_denied_total++
-      const { subject: { clientId, userName } } = this.principal
+      const { clientId, userName } = subject
       log.warning("message denied", { client_id: clientId, user_name: userName, topic: message.topic, by: denied.by })
     }
-    this.results[index] = { reasonCode, receivers, message: explain(reasonCode) }
+    this.results[index] = { reasonCode, receivers, message: explanations[reasonCode] ?? "" }
     if (--this.waiting > 0) return
-    if (this.permissions !== undefined) this.parts.permissions.giveBack(this.principal.subject, this.permissions)
-    this.resolve({ results: this.results })
+    if (this.permissions !== undefined) this.parts.permissions.giveBack(subject, this.permissions)
+    this.request.resolve({ results: this.results })
   }
 
   private read({ payload, properties, qos, retain, topic }: RequestedMessage): Message | MessageError {
-    const { principal: { mountpoint }, origin, settings: { connection }, parts: { services } } = this
+    const { request: { principal: { mountpoint }, settings: { connection } }, origin, parts: { services } } = this
     const { topics } = services
     if (qos > connection.maximumQoS) {
       return { reasonCode: ReasonCode.QoSNotSupported, message: `connection.maximum_qos is ${connection.maximumQoS}` }
@@ -241,7 +223,7 @@ class Publishing implements Task {
 
   private end(result: Outcome): false {
     this.waiting = 0
-    this.resolve(result)
+    this.request.resolve(result)
     return false
   }
 }
@@ -249,21 +231,14 @@ class Publishing implements Task {
 /** Cost for `Scheduler.spend`, 1 to 3 µs. */
 const stepsPerMessage = 32
 
-const explain = (reasonCode: number): string => {
-  switch (reasonCode) {
-    case ReasonCode.NotAuthorized:
-      return "the access rules do not allow this principal to publish to this topic"
-    case ReasonCode.QuotaExceeded:
-      return "the broker cannot store the message, because the store fails or a limit is reached; its log says more"
-    case ReasonCode.TopicNameInvalid:
-      return "the topic is not of the form $delayed/SECONDS/TOPIC, or it cannot be rewritten; the log says more"
-    case ReasonCode.PayloadFormatInvalid:
-      return "payload_format_indicator is 1, but the payload is not valid UTF-8"
-    case ReasonCode.UnspecifiedError:
-      return "the broker has failed to publish the message; its log says why"
-    default:
-      return ""
-  }
+const explanations: Readonly<Record<number, string>> = {
+  [ReasonCode.NotAuthorized]: "the access rules do not allow this principal to publish to this topic",
+  [ReasonCode.QuotaExceeded]:
+    "the broker cannot store the message, because the store fails or a limit is reached; its log says more",
+  [ReasonCode.TopicNameInvalid]:
+    "the topic is not of the form $delayed/SECONDS/TOPIC, or it cannot be rewritten; the log says more",
+  [ReasonCode.PayloadFormatInvalid]: "payload_format_indicator is 1, but the payload is not valid UTF-8",
+  [ReasonCode.UnspecifiedError]: "the broker has failed to publish the message; its log says why"
 }
 
 /** A text in a packet has at most 65,535 bytes and must be valid Unicode. */

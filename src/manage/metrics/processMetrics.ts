@@ -115,24 +115,22 @@ const expiryGauge = (broker: ManagedNode): Family => {
 
 const messageGauges = (
   { services: { delayed, groups, memory, nodeLimits: { subscriptions }, retainer, router }, sessions }: ManagedNode
-): ReadonlyArray<Family> => {
-  return [
-    gauge("sessions", "Sessions of clients, connected or not.", sessions.clientCount),
-    gauge("subscriptions", "Subscriptions of all clients.", router.clientSubscriptionCount),
-    gauge("subscriptions_limit", "Limit for the subscriptions of all sessions.", finite(subscriptions)),
-    gauge("subscriptions_shared", "Shared subscriptions of all sessions.", router.sharedSubscriptionCount),
-    gauge("shared_waiting_messages", "Messages that wait in the queues of shared groups.", groups.waiting),
-    gauge("topic_filters", "Different topic filters of the subscriptions.", router.filterCount),
-    gauge("retained_messages", "Retained messages.", retainer.count, "same"),
-    gauge("retained_messages_limit", "Limit for retained messages.", retainer.settings.maxMessages, "same"),
-    gauge("retained_payload_bytes", "Payloads of the retained messages.", retainer.payloadBytes, "same"),
-    gauge("delayed_messages", "Delayed messages that wait for their time.", delayed.size),
-    gauge("delayed_messages_limit", "Limit for delayed messages.", delayed.settings.maxMessages),
-    gauge("delayed_bytes", "Size of the delayed messages.", delayed.bytes),
-    gauge("queued_bytes", "Memory of the messages that wait for subscribers.", memory.used),
-    gauge("queued_limit_bytes", "Limit for the memory of waiting messages.", finite(Math.floor(memory.limit)))
-  ]
-}
+): ReadonlyArray<Family> => [
+  gauge("sessions", "Sessions of clients, connected or not.", sessions.clientCount),
+  gauge("subscriptions", "Subscriptions of all clients.", router.clientSubscriptionCount),
+  gauge("subscriptions_limit", "Limit for the subscriptions of all sessions.", finite(subscriptions)),
+  gauge("subscriptions_shared", "Shared subscriptions of all sessions.", router.sharedSubscriptionCount),
+  gauge("shared_waiting_messages", "Messages that wait in the queues of shared groups.", groups.waiting),
+  gauge("topic_filters", "Different topic filters of the subscriptions.", router.filterCount),
+  gauge("retained_messages", "Retained messages.", retainer.count, "same"),
+  gauge("retained_messages_limit", "Limit for retained messages.", retainer.settings.maxMessages, "same"),
+  gauge("retained_payload_bytes", "Payloads of the retained messages.", retainer.payloadBytes, "same"),
+  gauge("delayed_messages", "Delayed messages that wait for their time.", delayed.size),
+  gauge("delayed_messages_limit", "Limit for delayed messages.", delayed.settings.maxMessages),
+  gauge("delayed_bytes", "Size of the delayed messages.", delayed.bytes),
+  gauge("queued_bytes", "Memory of the messages that wait for subscribers.", memory.used),
+  gauge("queued_limit_bytes", "Limit for the memory of waiting messages.", finite(Math.floor(memory.limit)))
+]
 
 const clusterGauge = ({ clusteredNode }: ManagedNode): Family => {
   const members = [...clusteredNode?.membership.table.members.values() ?? []]

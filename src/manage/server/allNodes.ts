@@ -28,58 +28,57 @@ export const allNodes = (
   own: ApiHandler,
   node: ManagedNode,
   nodes = node.clusteredNode?.otherNodes ?? { ...nobodyElse, self: nodeName(node) }
-): ApiHandler => {
-  return async (request, principal) => {
-    const url = new URL(request.url)
-    const name = url.searchParams.get("node")
-    if (name === null && (node.clusteredNode === undefined || !isPassedOn(principal))) return own(request, principal)
-    const combining = combiningAt(request.method, url.pathname)
-    if (name === null && combining._tag === "Alone") return own(request, principal)
-    if (!isPassedOn(principal)) return responseOf(forbidden)
-    const named = name === null ? undefined : namedNodes(nodes, name)
-    if (named?.length === 0) return responseOf(unknownNode(nodes, name ?? ""))
+): ApiHandler =>
+async (request, principal) => {
+  const url = new URL(request.url)
+  const name = url.searchParams.get("node")
+  if (name === null && (node.clusteredNode === undefined || !isPassedOn(principal))) return own(request, principal)
+  const combining = combiningAt(request.method, url.pathname)
+  if (name === null && combining._tag === "Alone") return own(request, principal)
+  if (!isPassedOn(principal)) return responseOf(forbidden)
+  const named = name === null ? undefined : namedNodes(nodes, name)
+  if (named?.length === 0) return responseOf(unknownNode(nodes, name ?? ""))
 
-    url.searchParams.delete("node")
-    const body = new Uint8Array(await request.arrayBuffer())
-    const contentType = request.headers.get("content-type") ?? ""
-    const accept = combining._tag === "Pages" ? linesType : undefined
-    const passed: ApiRequest = {
-      method: request.method,
-      path: url.pathname + url.search,
-      contentType,
-      accept: accept ?? "",
-      body,
-      principal: principal.name,
-      role: principal.role
-    }
-    const ownRequest = (accept?: string) =>
-      new Request(url, {
-        method: request.method,
-        headers: accept === undefined ? request.headers : { accept },
-        signal: request.signal,
-        ...(body.length === 0 ? {} : { body })
-      })
-    const question: Omit<Question, "nodes"> = {
-      query: url.searchParams,
-      body: () => jsonOfBody(body),
-      ask: async (one) =>
-        one === nodes.self ? readResponse(await own(ownRequest(accept), principal)) : nodes.ask(one, passed),
-      isDead: nodes.isDead,
-      inSlices: (work) => Effect.runPromise(runInSlices(node, work))
-    }
-    if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(question))) {
-      const [first = nodes.self] = "isNeverPassedOn" in combining ? [] : named ?? []
-      // The response may be an endless stream, so this node passes its own response on unchanged.
-      return first === nodes.self ? own(ownRequest(), principal) : responseOf(relayed(await nodes.ask(first, passed)))
-    }
-    const among = "among" in combining ? combining.among : "members"
-    const { response, missing } = await jointResponse(combining, {
-      ...question,
-      nodes: named ?? concerned(nodes, among)
-    })
-    const isPartial = named === undefined && among === "workers" && isChangeOfEachNode(request)
-    return responseOf(isPartial ? leavingOut(response, ofOtherNodes(nodes)) : response, missing)
+  url.searchParams.delete("node")
+  const body = new Uint8Array(await request.arrayBuffer())
+  const contentType = request.headers.get("content-type") ?? ""
+  const accept = combining._tag === "Pages" ? linesType : undefined
+  const passed: ApiRequest = {
+    method: request.method,
+    path: url.pathname + url.search,
+    contentType,
+    accept: accept ?? "",
+    body,
+    principal: principal.name,
+    role: principal.role
   }
+  const ownRequest = (accept?: string) =>
+    new Request(url, {
+      method: request.method,
+      headers: accept === undefined ? request.headers : { accept },
+      signal: request.signal,
+      ...(body.length === 0 ? {} : { body })
+    })
+  const question: Omit<Question, "nodes"> = {
+    query: url.searchParams,
+    body: () => jsonOfBody(body),
+    ask: async (one) =>
+      one === nodes.self ? readResponse(await own(ownRequest(accept), principal)) : nodes.ask(one, passed),
+    isDead: nodes.isDead,
+    inSlices: (work) => Effect.runPromise(runInSlices(node, work))
+  }
+  if (combining._tag === "Alone" || (combining._tag === "Anyone" && !combining.when(question))) {
+    const [first = nodes.self] = "isNeverPassedOn" in combining ? [] : named ?? []
+    // The response may be an endless stream, so this node passes its own response on unchanged.
+    return first === nodes.self ? own(ownRequest(), principal) : responseOf(relayed(await nodes.ask(first, passed)))
+  }
+  const among = "among" in combining ? combining.among : "members"
+  const { response, missing } = await jointResponse(combining, {
+    ...question,
+    nodes: named ?? concerned(nodes, among)
+  })
+  const isPartial = named === undefined && among === "workers" && isChangeOfEachNode(request)
+  return responseOf(isPartial ? leavingOut(response, ofOtherNodes(nodes)) : response, missing)
 }
 
 /** Handles a change from `emqttd ctl`, which asks the workers of this node on their own sockets. */
@@ -122,8 +121,8 @@ const concerned = ({ members, self, workers }: OtherNodes, among: Among): Readon
 ]
 
 /** The name of a node with workers stands for all of them. */
-const namedNodes = ({ members, self, workers }: OtherNodes, name: string): ReadonlyArray<string> => {
-  const all = [self, ...new Set([...workers, ...members()])]
+const namedNodes = (nodes: OtherNodes, name: string): ReadonlyArray<string> => {
+  const all = concerned(nodes, "members")
   return all.includes(name) ? [name] : all.filter((one) => nodeOfWorker(one) === name)
 }
 

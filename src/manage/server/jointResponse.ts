@@ -81,17 +81,12 @@ const readAll = async (
 ): Promise<
   JointResponse | { readonly there: All<NodeResponse<ApiResponse>>; readonly missing: ReadonlyArray<Missing> }
 > => {
-  const { responses, missing } = await askAll(question)
-  const [first] = responses
+  const { responses: [first, ...rest], missing } = await askAll(question)
   if (first === undefined) return unavailable(missing, "No node has responded:")
   // The request is invalid, or the principal has no right to make it.
   if (!isOk(first.response)) return { response: first.response, missing }
-  const refused = responses.filter(({ response }) => !isOk(response))
-  const there = responses.filter(({ response }) => isOk(response))
-  return {
-    there: [first, ...there.slice(1)],
-    missing: [...missing, ...refused.map(({ response, node }) => ({ node, reason: whyRefused(response) }))]
-  }
+  for (const { response, node } of rest) if (!isOk(response)) missing.push({ node, reason: whyRefused(response) })
+  return { there: [first, ...rest.filter(({ response }) => isOk(response))], missing }
 }
 
 const ofMerged = async (question: Question, { addsMissing, merge }: Merged<unknown>): Promise<JointResponse> => {
@@ -329,7 +324,7 @@ const mergeStreams = (
 ): ReadableStream<Uint8Array> => {
   const readers = streams.map(({ node, stream }) => ({ node, reader: stream.getReader() }))
   /** Continues when the reader of the joint stream wants more. */
-  let wanted: Array<() => void> = []
+  const wanted: Array<() => void> = []
   return new ReadableStream<Uint8Array>({
     start: (controller) => {
       const follow = async ({ reader }: (typeof readers)[number]) => {
@@ -355,9 +350,7 @@ const mergeStreams = (
       void Promise.all(all).then(() => controller.close()).catch(() => {})
     },
     pull: () => {
-      const waiting = wanted
-      wanted = []
-      for (const go of waiting) go()
+      for (const go of wanted.splice(0)) go()
     },
     cancel: async () => {
       for (const go of wanted) go()

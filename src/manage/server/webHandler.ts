@@ -1,7 +1,7 @@
 // Serves the resources of Api.ts with their handlers, after a check of role and request. lazyApi.ts loads this file at
 // the first request, so a broker without requests spends no start time and no memory on HTTP. Every error of the
 // management API has the form {_tag, message}.
-import { Array as Arrays, Effect, Layer, Schema, SchemaIssue } from "effect"
+import { Array as Arrays, Effect, Layer, Schema, type SchemaAST, SchemaIssue } from "effect"
 import { Headers, HttpRouter, HttpServer, HttpServerRequest, HttpServerResponse } from "effect/http"
 import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup } from "effect/http-api"
 import { setImmediate as nextRound } from "node:timers/promises"
@@ -169,17 +169,9 @@ const wrongType = (type: string, { payload }: HttpApiEndpoint.Top): HttpServerRe
 const bodyOf = (source: object): Promise<unknown> =>
   source instanceof Request ? readJsonBody(source.clone()) : Promise.resolve(undefined)
 
-type Decoder = (
-  value: unknown,
-  options: { readonly onExcessProperty?: "error" | "ignore" }
-) => Effect.Effect<unknown, Schema.SchemaError>
+type Decoder = (value: unknown, options: SchemaAST.ParseOptions) => Effect.Effect<unknown, Schema.SchemaError>
 
-const checkValue = (
-  what: "field" | "parameter",
-  schema: Schema.Top,
-  value: unknown,
-  options: { readonly onExcessProperty?: "error" | "ignore" }
-): Effect.Effect<void, Invalid> =>
+const checkValue = (what: "field" | "parameter", schema: Schema.Top, value: unknown, options: SchemaAST.ParseOptions) =>
   (Schema.decodeUnknownEffect(schema) as Decoder)(value, options).pipe(
     Effect.mapError(({ issue }) => new Invalid({ message: messageOf(what, issue, value) })),
     Effect.asVoid

@@ -201,17 +201,7 @@ export class Traffic implements MessageCounter {
   }
 }
 
-export interface Sample {
-  /** The number of the message in its topic; 0 for a retained message that was not counted. */
-  readonly number: number
-  readonly at: number
-  readonly publisher: string
-  readonly qos: number
-  readonly retain: boolean
-  /** The start of the payload, a character for each byte. Short texts need less memory than buffers. */
-  readonly start: string
-  readonly bytes: number
-}
+export type Sample = Readonly<ReturnType<typeof sampleOf>>
 
 const sampleBytes = 4_096
 /** Nine samples a second and the latest message make ten copies. */
@@ -219,8 +209,10 @@ const perSecond = 9
 const kept = 19
 const longestPublisher = 256
 
-export const sampleOf = (message: Message, number: number, mostBytes = sampleBytes): Sample => {
+/** `number` is that of the message in its topic; 0 for a retained message that was not counted. */
+export const sampleOf = (message: Message, number: number, mostBytes = sampleBytes) => {
   const { buffer, end, payloadLength: bytes, publisher, qos, receivedAt: at, retain } = message
+  // The start of the payload has a character for each byte. Short texts need less memory than buffers.
   const start = buffer.toString("latin1", end - bytes, end - bytes + Math.min(bytes, mostBytes))
   return { number, at, publisher: publisher.length > longestPublisher ? "" : publisher, qos, retain, start, bytes }
 }

@@ -5,6 +5,7 @@ import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
 import { admitsPrincipal } from "../../http/principalLimits.ts"
 import { Tally } from "../../ledger/Tally.ts"
+import { streamResponse } from "../../manage/messages/eventStream.ts"
 import type { Principal } from "../../manage/Principal.ts"
 import { readJsonBody } from "../../manage/server/readJsonBody.ts"
 import { errorResponse } from "../responses.ts"
@@ -66,14 +67,7 @@ export const liveResponses = ({ api, counters, log, settings }: SiteServices) =>
         writer.write(Buffer.from(`data: {"question":${index},"status":${status},"body":${json}}\n\n`))
       void sleep(index * staggerMillis).then(() => repeat(ask, send, signal)).catch((error) => writer.abort(error))
     }
-    return new Response(readable, {
-      headers: {
-        "content-type": "text/event-stream",
-        "transfer-encoding": "chunked",
-        "cache-control": "no-store",
-        "x-accel-buffering": "no"
-      }
-    })
+    return streamResponse(readable, "text/event-stream")
   }
 }
 

@@ -116,22 +116,12 @@ const named = Effect.fnUntraced(
   }
 )
 
-interface ClientFilter {
-  readonly state: "connected" | "disconnected" | undefined
-  readonly node: string | undefined
-  /** The filters that the lists of /api/v1 have, under their names there. */
-  readonly common: Readonly<Record<string, string | undefined>>
-  /** False if `common` does the same as `matches`. */
-  readonly hasOthers: boolean
-  readonly matches: (client: EmqxClient) => boolean
-  /** Returns the client with the fields that the HTTP client wants. */
-  readonly shown: (client: EmqxClient) => object
-}
+type ClientFilter = Effect.Success<ReturnType<typeof clientFilter>>
 
 const ofConnections = ["ip_address", "proto_ver", "clean_start", "gte_connected_at", "lte_connected_at"]
 
 /** Reads the filters of `GET /api/v5/clients`. */
-const clientFilter = Effect.fnUntraced(function* (query: URLSearchParams): Effect.fn.Return<ClientFilter, EmqxError> {
+const clientFilter = Effect.fnUntraced(function* (query: URLSearchParams) {
   yield* refuseParameters(query, ["gte_created_at", "lte_created_at"], "the broker does not keep this time")
   const state = yield* choiceParameter(query, "conn_state", ["connected", "disconnected"])
   if (state === "disconnected") yield* refuseParameters(query, ofConnections, "these clients have no connection")
@@ -153,9 +143,11 @@ const clientFilter = Effect.fnUntraced(function* (query: URLSearchParams): Effec
   return {
     state,
     node: yield* textParameter(query, "node"),
+    /** The filters that the lists of /api/v1 have, under their names there. */
     common: { user_name: users.size === 1 ? user : undefined, search: likeClient, address, protocol },
+    /** False if `common` does the same as `matches`. */
     hasOthers: users.size > 1 || likeUser !== "" || cleanStart !== undefined || hasTimes,
-    matches: (client) =>
+    matches: (client: EmqxClient) =>
       (state === undefined || client.connected === (state === "connected")) &&
       (users.size === 0 || (client.username !== null && users.has(client.username))) &&
       client.clientid.includes(likeClient ?? "") && (client.username ?? "").includes(likeUser) &&
@@ -163,11 +155,12 @@ const clientFilter = Effect.fnUntraced(function* (query: URLSearchParams): Effec
       (cleanStart === undefined || client.clean_start === cleanStart) &&
       (!hasTimes || isInTime(Date.parse(client.connected_at ?? ""))) &&
       (range === undefined || range.contains(client.ip_address?.replace(/^\[|\]$/g, "") ?? "")),
+    /** Returns the client with the fields that the HTTP client wants. */
     shown: yield* fieldsOf(query)
   }
 })
 
-const fieldsOf = (query: URLSearchParams): Effect.Effect<ClientFilter["shown"], EmqxError> => {
+const fieldsOf = (query: URLSearchParams): Effect.Effect<(client: EmqxClient) => object, EmqxError> => {
   const wanted = new Set(query.getAll("fields").flatMap((list) => list.split(",")))
   if (wanted.size === 0 || wanted.has("all")) return Effect.succeed((client) => client)
   const known = query.has("clientid") ? detailFields : listedFields
@@ -177,27 +170,9 @@ const fieldsOf = (query: URLSearchParams): Effect.Effect<ClientFilter["shown"], 
     : invalidParameter(`fields: this list has no ${quoted(unknown)}, only ${known.join(", ")}.`)
 }
 
-/** A client in the form of EMQX, made from the responses of /api/v1. */
-interface EmqxClient {
-  readonly clientid: string
-  readonly username: string | null
-  readonly connected: boolean
-  /** This field and the others of the connection are null for a client that is away. */
-  readonly connected_at: string | null
-  readonly ip_address: string | null
-  readonly port: number | null
-  readonly proto_name: string | null
-  readonly proto_ver: number | null
-  readonly node: string
-  readonly keepalive: number | null
-  readonly clean_start: boolean | null
-  readonly expiry_interval: number
-  readonly listener: string | null
-  readonly subscriptions_cnt: number
-}
-
 type Connection = Pick<Client, "clean_start" | "connected_at" | "keep_alive_seconds" | "listener" | "peer" | "protocol">
 
+/** All fields are null for a client that is away. */
 const connectionOf = (connection: Connection | null) => {
   const { clean_start = null, connected_at, keep_alive_seconds = null, listener = null, peer, protocol = null } =
     connection ?? {}
@@ -216,7 +191,10 @@ const connectionOf = (connection: Connection | null) => {
 
 type Session = Pick<Client, "client_id" | "expiry_seconds" | "subscriptions" | "user_name">
 
-const clientOf = (session: Session, connection: Connection | null, node: string): EmqxClient => ({
+type EmqxClient = ReturnType<typeof clientOf>
+
+/** A client in the form of EMQX, made from the responses of /api/v1. */
+const clientOf = (session: Session, connection: Connection | null, node: string) => ({
   clientid: session.client_id,
   username: session.user_name,
   connected: connection !== null,

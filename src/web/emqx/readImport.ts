@@ -60,11 +60,7 @@ const bytesOf = Effect.fnUntraced(function* (request: Request): Effect.fn.Return
   return source.includes("\ufffd") ? yield* badRequest("The field filename is not in UTF-8.") : Buffer.from(source)
 })
 
-export interface ImportedUser {
-  readonly user_id: string
-  readonly password: string
-  readonly is_superuser?: boolean | undefined
-}
+export type ImportedUser = typeof NewUser.Type
 
 const onlyPasswords = "The broker imports passwords and no hashes, because EMQX does not say how they were made." +
   " Add ?type=plain, and give each user a password."

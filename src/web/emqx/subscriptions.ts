@@ -8,7 +8,7 @@ import type { AskApi } from "./askApi.ts"
 import { askAboutClient } from "./clients.ts"
 import { badRequest, type EmqxRoutes } from "./EmqxRoute.ts"
 import { nodeNames } from "./nodeNames.ts"
-import { foundResponse, pageAsked, pageOfList } from "./pages.ts"
+import { foundResponse, type ListSource, pageAsked, pageOfList } from "./pages.ts"
 import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
 
 /** The list of one client has no pages. */
@@ -73,5 +73,5 @@ const sourceOf = Effect.fnUntraced(function* (query: URLSearchParams) {
     matches: wide === undefined && !isInGroup
       ? undefined
       : (one) => (!isInGroup || innerFilter(one) === topic) && (wide === undefined || matches(wide, innerFilter(one)))
-  }
+  } satisfies ListSource<ListedSubscription>
 })

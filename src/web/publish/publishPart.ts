@@ -1,11 +1,8 @@
 // Responds to the paths for publishing. `POST /api/v1/publish` skips the general code of the API, which costs more than
 // the message itself. The code for the paths of older programs is loaded at their first request.
-import type { HttpSettings } from "../../config/Settings.ts"
 import { publishers } from "../../manage/messages/api.ts"
 import { publishRequest } from "../../manage/messages/handlers.ts"
-import type { ApiHandler } from "../../manage/Principal.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import type { SitePart } from "../SiteRequest.ts"
+import type { SitePart, SiteServices } from "../SiteRequest.ts"
 
 /** `http.legacy_publish` turns these off. */
 const legacyPaths: ReadonlySet<string> = new Set([
@@ -17,12 +14,7 @@ const legacyPaths: ReadonlySet<string> = new Set([
 const emqxPaths: ReadonlySet<string> = new Set(["/api/v5/publish", "/api/v5/publish/bulk"])
 
 /** `api` refuses principals that may not publish. */
-export const publishPart = (
-  node: ManagedNode,
-  api: ApiHandler,
-  settings: () => Pick<HttpSettings, "legacyPublish" | "maxBody">
-): SitePart =>
-(asked) => {
+export const publishPart = ({ api, node, settings }: SiteServices): SitePart => (asked) => {
   const { principal, request, url } = asked
   if (request.method !== "POST") return undefined
   if (url.pathname === "/api/v1/publish" && url.search === "") {
@@ -34,7 +26,7 @@ export const publishPart = (
         : api(request, found)
     )
   }
-  return emqxPaths.has(url.pathname) || (legacyPaths.has(url.pathname) && settings().legacyPublish)
-    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node, settings().maxBody))
+  return emqxPaths.has(url.pathname) || (legacyPaths.has(url.pathname) && settings().http.legacyPublish)
+    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node, settings().http.maxBody))
     : undefined
 }

@@ -8,7 +8,7 @@ import { monotonicMillis } from "../../../otp/monotonicMillis.ts"
 import { until } from "../../../otp/until.ts"
 import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
 import type { ApiHandler } from "../../Principal.ts"
-import { jsonOf, whyRefused } from "../../server/OtherNodes.ts"
+import { jsonOf, requestOf, whyRefused } from "../../server/OtherNodes.ts"
 import { readJsonBody } from "../../server/readJsonBody.ts"
 import type { Config, NodeOutcome, NodeRevision } from "../api.ts"
 import { type NodeSettings, nothingForeseen } from "./NodeSettings.ts"
@@ -144,10 +144,7 @@ export class SettingsPeers {
   outcomes({ id }: Revision): Effect.Effect<ReadonlyArray<NodeOutcome>> {
     return this.askAll((node) => {
       const asked = this.ask(node, { asks: "outcome", id })
-      return Effect.flatMap(
-        asked,
-        (reply) => "response" in reply && reply.response === null ? asked : Effect.succeed(reply)
-      )
+      return Effect.repeat(asked, { while: (reply) => "response" in reply && reply.response === null, times: 1 })
     })
   }
 
@@ -176,16 +173,8 @@ export class SettingsPeers {
     const typed = (response: unknown) => ({ response: response as Responses[Q["asks"]] })
     const nodes = this.cluster?.otherNodes
     if (nodes === undefined || node === this.self) return Effect.map(this.respond(question), typed)
-    const body = Buffer.from(JSON.stringify(question))
-    const request = {
-      method: "POST",
-      path,
-      contentType: "",
-      accept: "",
-      body,
-      principal: this.self,
-      role: "administrator"
-    }
+    const by = { name: this.self, role: "administrator" }
+    const request = { ...requestOf(by, "POST", path, question), contentType: "" }
     return Effect.map(Effect.promise(() => nodes.ask(node, request)), (reply) => {
       if ("reason" in reply) return { reason: reply.reason, isOldRelease: false }
       if (reply.status === 200) return typed(jsonOf(reply))

@@ -43,20 +43,16 @@ const encryptedListeners = (settings: Settings): ReadonlyArray<readonly [table: 
   ].filter(([, { enabled, type }]) => enabled && (type === "tls" || type === "wss"))
 
 /** Uses the messages that a start of the broker would end with. */
-export const certificateErrors = (settings: Settings): Effect.Effect<ReadonlyArray<KeyError>> =>
-  Effect.map(
-    Effect.forEach(encryptedListeners(settings), ([table, listener]) => {
-      const { ciphers, clientCertificate, name, tlsVersions: versions } = listener
-      return readCertificates(listener).pipe(
-        Effect.flatMap((certificates) => tlsContexts(certificates, { ciphers, clientCertificate, versions })),
-        Effect.match({
-          onFailure: ({ message }) => [{ key: `${table}.certificate`, message: `listener ${name}: ${message}` }],
-          onSuccess: () => []
-        })
-      )
-    }),
-    (errors) => errors.flat()
-  )
+export const certificateErrors = Effect.fnUntraced(function* (settings: Settings) {
+  const [, errors] = yield* Effect.partition(encryptedListeners(settings), ([table, listener]) => {
+    const { ciphers, clientCertificate, name, tlsVersions: versions } = listener
+    return readCertificates(listener).pipe(
+      Effect.flatMap((certificates) => tlsContexts(certificates, { ciphers, clientCertificate, versions })),
+      Effect.mapError(({ message }) => ({ key: `${table}.certificate`, message: `listener ${name}: ${message}` }))
+    )
+  })
+  return errors
+})
 
 /** Their code is loaded only if the settings have a message rule. */
 const ruleChecks = Effect.promise(() => import("../../../messageRules/checkRules.ts"))
@@ -70,13 +66,9 @@ export const messageRuleErrors = (settings: Settings): Effect.Effect<ReadonlyArr
 /** Warns of certificates that expire soon, of the files of bridges and databases, and of suspect message rules. */
 export const fileWarnings = Effect.fnUntraced(function* (settings: Settings) {
   const now = yield* Clock.currentTimeMillis
-  const ending = yield* Effect.forEach(
+  const [ending] = yield* Effect.partition(
     encryptedListeners(settings),
-    ([, listener]) =>
-      Effect.match(readCertificates(listener), {
-        onFailure: () => [],
-        onSuccess: (certificates) => expiring(listener, certificates, now)
-      })
+    ([, listener]) => Effect.map(readCertificates(listener), (certificates) => expiring(listener, certificates, now))
   )
   const ofRules = settings.message_rules.length === 0 ? [] : yield* (yield* ruleChecks).lintRules(settings)
   const missing = databaseFiles(settings).filter(({ file }) => !existsSync(file))
