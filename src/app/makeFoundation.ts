@@ -1,6 +1,6 @@
 // Makes the parts that all others need: settings, clock, log, counters, the run queue of the actors and the table of
 // topic names.
-import { Effect, type Scope } from "effect"
+import { Effect } from "effect"
 import type { Settings } from "../config/Settings.ts"
 import { Connection } from "../connection/Connection.ts"
 import { Ledger } from "../ledger/Ledger.ts"
@@ -16,54 +16,41 @@ import { collectGarbage } from "../platform/collectGarbage.ts"
 import { memoryGuard, ownMemory } from "../session/memoryGuard.ts"
 import { Session } from "../session/Session.ts"
 
-export interface Foundation {
-  readonly settings: Settings
-  readonly clock: SteadyClock
-  readonly log: EventLog
-  readonly sink: LogSink
-  readonly counters: Counters
-  readonly ledger: Ledger
-  readonly scheduler: Scheduler
-  readonly slowActors: SlowActors
-  readonly overload: Overload
-  readonly topics: TopicTable
-  /** Every supervisor reports the crashes of its children here. */
-  readonly onCrash: (report: CrashReport) => void
-}
+export type Foundation = Readonly<Effect.Success<ReturnType<typeof makeFoundation>>>
 
-export const makeFoundation = (settings: Settings): Effect.Effect<Foundation, never, Scope.Scope> =>
-  Effect.gen(function* () {
-    const clock = new SteadyClock()
-    const sink = yield* logSink
-    const { history, log: { level, repeatIntervalMillis } } = settings
-    const log = new EventLog(sink, clock.now, repeatIntervalMillis, level, history)
-    const counters = new Counters()
-    const slowActors = new SlowActors(counters, log)
-    const scheduler = new Scheduler({
-      clock,
-      onDefect: (defect) => log.error("defect", { defect: String(defect) }),
-      slowMillis,
-      onSlow: (task, millis) => slowActors.report(task, millis)
-    })
-    const memory = { limit: ownMemory(settings.node), rss: () => process.memoryUsage.rss(), collect: collectGarbage }
-    const memoryIsHigh = memoryGuard(settings.node.memoryHighWatermark, memory)
-    const overload = new Overload({ settings, counters, log, memoryIsHigh })
-    yield* Effect.addFinalizer(() => Effect.sync(() => scheduler.close()))
-    return {
-      settings,
-      clock,
-      log,
-      sink,
-      counters,
-      ledger: new Ledger(settings),
-      scheduler,
-      slowActors,
-      overload,
-      topics: topicTable(settings),
-      onCrash: ({ action, cause, child, restarts, supervisor }) =>
-        log.error("crashed", { supervisor, child, action, restarts, cause })
-    }
+export const makeFoundation = Effect.fnUntraced(function* (settings: Settings) {
+  const clock = new SteadyClock()
+  const sink = yield* logSink
+  const { history, log: { level, repeatIntervalMillis } } = settings
+  const log = new EventLog(sink, clock.now, repeatIntervalMillis, level, history)
+  const counters = new Counters()
+  const slowActors = new SlowActors(counters, log)
+  const scheduler = new Scheduler({
+    clock,
+    onDefect: (defect) => log.error("defect", { defect: String(defect) }),
+    slowMillis,
+    onSlow: (task, millis) => slowActors.report(task, millis)
   })
+  const memory = { limit: ownMemory(settings.node), rss: () => process.memoryUsage.rss(), collect: collectGarbage }
+  const memoryIsHigh = memoryGuard(settings.node.memoryHighWatermark, memory)
+  const overload = new Overload({ settings, counters, log, memoryIsHigh })
+  yield* Effect.addFinalizer(() => Effect.sync(() => scheduler.close()))
+  return {
+    settings,
+    clock,
+    log,
+    sink,
+    counters,
+    ledger: new Ledger(settings),
+    scheduler,
+    slowActors,
+    overload,
+    topics: topicTable(settings),
+    /** Every supervisor reports the crashes of its children here. */
+    onCrash: ({ action, cause, child, restarts, supervisor }: CrashReport) =>
+      log.error("crashed", { supervisor, child, action, restarts, cause })
+  }
+})
 
 const topicTable = ({ router }: Settings) => new TopicTable({ slots: router.topicCache, maximumBytes: 256 })
 

@@ -317,18 +317,10 @@ const runClock = (
   })
 
 /** Data from a socket wakes an actor, which takes a turn of the scheduler. */
-const socketsRead = (scheduler: Scheduler): Effect.Effect<void> =>
-  Effect.suspend(() => {
-    let { turns } = scheduler
-    let quiet = 0
-    let rounds = 0
-    return Effect.whileLoop({
-      while: () => quiet < quietRounds && rounds < mostRounds,
-      body: () => Effect.sleep(roundMillis),
-      step: () => {
-        rounds++
-        quiet = scheduler.turns === turns && !scheduler.busy ? quiet + 1 : 0
-        turns = scheduler.turns
-      }
-    })
-  })
+const socketsRead = Effect.fnUntraced(function* (scheduler: Scheduler) {
+  for (let quiet = 0, rounds = 0; quiet < quietRounds && rounds < mostRounds; rounds++) {
+    const { turns } = scheduler
+    yield* Effect.sleep(roundMillis)
+    quiet = scheduler.turns === turns && !scheduler.busy ? quiet + 1 : 0
+  }
+})

@@ -11,6 +11,7 @@ import { PacketType } from "../mqtt/Packet.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
 import type { Arena, FollowedClient, PacketFollower } from "../session/outgoing/Outlet.ts"
+import { getOrInsert } from "../std/collections.ts"
 import { type Described, describePacket, type Fields } from "./describePacket.ts"
 import type { PayloadForm } from "./PayloadForm.ts"
 import type { TraceFilter } from "./TraceFilter.ts"
@@ -155,11 +156,8 @@ export class Tracer implements PacketFollower, EventFollower {
   private look(client: FollowedClient, buffer: Buffer, start: number, end: number, isSent: boolean): void {
     const type = (buffer[start] ?? 0) >> 4
     const described = new Map<PayloadForm, Described>()
-    const describe = (form: PayloadForm): Described => {
-      const known = described.get(form) ?? describePacket(buffer.subarray(start, end), client.version, form)
-      described.set(form, known)
-      return known
-    }
+    const describe = (form: PayloadForm): Described =>
+      getOrInsert(described, form, () => describePacket(buffer.subarray(start, end), client.version, form))
     const alias = () => {
       const { alias } = describe("size")
       return alias === undefined ? undefined : client.topicOfAlias(alias, isSent)

@@ -4,25 +4,18 @@
 import { Effect, Queue } from "effect"
 import { type AuthenticationInForce, chainFor } from "../../access/authentication/Authentication.ts"
 import { offersScram } from "../../access/scram/Scram.ts"
-import type { UserDatabase } from "../../access/users/UserDatabase.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { Connection } from "../../connection/Connection.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Listener } from "../../listener/Listener.ts"
-import type { Listeners } from "../../listener/Listeners.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { ChildSpec } from "../../otp/Supervisor.ts"
 import { admitsBy } from "../../platform/network.ts"
 import { applyChangedRules } from "../../session/access/applyRules.ts"
-import type { Sessions } from "../../session/Sessions.ts"
 import type { LiveSettings } from "../LiveSettings.ts"
 
-export interface CheckedBroker {
-  readonly services: Pick<ConnectionServices, "authentication" | "counters" | "log" | "rules" | "scheduler">
-  readonly sessions: Sessions
-  readonly listeners: Pick<Listeners, "open">
-  readonly builtIn: { readonly users: Pick<UserDatabase, "find"> }
-}
+type CheckedBroker = Pick<ManagedNode, "builtIn" | "listeners" | "services" | "sessions">
 
 const atATime = 256
 

@@ -1,13 +1,11 @@
 // Makes the parts of access control: access rules, the built-in users and rules, the authenticators of
 // `[authentication]`, and bans.
-import { Effect, type Scope } from "effect"
+import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
-import type { AuthenticationInvalid } from "../../access/authentication/makeAuthenticators.ts"
 import { Bans } from "../../access/bans/Bans.ts"
 import { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
-import type { RulesInvalid } from "../../access/rules/loadRules.ts"
-import { makeRulesReader, type ReadRules } from "../../access/rules/makeRulesReader.ts"
+import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
 import { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
 import { Scram } from "../../access/scram/Scram.ts"
 import { Uploads } from "../../access/uploads/Uploads.ts"
@@ -22,28 +20,17 @@ import type { LiveSettings } from "../LiveSettings.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { ProgramParts } from "../ProgramParts.ts"
 import type { DurableStore } from "../store/openStore.ts"
-import { type ReloadableAuthentication, startAuthentication } from "./startAuthentication.ts"
+import { startAuthentication } from "./startAuthentication.ts"
 
-export interface AccessRules {
-  readonly inForce: InForce
-  /** Reads the sources of `[authorization]` again, for a reload. */
-  readonly read: ReadRules
-}
-
-export interface AccessControl {
-  readonly rules: AccessRules
-  readonly builtIn: BuiltInAccess
-  readonly authentication: ReloadableAuthentication
-  readonly bans: Bans
-  /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
-  readonly replaceRules: (settings: Settings) => Effect.Effect<void, RulesInvalid>
-}
+type AccessRules = Effect.Success<ReturnType<typeof readAccessRules>>
+export type AccessControl = Readonly<Effect.Success<ReturnType<typeof startAccess>>>
 
 export const readAccessRules = Effect.fn("readAccessRules")(function* (
   { clock: { now }, counters, log, settings }: Foundation
-): Effect.fn.Return<AccessRules, RulesInvalid, Scope.Scope> {
+) {
   const read = yield* makeRulesReader({ log, counters, now }, (yield* ProgramParts).accessRules)
-  return { read, inForce: { authorization: yield* read(settings) } }
+  const inForce: InForce = { authorization: yield* read(settings) }
+  return { read, inForce }
 })
 
 /** Security fails closed: if access records or stored settings are lost, the node is locked. */
@@ -53,7 +40,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
   rules: AccessRules,
   store: DurableStore,
   storedSettings: StoredState
-): Effect.fn.Return<AccessControl, AuthenticationInvalid | StoreFailure, Scope.Scope> {
+) {
   const { clock: { now }, counters, log, settings } = foundation
   const { journal, losses } = store
   const bans = new Bans(settings.bans, { journal, counters, log, now: Date.now })
@@ -66,6 +53,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
   }
   const authentication = yield* startAuthentication(settings, { log, counters, now, users: builtIn.users })
   builtIn.users.onChange = authentication.forget
+  /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
   const replaceRules = (next: Settings) =>
     Effect.map(rules.read(next), (read) => void (rules.inForce.authorization = read.replacing(builtIn.rules.set)))
   live.beforeChange(Effect.fnUntraced(function* ({ next, refuse }) {

@@ -7,7 +7,6 @@ import { Authentication, type AuthenticationInForce } from "../../access/authent
 import type { Authenticator } from "../../access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
 import {
-  type AuthenticationInvalid,
   type AuthenticatorParts,
   makeAllAuthenticators,
   unknownClientReason
@@ -17,30 +16,10 @@ import type { Settings } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { ProgramParts } from "../ProgramParts.ts"
 
-export interface ReloadableAuthentication {
-  readonly inForce: AuthenticationInForce
-  /** Clears the results that the chains remember, because users have changed. */
-  readonly forget: () => void
-  /** If the new settings have an error, the former chain stays in force. */
-  readonly reload: (settings: Settings) => Effect.Effect<void, AuthenticationInvalid>
-  /** Makes the chains of other settings for a dry run. They end with the scope. */
-  readonly tryOut: (settings: Settings) => Effect.Effect<AuthenticationInForce, AuthenticationInvalid, Scope.Scope>
-}
-
-interface Made {
-  readonly chain: Authentication
-  readonly byListener: ReadonlyMap<string, Authentication>
-  /** The names of all listeners in the settings that this was made from. */
-  readonly listeners: ReadonlySet<string>
-  /** The settings of listeners that have no authenticators of their own. */
-  readonly commonSettings: string
-  readonly close: Effect.Effect<void>
-}
-
 export const startAuthentication = Effect.fn("startAuthentication")(function* (
   settings: Settings,
   services: Omit<AuthenticatorParts, "passwords">
-): Effect.fn.Return<ReloadableAuthentication, AuthenticationInvalid, Scope.Scope> {
+) {
   const run = Effect.runForkWith(yield* Effect.context<never>())
   const fork = (effect: Effect.Effect<void>): () => void => {
     const fiber = run(effect)
@@ -57,7 +36,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
     ...shared,
     unknownClientReason: unknownClientReason(from, listener)
   })
-  const make = Effect.fnUntraced(function* (from: Settings): Effect.fn.Return<Made, AuthenticationInvalid> {
+  const make = Effect.fnUntraced(function* (from: Settings) {
     const scope = yield* Scope.make()
     const close = Scope.close(scope, Exit.void)
     const { byListener, common } = yield* makeAllAuthenticators(from, parts).pipe(
@@ -94,11 +73,14 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   yield* Effect.addFinalizer(() => made.close)
   return {
     inForce,
+    /** Clears the results that the chains remember, because users have changed. */
     forget: () => {
       for (const chain of [made.chain, ...made.byListener.values()]) chain.forget()
     },
-    tryOut: (next) => Effect.acquireRelease(make(next), ({ close }) => close),
-    reload: (next) =>
+    /** Makes the chains of other settings for a dry run. They end with the scope. */
+    tryOut: (next: Settings) => Effect.acquireRelease(make(next), ({ close }) => close),
+    /** If the new settings have an error, the former chain stays in force. */
+    reload: (next: Settings) =>
       make(next).pipe(
         Effect.tapError(() => Effect.sync(() => refuseOnNewListeners(next))),
         Effect.flatMap((fresh) => {
@@ -116,6 +98,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   }
 })
 
+/** The settings of listeners that have no authenticators of their own. */
 const commonSettingsOf = ({ access, authentication }: Settings): string =>
   JSON.stringify([authentication.links, access.anonymous])
 

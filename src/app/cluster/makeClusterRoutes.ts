@@ -88,33 +88,15 @@ export const makeClusterRoutes = (
       else if (kept > 0) log.info("cluster: messages for a node that is gone were delivered", fields)
     }
   })
-  membership.listen(routes.routes)
-  membership.listen(routes.forwarder)
-  membership.listen(routes.filler)
-  membership.listen(routes.gaps)
-  membership.listen(routes.holders)
-  membership.listen(routes.absent)
-  membership.listen(routes.loads)
+  const parts = [routes.routes, routes.forwarder, routes.filler, routes.gaps, routes.holders, routes.absent]
+  for (const part of [...parts, routes.loads]) membership.listen(part)
   membership.listen({
     memberChanged: (name, status) => {
       if (status === "left" || status === "forgotten") journal.deleteRecordLazily(memberKind, name)
       else if (name !== membership.self) journal.putRecordLazily(memberKind, name, new Uint8Array(1))
     }
   })
-  cluster.add(
-    routes.stores,
-    routes.otherMembers,
-    routes.loads,
-    routes,
-    routes.routes,
-    routes.forwarder,
-    routes.filler,
-    routes.gaps,
-    routes.holders,
-    routes.absent,
-    routes.backlogs,
-    routes.redelivery
-  )
+  cluster.add(routes.stores, routes.otherMembers, routes.loads, routes, ...parts, routes.backlogs, routes.redelivery)
   return routes
 }
 

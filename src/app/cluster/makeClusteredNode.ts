@@ -140,18 +140,14 @@ const connect = Effect.fnUntraced(function* (
 })
 
 const linksAsTree = (links: Links, limit: number): Pick<TreeNode, "children" | "omitted"> => {
-  const children: Array<TreeNode> = []
-  for (const name of links.peers.keys()) {
-    if (children.length >= limit) break
-    children.push({
-      name: `link to ${name}`,
-      kind: "worker",
-      restart: "temporary",
-      status: "running",
-      restarts: 0,
-      children: []
-    })
-  }
+  const children = [...links.peers.keys()].slice(0, limit).map((name): TreeNode => ({
+    name: `link to ${name}`,
+    kind: "worker",
+    restart: "temporary",
+    status: "running",
+    restarts: 0,
+    children: []
+  }))
   return links.peers.size > children.length ? { children, omitted: links.peers.size - children.length } : { children }
 }
 

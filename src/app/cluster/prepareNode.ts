@@ -206,36 +206,35 @@ const makeParts = Effect.fnUntraced(function* (
     otherNodes: otherNodes({ apiRequests, lifecycle, membership }, settings),
     goAway: inClusterTurn(() => membership.goAway()),
     shareSettings: (current) => void cluster.post(() => introductions.change({ settings: uniformSettings(current) })),
-    reload: (next) =>
-      Effect.gen(function* () {
-        // A reload cannot turn TLS or the secret on or off.
-        const found = yield* readClusterFiles({ ...next, tls: settings.cluster.tls })
-        if ((found.secrets.length === 0) !== (links.secrets.length === 0)) {
-          return log.warning("setting changed: needs a restart", { key: "cluster.secret" })
-        }
-        const { tls } = found
-        if (tls !== undefined && !sameTls(tls, links.tls)) {
-          yield* transport.exchange(tls)
-          links.tls = tls
-          log.info("cluster: certificates changed for new links", {})
-        }
-        const versions = versionsSpoken(next.allowProtocol1)
-        if (versions.lowest !== links.identity.versions.lowest) {
-          yield* inClusterTurn(() => {
-            log.info("cluster: setting changed", {
-              key: "cluster.allow_protocol_1",
-              value: next.allowProtocol1,
-              links_closed: links.useVersions(versions)
-            })
-          })
-          warnOfProtocol1(next, log)
-        }
-        if (found.secrets.join("\n") === links.secrets.join("\n")) return
+    reload: Effect.fnUntraced(function* (next) {
+      // A reload cannot turn TLS or the secret on or off.
+      const found = yield* readClusterFiles({ ...next, tls: settings.cluster.tls })
+      if ((found.secrets.length === 0) !== (links.secrets.length === 0)) {
+        return log.warning("setting changed: needs a restart", { key: "cluster.secret" })
+      }
+      const { tls } = found
+      if (tls !== undefined && !sameTls(tls, links.tls)) {
+        yield* transport.exchange(tls)
+        links.tls = tls
+        log.info("cluster: certificates changed for new links", {})
+      }
+      const versions = versionsSpoken(next.allowProtocol1)
+      if (versions.lowest !== links.identity.versions.lowest) {
         yield* inClusterTurn(() => {
-          const anew = links.useSecrets(found.secrets)
-          log.info("cluster: secret changed", { secrets: found.secrets.length, links_made_anew: anew })
+          log.info("cluster: setting changed", {
+            key: "cluster.allow_protocol_1",
+            value: next.allowProtocol1,
+            links_closed: links.useVersions(versions)
+          })
         })
+        warnOfProtocol1(next, log)
+      }
+      if (found.secrets.join("\n") === links.secrets.join("\n")) return
+      yield* inClusterTurn(() => {
+        const anew = links.useSecrets(found.secrets)
+        log.info("cluster: secret changed", { secrets: found.secrets.length, links_made_anew: anew })
       })
+    })
   }
 })
 

@@ -6,6 +6,7 @@ import { slowdownOf } from "../../config/crowding.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Owner } from "../../ledger/Owner.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
+import { requestOf } from "../../manage/server/OtherNodes.ts"
 import { readJson } from "../../platform/json/readJson.ts"
 import type { Found, OwnPart } from "../../session/Admission.ts"
 import type { Core } from "../startCore.ts"
@@ -55,15 +56,9 @@ const askEarlierRelease = async (
   peer: string,
   clientId: string
 ): Promise<OwnPart> => {
-  const response = await apiRequests.ask(peer, {
-    method: "GET",
-    path: `/api/v1/sessions/${encodeURIComponent(shownId(clientId).toWellFormed())}`,
-    contentType: "",
-    accept: "",
-    body: new Uint8Array(0),
-    principal: links.self.name,
-    role: "viewer"
-  }, lookupMillis)
+  const path = `/api/v1/sessions/${encodeURIComponent(shownId(clientId).toWellFormed())}`
+  const request = requestOf({ name: links.self.name, role: "viewer" }, "GET", path)
+  const response = await apiRequests.ask(peer, request, lookupMillis)
   if ("reason" in response || response.status !== 200) return nothing
   const details = readJson(Buffer.from(response.body).toString())
   if (!Predicate.hasProperty(details, "connected")) return nothing

@@ -10,14 +10,13 @@ import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import type { HttpError } from "../../http/HttpConnection.ts"
 import { type HttpHandler, HttpServer, type HttpServerOptions, type HttpServerRules } from "../../http/HttpServer.ts"
 import { bind } from "../../listener/bind.ts"
-import { encryptedTransport, type ListenerFailed, plainTransport, type Transport } from "../../listener/transport.ts"
+import { encryptedTransport, type ListenerFailed, plainTransport } from "../../listener/transport.ts"
 import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { admitsBy } from "../../platform/network.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { markManagementPort } from "../../platform/outbound/addressGuard.ts"
-import type { TcpListener } from "../../platform/Tcp.ts"
 import { type HealthChecks, healthResponse, statusResponse } from "../../web/health.ts"
 import { KnownPrincipals } from "../../web/KnownPrincipals.ts"
 import { LoginTokens } from "../../web/LoginTokens.ts"
@@ -197,12 +196,10 @@ export class HttpListeners {
     const look = Effect.suspend(() =>
       Effect.forEach([...this.opened.values()], ({ settings, transport }) => {
         const listener = httpTable(settings)
-        return Effect.matchEffect(transport.reloadChanged, {
+        return Effect.match(transport.reloadChanged, {
           onFailure: ({ detail }) =>
-            Effect.sync(() =>
-              log.error("certificate not changed: the old one stays in force", { listener, reason: detail })
-            ),
-          onSuccess: (changed) => Effect.sync(() => changed ? log.info("certificate changed", { listener }) : undefined)
+            log.error("certificate not changed: the old one stays in force", { listener, reason: detail }),
+          onSuccess: (changed) => changed && log.info("certificate changed", { listener })
         })
       }, { discard: true })
     )
@@ -219,14 +216,7 @@ const closeGently = ({ boundScope, server }: OpenHttpListener): Effect.Effect<vo
 
 export type HttpSite = Pick<HttpServerOptions, "handler" | "recognize">
 
-interface OpenHttpListener {
-  readonly settings: NamedHttpListener
-  readonly server: HttpServer
-  readonly transport: Transport
-  readonly bound: TcpListener
-  /** The end of this scope closes the listening socket. Connections stay open. */
-  readonly boundScope: Scope.Closeable
-}
+type OpenHttpListener = Readonly<Effect.Success<ReturnType<typeof openHttpListener>>>
 
 /** The time limit for a client to read its response or to close the connection, in ms. */
 const sendMillis = 60_000
@@ -259,7 +249,7 @@ export const openHttpListener = Effect.fnUntraced(function* (
   site: HttpSite,
   { counters, log, overload, scheduler }: Pick<Foundation, "counters" | "log" | "overload" | "scheduler">,
   bans: Pick<Bans, "keepsOut">
-): Effect.fn.Return<OpenHttpListener, ListenerFailed> {
+) {
   const asMqtt = asMqttListener(settings)
   const listener = asMqtt.name
   const isEncrypted = settings.certificate !== ""
@@ -291,6 +281,7 @@ export const openHttpListener = Effect.fnUntraced(function* (
       log.warning("connection closed: no valid PROXY header", { listener, peer, reason })
     }
   })
+  // The end of `boundScope` closes the listening socket. Connections stay open.
   const { bound, boundScope } = yield* bind(transport, handlers, asMqtt, false, log)
   yield* Scope.provide(markManagementPort(bound.port), boundScope)
   return { settings, server, transport, bound, boundScope }

@@ -4,9 +4,7 @@
 import { Effect } from "effect"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
-import type { NodeSettings } from "../../manage/config/stored/NodeSettings.ts"
-import type { SettingsPeers } from "../../manage/config/stored/SettingsPeers.ts"
-import type { EventLog } from "../../metrics/EventLog.ts"
+import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
 import { until } from "../../otp/until.ts"
 import { type HeldLease, leaseOf } from "../../store/shared/HeldLease.ts"
 import type { DurableStore } from "../store/openStore.ts"
@@ -23,11 +21,7 @@ const retryMillis = 100
 /** The start itself waits this long for running members. */
 const startMillis = 5_000
 
-interface Host {
-  readonly nodeSettings: NodeSettings
-  readonly settingsPeers: SettingsPeers
-  readonly services: { readonly log: EventLog }
-}
+type Host = Pick<ManagedNode, "nodeSettings" | "services" | "settingsPeers">
 
 export class CatchUp {
   /** The reason why the node lets nobody in yet. */

@@ -9,29 +9,23 @@ import { Revisions } from "../../manage/config/stored/Revisions.ts"
 import {
   checkOnNode,
   mergeValidator,
-  type UsableSettings,
   usableSettings,
   withoutStored
 } from "../../manage/config/stored/usableSettings.ts"
-import type { StoreFailure } from "../../store/Engine.ts"
 import { loadersOf } from "../../store/ReplicatedRecords.ts"
-import { loader, recordState, type StoredState } from "../../store/StoredState.ts"
+import { loader, recordState } from "../../store/StoredState.ts"
 import type { HttpListeners } from "../http/HttpListeners.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import type { DurableStore } from "../store/openStore.ts"
 
-export interface StoredAtStart {
-  readonly revisions: Revisions
-  readonly state: StoredState
-  readonly usable: UsableSettings
-}
+export type StoredAtStart = Effect.Success<ReturnType<typeof loadStoredSettings>>
 
 export const loadStoredSettings = Effect.fnUntraced(function* (
   { log, settings }: Foundation,
   store: DurableStore,
   base: LoadedSettings,
   http: HttpListeners | undefined
-): Effect.fn.Return<StoredAtStart, StoreFailure> {
+) {
   const found: Array<Revision> = []
   const state = recordState(store, { [revisionKind]: loader(revisionOf, (revision) => found.push(revision)) })
   yield* state.restore

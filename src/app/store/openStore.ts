@@ -50,24 +50,18 @@ export const openStore = Effect.fn("openStore")(function* (
   }
 })
 
+const fieldsOf = ({ description: store }: Engine, { kind, message: reason }: StoreFailure) => ({ store, kind, reason })
+
 const makeJournal = ({ counters, log, scheduler, settings }: Foundation, engine: Engine | undefined): Journal => {
   if (engine === undefined) return new Journal({ scheduler, counters, enabled: false })
   const { gatherMillis, maxPendingBytes, refuseAfterMillis } = settings.store
   const { message, session } = engine.highest
   const lease = leaseOf(engine)
-  const onDelay = ({ kind, message }: StoreFailure) =>
-    log.warning("store: a commit has failed, clients wait for up to store.refuse_after", {
-      store: engine.description,
-      kind,
-      reason: message
-    })
+  const onDelay = (failure: StoreFailure) =>
+    log.warning("store: a commit has failed, clients wait for up to store.refuse_after", fieldsOf(engine, failure))
   const onAlarm = (failure: StoreFailure | undefined) => {
     if (failure === undefined) return log.warning("store: takes changes again", { store: engine.description })
-    log.error("store: takes no changes, the broker retries every store.retry_interval", {
-      store: engine.description,
-      kind: failure.kind,
-      reason: failure.message
-    })
+    log.error("store: takes no changes, the broker retries every store.retry_interval", fieldsOf(engine, failure))
   }
   const onUnstorable = (topic: string, defect: unknown) => {
     counters.store_changes_set_aside_total++
@@ -104,8 +98,7 @@ export const startStoreWorkers = (
 ): void => {
   if (engine === undefined) return
   const { retryIntervalMillis } = settings.store
-  const onFailure = (failure: StoreFailure) =>
-    log.warning("store: cannot be read", { store: engine.description, kind: failure.kind, reason: failure.message })
+  const onFailure = (failure: StoreFailure) => log.warning("store: cannot be read", fieldsOf(engine, failure))
   const onSkipped = (session: number, sequence: number, failure: StoreFailure) => {
     counters.store_deliveries_unreadable_total++
     losses.report("delivery", [session, sequence])
@@ -142,21 +135,17 @@ export const startStoreWorkers = (
     }),
     "store reader": reading(reads, engine, { retryMillis: retryIntervalMillis, onFailure, onSkipped }),
     "store clock": Effect.raceFirst(ticking, markingAlive(settings.node.dataDir, journal)),
-    "store upkeep": compact(
-      engine,
-      ({ kind, message }) =>
-        log.warning("store: maintenance has failed", { store: engine.description, kind, reason: message })
-    )
+    "store upkeep": compact(engine, log)
   }
   for (const [id, start] of Object.entries(children)) {
     root.startChild({ id, kind: "worker", restart: "permanent", start })
   }
 }
 
-const compact = (engine: Engine, onFailure: (failure: StoreFailure) => void): Effect.Effect<never> => {
-  const step = Effect.matchEffect(engine.tidy, {
-    onSuccess: (more) => Effect.succeed(more ? compactionPauseMillis : compactionMillis),
-    onFailure: (failure) => Effect.as(Effect.sync(() => onFailure(failure)), compactionMillis)
-  })
-  return Effect.forever(Effect.flatMap(step, (millis) => Effect.sleep(millis)))
+const compact = (engine: Engine, log: Foundation["log"]): Effect.Effect<never> => {
+  const step = Effect.catch(
+    engine.tidy,
+    (failure) => Effect.sync(() => log.warning("store: maintenance has failed", fieldsOf(engine, failure)))
+  )
+  return Effect.forever(Effect.flatMap(step, (more) => Effect.sleep(more ? compactionPauseMillis : compactionMillis)))
 }

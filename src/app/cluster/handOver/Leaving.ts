@@ -1,15 +1,13 @@
 // Takes a node out of its cluster. `ctl cluster leave`, a recovery broker and a former worker all go this way.
 // Invariant: without `force`, a node leaves only in a turn in which it holds nothing. Otherwise it stays a member.
 import { Effect, Record } from "effect"
-import type { Settings } from "../../../config/Settings.ts"
-import type { Listeners } from "../../../listener/Listeners.ts"
 import {
   type HeldState,
   type LeaveOptions,
   leavingReason,
   type RestoredNode
 } from "../../../manage/cluster/ClusteredNode.ts"
-import type { MessageRules } from "../../../messageRules/MessageRules.ts"
+import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { until } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
@@ -20,12 +18,9 @@ import { commitLastBatches } from "../../Shutdown.ts"
 const mostRounds = 10
 
 /** Returns undefined during the start. Other nodes can send requests before it is over. */
-export type StartedBroker = () => {
-  readonly currentSettings: Settings
-  readonly nodeSettings: { applyLatest(): Effect.Effect<unknown> }
-  readonly listeners: Listeners
-  readonly messageRules: { readonly current: MessageRules | undefined }
-} | undefined
+export type StartedBroker = () =>
+  | Pick<ManagedNode, "currentSettings" | "listeners" | "messageRules" | "nodeSettings">
+  | undefined
 
 type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "settings">
 
