@@ -1,11 +1,10 @@
 // `emqttd ctl config`.
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
-import { askPassword } from "../../terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askSecret, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { Config, ConfigChange, ConfigChanged, Difference, NodeOutcome, RevisionEntry } from "./api.ts"
 
 const valueText = (value: unknown): string => plain(JSON.stringify(value))
@@ -51,17 +50,12 @@ const change = Effect.fnUntraced(function* (payload: ConfigChange) {
   if (changed.nodes.some(({ state }) => state === "failed")) return yield* exitWith(ExitCode.Refused, [])
 })
 
-const wrongUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${message}`])
-
 /** The message does not repeat the argument, which may be a secret. */
 const assignmentOf = Effect.fnUntraced(function* (text: string, index: number) {
   const at = text.indexOf("=")
   if (at < 1) return yield* wrongUsage(`argument ${index + 1}: expected KEY=VALUE, as in limits.max_connections=1000`)
   const [key, value] = [text.slice(0, at).trim(), text.slice(at + 1)]
-  if (value !== "-") return [key, value] as const
-  // The node is found first, so that nobody types a secret for a command with a wrong flag.
-  yield* nodeClient
-  return [key, yield* Effect.catch(askPassword(plain(key)), ({ message }) => wrongUsage(message))] as const
+  return [key, value === "-" ? yield* askSecret(key) : value] as const
 })
 
 const set = Command.make(

@@ -3,7 +3,8 @@
 // Every start of the program loads the subcommands. So they import only types from api.ts, and get the HTTP client
 // through this file when they run.
 import { Console, Context, Effect } from "effect"
-import { type ExitWith, JsonErrors } from "../../terminal/Exit.ts"
+import { askPassword } from "../../terminal/askPassword.ts"
+import { ExitCode, type ExitWith, exitWith, JsonErrors } from "../../terminal/Exit.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import type { ApiCall, NodeClient } from "./NodeClient.ts"
 
@@ -28,6 +29,12 @@ export const print = Effect.fnUntraced(function* <A>(response: A, linesOf: (resp
 
 export const askAndPrint = <A, E>(call: ApiCall<A, E>, linesOf: (response: A) => ReadonlyArray<string>) =>
   Effect.flatMap(ask(call), (response) => print(response, linesOf))
+
+/** Finds the node first, so that nobody types a secret for a command with a wrong flag. */
+export const askSecret = (name: string) =>
+  Effect.andThen(nodeClient, Effect.catch(askPassword(plain(name)), ({ message }) => wrongUsage(message)))
+
+export const wrongUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${message}`])
 
 interface Page {
   readonly total: number

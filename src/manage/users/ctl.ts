@@ -3,12 +3,10 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { isDotName } from "../../platform/isDotName.ts"
-import { askPassword } from "../../terminal/askPassword.ts"
-import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
-import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askSecret, print } from "../ctl/subcommand.ts"
 import type { UsersPage } from "./api.ts"
 
 const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
@@ -34,20 +32,13 @@ const list = Command.make("list", {
 
 const passwordSource = "The command asks for the password, or reads the first line of standard input"
 
-/** Finds the node first, so that nobody types a password for a command with a wrong flag. */
-const passwordFor = (name: string) =>
-  Effect.andThen(
-    nodeClient,
-    Effect.catch(askPassword(plain(name)), ({ message }) => exitWith(ExitCode.Usage, [`emqttd: ${message}`]))
-  )
-
 const add = Command.make("add", {
   name,
   superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
   enable: enableFlag
 }, ({ enable, name, superuser }) =>
   Effect.gen(function* () {
-    const password = yield* passwordFor(name)
+    const password = yield* askSecret(name)
     yield* ask((api) => api.users.add({ payload: { name, password, superuser } }))
     yield* print({ added: name }, () => [`added: ${plain(name)}`])
     yield* offerActivation("users", enable)
@@ -62,7 +53,7 @@ const add = Command.make("add", {
 
 const password = Command.make("password", { name, kick }, ({ kick, name }) =>
   Effect.gen(function* () {
-    const password = yield* passwordFor(name)
+    const password = yield* askSecret(name)
     yield* ask((api) => api.users.password({ params: { name }, payload: { password, kick } }))
     yield* print({ changed: name }, () => [`password changed: ${plain(name)}`])
   })).pipe(
