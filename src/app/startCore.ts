@@ -41,7 +41,6 @@ import { spaceWarnings } from "./store/spaceWarnings.ts"
 import type { StoredClock } from "./store/StoredClock.ts"
 
 export interface Core {
-  /** The root of the supervision tree. */
   readonly root: Supervisor
   readonly services: ConnectionServices
   readonly sessions: Sessions

@@ -6,7 +6,6 @@ import { validateTopicName } from "../mqtt/Topic.ts"
 import { getOrInsert } from "../std/collections.ts"
 import { withoutWildcards } from "./clientPresence.ts"
 
-/** The present numbers. */
 export interface Gauges {
   /** Clients that are connected to this node. */
   readonly clients: number
@@ -37,7 +36,6 @@ const statNames: ReadonlyArray<readonly [name: string, gauge: keyof Gauges]> = [
   ["retained", "retained"]
 ]
 
-/** The highest values that were seen. */
 export class Peaks {
   private readonly highest = new Map<keyof Gauges, number>()
 

@@ -32,13 +32,11 @@ export interface SysOptions extends NodeInfo {
   readonly retainer: Retainer
   readonly counters: Counters
   readonly settings: SysSettings
-  /** The name of this node. */
   readonly node: string
   readonly gauges: () => Gauges
   readonly heapBytes: () => number
   /** The names of all running nodes, including this one. */
   readonly running: () => ReadonlyArray<string>
-  /** True if this node is in a cluster. */
   readonly clustered: boolean
 }
 
@@ -67,7 +65,6 @@ export class Sys extends Actor implements Timed {
   private reportAt: number
   private reportedAt: number
   private publishedNames = ""
-  /** The members have changed. */
   private membersDue = true
 
   constructor(options: SysOptions) {
@@ -104,7 +101,6 @@ export class Sys extends Actor implements Timed {
     this.wake()
   }
 
-  /** Nodes have joined or left. */
   membersChanged(): void {
     this.membersDue = true
     this.wake()

@@ -45,7 +45,6 @@ export interface Operation {
   readonly requestBody?: { readonly content: Content }
   readonly responses: Readonly<Record<string, { readonly description: string; readonly content?: Content }>>
   readonly security: ReadonlyArray<Readonly<Record<string, ReadonlyArray<string>>>>
-  /** The roles that may use the operation. */
   readonly "x-emqttd-roles": ReadonlyArray<PrincipalRole>
 }
 

@@ -24,7 +24,6 @@ const startMillis = 5_000
 type Host = Pick<ManagedNode, "nodeSettings" | "services" | "settingsPeers">
 
 export class CatchUp {
-  /** The reason why the node lets nobody in yet. */
   closedBecause: string | undefined
   private readonly node: ClusteredNode | undefined
   private readonly store: DurableStore

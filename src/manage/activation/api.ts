@@ -19,7 +19,6 @@ export const Activation = Schema.Struct({
 })
 export type Activation = typeof Activation.Type
 
-/** The things that need an activation. */
 export type Subject = "users" | "rules"
 
 const confirming = "Changes nothing. To confirm, send the field change to PATCH /api/v1/config."

@@ -51,7 +51,6 @@ export const ClientsQuery = Schema.Struct({
   protocol: Schema.optional(Schema.FiniteFromString)
 })
 
-/** The connection of a client. */
 export const ClientConnected = Schema.Struct({
   peer: Schema.String,
   listener: Schema.String,

@@ -37,7 +37,6 @@ export const NewMessage = Schema.Struct({
   properties: Schema.optional(MessageProperties)
 })
 
-/** The result of one message. */
 export const PublishedMessage = Schema.Struct({
   /** The name of the reason code of MQTT 5, such as "Success" or "Not Authorized". */
   reason: Schema.String,

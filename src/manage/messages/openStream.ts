@@ -25,7 +25,6 @@ import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { MessageStream } from "./MessageStream.ts"
 import { type MessageError, settingsFor } from "./publishMessages.ts"
 
-/** One entry of an event stream. */
 export type StreamEntry =
   | {
     readonly _tag: "Message"

@@ -71,7 +71,6 @@ export const publishMessages = (
     node.services.scheduler.enqueue(new Publishing(node, request))
   })
 
-/** Returns the limit of messages in one request. */
 export const maxPublishList = ({ builtIn }: ManagedNode): number => builtIn.settings().http.maxPublishList
 
 /** An MQTT user gets the settings of the listener `http.users_of` and its zone. A key gets those of the node. */

@@ -71,7 +71,6 @@ export type Counts = typeof Counts.Type
 
 const limit = Schema.optional(Schema.FiniteFromString)
 
-/** The result of a reload. */
 export const Reloaded = Schema.Struct({
   /**
    * One line for each error. A part with an error keeps its former settings. If the settings themselves are invalid,

@@ -18,7 +18,6 @@ export type Handler<E extends HttpApiEndpoint.Constraint> =
   | HttpApiEndpoint.Handler<E, never, Services>
   | { readonly raw: HttpApiEndpoint.HandlerRaw<E, never, Services> }
 
-/** Makes a handler for each endpoint of a resource. */
 export type Handlers<Api extends { readonly group: HttpApiGroup.Constraint }> = (node: ManagedNode) => {
   readonly [Name in keyof Api["group"]["endpoints"]]: Handler<Api["group"]["endpoints"][Name]>
 }

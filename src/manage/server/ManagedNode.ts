@@ -60,7 +60,6 @@ export interface BuiltInAccess {
   readonly users: UserDatabase
   readonly scram: Scram
   readonly rules: RuleDatabase
-  /** The keys for the HTTP API. */
   readonly keys: ApiKeys
   /** The certificates and keys that stored settings name. */
   readonly uploads: Uploads

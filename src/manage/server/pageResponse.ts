@@ -252,7 +252,6 @@ export class FirstRows<Row> {
     return gone
   }
 
-  /** Removes and returns the last row. */
   takeLast(): RankedRow<Row> | undefined {
     const last = this.heap.first
     if (last === undefined) return undefined

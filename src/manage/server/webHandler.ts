@@ -87,7 +87,6 @@ export const webHandler = (node: ManagedNode, unknownFields: UnknownFields): Api
  */
 export type UnknownFields = "refuse" | "ignore"
 
-/** `principalOf` returns the principal of a request. */
 const roleCheck = (principalOf: (request: object) => Principal | undefined, node: ManagedNode) =>
   Layer.succeed(
     RoleCheck,

@@ -30,7 +30,6 @@ export type LogLine = typeof LogLine.Type
 export const LogLines = Schema.Struct({ lines: Schema.Array(LogLine), missing })
 export type LogLines = typeof LogLines.Type
 
-/** The information for a bug report. */
 export const Diagnostics = Schema.Struct({
   contains: Schema.Array(Schema.String),
   left_out: Schema.Array(Schema.String),

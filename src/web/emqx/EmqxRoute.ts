@@ -23,7 +23,6 @@ export type EmqxRoutes = Readonly<Record<string, EmqxRoute>>
 
 export const noContent = (): Response => new Response(null, { status: 204 })
 
-/** Reads the body as JSON. */
 export const readBody = <A>(request: Request, schema: Schema.Codec<A, unknown>): Effect.Effect<A, EmqxError> =>
   Effect.flatMap(
     Effect.promise(() => readJsonBody(request)),

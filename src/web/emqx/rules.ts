@@ -81,7 +81,6 @@ const asEmqxRule = ({ action = "pubsub", effect, qos, retain, topics }: RuleTabl
 
 const listOf = <A>(value: A | ReadonlyArray<A>): ReadonlyArray<A> => Array.isArray(value) ? value : [value as A]
 
-/** Returns an error if the rule cannot be translated. */
 export const tableOf = (rule: EmqxRule, owner: RuleOwner): RuleTable | InputError => {
   const { action, permission, qos = [0, 1, 2], retain = "all" } = rule
   const [condition] = Object.entries(rule).find(([key, value]) => key in conditions && value !== null) ?? []
@@ -238,7 +237,6 @@ const checkRules = (
     return error === undefined ? Effect.succeed(table) : badRequest(`The rule for ${rule.topic}: ${error.message}`)
   })
 
-/** The rules of one user or client. */
 interface Owned {
   readonly name: string
   readonly tables: ReadonlyArray<NewRule["rule"]>

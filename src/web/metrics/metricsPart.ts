@@ -158,6 +158,5 @@ const clusterMetrics = async (
   return byNode
 }
 
-/** Adds up the metrics of several nodes. */
 const sumOfNodes = (all: Iterable<ReadonlyArray<Family>>): ReadonlyArray<Family> =>
   combineFamilies([...all].map((families, index) => ({ worker: index + 1, families })))

@@ -36,7 +36,6 @@ export const readLatestRevision = (reader: Pick<Engine, "readRecords">): Effect.
 
 export class Revisions extends ReplicatedRecords<Revision> {
   latest = noRevision
-  /** Called for each new revision. */
   onAdded: () => void = () => {}
   /** The results of `traced` for revisions whose parent has been deleted. */
   private readonly orphans = new WeakMap<Revision, Revision>()
