@@ -52,7 +52,6 @@ describe("access control", () => {
       same(memory.get(key, now), known, "the remembered refusal")
       if (known !== undefined) return
       list = [...list, { key, at: now }].slice(-capacity)
-      memory.expire(now)
       memory.set(key, list.at(-1), now)
       same(memory.size, list.length, "the number of refusals")
     }

@@ -135,9 +135,7 @@ export class Authentication {
 
   private rememberRefusal(credentials: Credentials, verdict: Verdict): void {
     if (verdict._tag !== "Deny" || credentials.password === undefined || !isGuess.has(verdict.reasonCode)) return
-    const now = this.options.now()
-    this.refusals.expire(now)
-    this.refusals.set(credentialsKey(credentials), verdict, now)
+    this.refusals.set(credentialsKey(credentials), verdict, this.options.now())
   }
 
   private await(first: Asked, credentials: Credentials, done: (verdict: Verdict) => void): Verdict | Awaited {

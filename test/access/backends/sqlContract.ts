@@ -99,7 +99,7 @@ export const sqlContract = <S extends SqlServer>(contract: SqlContract<S>) => {
     test("the rules of one client, in the order of the query", (make) =>
       Effect.gen(function* () {
         const rules = rulesOfRows(contract.name, yield* (yield* make()).findRules(names))
-        assert.isObject(rules)
+        assert.notInstanceOf(rules, InputError)
         assert.deepStrictEqual(
           rules instanceof InputError ? [] : rules.rules.map(({ action, effect, topics, who }) => [
             effect,
