@@ -25,9 +25,12 @@ export class TtlCache<Value> {
 
   /** `validMillis` can only shorten the time to live. */
   set(key: string, value: Value, now: number, validMillis = Infinity): void {
-    // Frees the oldest entries, up to the first one that has not expired.
-    for (const oldest of this.entries.keys()) if (this.get(oldest, now) !== undefined) break
     if (!this.isOff) this.entries.set(key, { value, until: now + Math.min(this.ttlMillis, validMillis) })
+  }
+
+  /** Deletes the oldest entries, up to the first one that has not expired. */
+  expire(now: number): void {
+    for (const oldest of this.entries.keys()) if (this.get(oldest, now) !== undefined) return
   }
 
   clear(): void {

@@ -1,6 +1,7 @@
 // Random histories of the small structures that limit what clients can make grow. Each test checks the invariant in the
 // first lines of the structure's file after every step.
 import { describe } from "vitest"
+import { RefusalCache } from "../../src/access/authentication/Authentication.ts"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
 import { FairQueue } from "../../src/access/authentication/passwords/PasswordChecks.ts"
 import { Flapping } from "../../src/access/bans/Bans.ts"
@@ -17,7 +18,6 @@ import { MarkTrail } from "../../src/mqtt/bridgeMark.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { RestartLimit } from "../../src/otp/Supervisor.ts"
 import { SeenMessages } from "../../src/publish/BridgeMarks.ts"
-import { TtlCache } from "../../src/std/TtlCache.ts"
 import { TraceQueue } from "../../src/trace/TraceQueue.ts"
 import { rule, same, sum } from "../support/invariants/rule.ts"
 import { history } from "./histories.ts"
@@ -41,9 +41,9 @@ describe("access control", () => {
     }
   })
 
-  history("TtlCache keeps the latest refusals, and a repetition prolongs none", (random) => {
+  history("RefusalCache keeps the latest refusals, and a repetition prolongs none", (random) => {
     const [capacity, ttl] = [1 + random.below(5), 1 + random.below(20)]
-    const memory = new TtlCache(capacity, ttl)
+    const memory = new RefusalCache(capacity, ttl)
     let list = []
     return (now) => {
       const key = `client ${random.below(7)}`
@@ -52,7 +52,7 @@ describe("access control", () => {
       same(memory.get(key, now), known, "the remembered refusal")
       if (known !== undefined) return
       list = [...list, { key, at: now }].slice(-capacity)
-      memory.set(key, list.at(-1), now)
+      memory.put(key, list.at(-1), now)
       same(memory.size, list.length, "the number of refusals")
     }
   })

@@ -70,6 +70,14 @@ export class VerifiedCache extends TtlCache<Verdict> {
   }
 }
 
+/** Remembers refusals for a short time, so a client that repeats a wrong password costs no hash or request. */
+export class RefusalCache extends TtlCache<Verdict> {
+  put(key: string, verdict: Verdict, now: number): void {
+    this.expire(now)
+    this.set(key, verdict, now)
+  }
+}
+
 export class Authentication {
   private readonly authenticators: ReadonlyArray<Authenticator>
   private readonly options: AuthenticationOptions
@@ -82,7 +90,7 @@ export class Authentication {
   /** Undefined if no result of this chain is worth remembering. */
   private readonly cache: VerifiedCache | undefined
   /** A repeated wrong password costs no hash or request. It prolongs no refusal, so corrected settings work soon. */
-  private readonly refusals: TtlCache<Verdict>
+  private readonly refusals: RefusalCache
   private readonly cacheable: ReadonlySet<string>
   /** Counts the calls of `forget`. A result is not cached if `forget` was called while the chain waited for it. */
   private forgotten = 0
@@ -93,7 +101,7 @@ export class Authentication {
     this.load = options.load ?? { waiting: 0 }
     this.cacheable = new Set(authenticators.filter(({ cacheable }) => cacheable).map(({ name }) => name))
     const cache = new VerifiedCache(options.cacheSize, options.cacheTtlMillis)
-    this.refusals = new TtlCache(options.failuresRemembered, options.refusalTtlMillis)
+    this.refusals = new RefusalCache(options.failuresRemembered, options.refusalTtlMillis)
     this.cache = this.cacheable.size === 0 || cache.isOff ? undefined : cache
   }
 
@@ -135,7 +143,7 @@ export class Authentication {
 
   private rememberRefusal(credentials: Credentials, verdict: Verdict): void {
     if (verdict._tag !== "Deny" || credentials.password === undefined || !isGuess.has(verdict.reasonCode)) return
-    this.refusals.set(credentialsKey(credentials), verdict, this.options.now())
+    this.refusals.put(credentialsKey(credentials), verdict, this.options.now())
   }
 
   private await(first: Asked, credentials: Credentials, done: (verdict: Verdict) => void): Verdict | Awaited {
