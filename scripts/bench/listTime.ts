@@ -18,7 +18,7 @@ import { Message } from "../../src/mqtt/Message.ts"
 import { brokerSource } from "../../src/publish/Source.ts"
 import { longestPause } from "./longestPause.ts"
 
-const mostMillis = 5
+const maxMillis = 5
 const subscriptionsEach = 7
 const retained = 100_000
 
@@ -140,9 +140,9 @@ const measure = async (clients: number, requests: number): Promise<void> => {
       pauses.sort((a, b) => a - b)
       const median = pauses[pauses.length >> 1] ?? 0
       console.log(...[median, pauses.at(-1) ?? 0, duration].map((value) => value.toFixed(2).padStart(7)), path)
-      if (median > mostMillis) process.exitCode = 1
+      if (median > maxMillis) process.exitCode = 1
     }
-    if (process.exitCode === 1) console.error(`above the limit of ${mostMillis} ms`)
+    if (process.exitCode === 1) console.error(`above the limit of ${maxMillis} ms`)
   } finally {
     child?.kill("SIGKILL")
     await Effect.runPromise(Scope.close(scope, Exit.void))

@@ -15,7 +15,7 @@ import { Broker } from "../../src/app/Broker.ts"
 import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
 import { longestPause } from "./longestPause.ts"
 
-const mostMillis = 5
+const maxMillis = 5
 
 const connectPacket = (clientId: string): Buffer => {
   const id = Buffer.from(clientId)
@@ -106,8 +106,8 @@ const measure = async (clients: number, requests: number): Promise<void> => {
     console.log(
       `CPU time: ${text((used.user + used.system - user - system) / 1000 / requests)} ms for each request`
     )
-    if (quantile(pauses, 0.5) > mostMillis) {
-      console.error(`above the limit of ${mostMillis} ms`)
+    if (quantile(pauses, 0.5) > maxMillis) {
+      console.error(`above the limit of ${maxMillis} ms`)
       process.exitCode = 1
     }
   } finally {

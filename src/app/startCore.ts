@@ -272,7 +272,7 @@ const roundMillis = 20
 /** After this many rounds without data from a socket, all sockets have been read. */
 const quietRounds = 5
 /** Under steady load there is always new data. So deadlines wait for at most this many rounds. */
-const mostRounds = 50
+const maxRounds = 50
 
 /**
  * The clock of a node usually ticks ten times a second. Each tick wakes the parts whose deadlines have passed. After a
@@ -317,7 +317,7 @@ const runClock = (
 
 /** Data from a socket wakes an actor, which takes a turn of the scheduler. */
 const socketsRead = Effect.fnUntraced(function* (scheduler: Scheduler) {
-  for (let quiet = 0, rounds = 0; quiet < quietRounds && rounds < mostRounds; rounds++) {
+  for (let quiet = 0, rounds = 0; quiet < quietRounds && rounds < maxRounds; rounds++) {
     const { turns } = scheduler
     yield* Effect.sleep(roundMillis)
     quiet = scheduler.turns === turns && !scheduler.busy ? quiet + 1 : 0

@@ -11,7 +11,7 @@ import {
   bridgeZone,
   isOfAnyBridge,
   isOfBridge,
-  mostBridgeConnections,
+  maxBridgeConnections,
   remoteClientId
 } from "../config/sessionIds.ts"
 import type { BridgeSettings, Settings } from "../config/Settings.ts"
@@ -240,7 +240,7 @@ export class Bridges implements Extension {
     const { placement, services, sessions, supervisor } = this.parts
     if (placement.nodeOf(name) !== undefined) return
     let messages = 0
-    for (let index = 0; index < mostBridgeConnections; index++) {
+    for (let index = 0; index < maxBridgeConnections; index++) {
       const clientId = bridgeClientId(name, index)
       const session = sessions.get(clientId)
       if (session === undefined || session.expiryMillis <= retired.expiryMillis) continue

@@ -13,7 +13,7 @@ import type { ClusterContext } from "./sessions/ClusterContext.ts"
 /** After its start, a node waits this long for the others, in ms. Earlier versions never announce their bridges. */
 const startMillis = 2_000
 /** Limit of nodes whose bridges are known. Membership has a limit too, but news of a node may come before the node. */
-const mostNodes = 10_000
+const maxNodes = 10_000
 
 /**
  * The bridges that a node has announced. The offer with the greater epoch (a restart) is newer. Within one epoch, the
@@ -177,7 +177,7 @@ export class BridgePlacement implements BusPart, MembersListener {
 
   private isNews(name: string, offer: Offer): boolean {
     const known = this.others.get(name)
-    if (name === this.options.bus.self.name || (known === undefined && this.others.size >= mostNodes)) return false
+    if (name === this.options.bus.self.name || (known === undefined && this.others.size >= maxNodes)) return false
     if (known !== undefined && !isLater(offer, known)) return false
     for (const since of offer.bridges.values()) this.options.clock.observe(since)
     this.others.set(name, offer)

@@ -19,7 +19,7 @@ export interface Carrier {
 }
 
 /** Limit of requests from other actors and the administrator that wait for the cluster's turn. */
-const mostTasks = 65_536
+const maxTasks = 65_536
 
 export class Cluster extends Actor {
   readonly parts = new Parts()
@@ -40,7 +40,7 @@ export class Cluster extends Actor {
 
   /** Runs the task in the cluster's turn. Returns false if too many tasks wait or the cluster has ended. */
   post(task: () => void): boolean {
-    if (this.ended || this.tasks.length >= mostTasks) return false
+    if (this.ended || this.tasks.length >= maxTasks) return false
     this.tasks.push(task)
     this.wake()
     return true

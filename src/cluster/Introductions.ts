@@ -5,12 +5,12 @@ import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListe
 import * as Layout from "./Layout.ts"
 
 /** Longest version or description that is stored, and longest value of a setting that is sent, in characters. */
-const mostLength = 200
-const mostValueLength = 2_000
+const maxLength = 200
+const maxValueLength = 2_000
 
 export const Introduction = Layout.struct({
-  version: Layout.shortText(mostLength),
-  description: Layout.shortText(mostLength)
+  version: Layout.shortText(maxLength),
+  description: Layout.shortText(maxLength)
 })
 export type Introduction = Layout.Type<typeof Introduction>
 
@@ -72,7 +72,7 @@ export class Introductions implements BusPart, MembersListener {
   change(changed: Partial<NodeDetails>): void {
     const { peers, self } = this.options.bus
     const details = { ...noDetails, ...this.details.get(self.name), ...changed }
-    const settings = new Map([...details.settings].map(([key, value]) => [key, value.slice(0, mostValueLength)]))
+    const settings = new Map([...details.settings].map(([key, value]) => [key, value.slice(0, maxValueLength)]))
     this.details.set(self.name, { ...details, settings })
     this.body = Frame.write({ introduction: this.options.own, details: { ...details, settings } })
     for (const peer of peers.values()) this.linkUp(peer)

@@ -41,7 +41,7 @@ export const bytes = (size: number) => make<Buffer>((from) => Buffer.from(from.t
 export const flag = transform(uint8, (byte) => byte === 1, (isSet) => isSet ? 1 : 0)
 
 /** The reader cuts a longer text off. */
-export const shortText = (mostLength: number) => transform(text, (all) => all.slice(0, mostLength), (all) => all)
+export const shortText = (maxLength: number) => transform(text, (all) => all.slice(0, maxLength), (all) => all)
 
 /** The fields follow each other in the order of their declaration. */
 export const struct = <A extends object>(fields: { [Key in keyof A]: Layout<A[Key]> }): Layout<Readonly<A>> => {

@@ -8,7 +8,7 @@ import { errorMessage } from "../std/errors.ts"
 import { keyOf } from "./links/Dialer.ts"
 
 /** Limit of addresses for one name. Further ones are ignored. */
-const mostAddresses = 1_000
+const maxAddresses = 1_000
 
 const isService = (name: string): boolean => /^_[^.]+\._tcp\./.test(name)
 
@@ -19,7 +19,7 @@ const asked = async (name: string): Promise<ReadonlyArray<NodeAddress>> => {
 }
 
 export const discover = (name: string): Effect.Effect<ReadonlyArray<NodeAddress>, string> =>
-  Effect.tryPromise({ try: async () => (await asked(name)).slice(0, mostAddresses), catch: errorMessage })
+  Effect.tryPromise({ try: async () => (await asked(name)).slice(0, maxAddresses), catch: errorMessage })
 
 export interface Discovered {
   readonly added: ReadonlyArray<NodeAddress>

@@ -9,7 +9,7 @@ import { decodePem, decodeText } from "../platform/decodeText.ts"
 import type { ClientTls } from "../platform/outbound/connect.ts"
 import { errorCode, errorMessage } from "../std/errors.ts"
 import { ClusterFailed } from "./ClusterFailed.ts"
-import { mostSecrets } from "./links/handshake.ts"
+import { maxSecrets } from "./links/handshake.ts"
 import { type LocalSecret, localSecretIn } from "./links/localSecret.ts"
 
 export const ownSecret = (dataDir: string): Effect.Effect<LocalSecret, ClusterFailed> =>
@@ -32,7 +32,7 @@ const read = (setting: string, file: string): Effect.Effect<Buffer, ClusterFaile
   })
 
 /** A shorter second line is probably the wrapped end of the first one, and could be guessed. */
-const leastSecondCharacters = 16
+const minSecondCharacters = 16
 
 /** Returns the lines of the secret's file, or the setting itself. The list is empty if no secret is configured. */
 export const readSecrets = Effect.fnUntraced(function* ({ secret, secretFile }: ClusterSettings) {
@@ -44,11 +44,11 @@ export const readSecrets = Effect.fnUntraced(function* ({ secret, secretFile }: 
   const [first = "", ...more] = text.split(/\r?\n/).map((line) => line.trim())
   const others = more.filter((line) => line !== "")
   if (first === "") return yield* error("its first line is empty")
-  if (others.length >= mostSecrets) {
+  if (others.length >= maxSecrets) {
     return yield* error("two lines at most: the secret, and a second one during a change")
   }
-  if (others.some((line) => line.length < leastSecondCharacters)) {
-    return yield* error(`its second line is not a secret of ${leastSecondCharacters} characters at least`)
+  if (others.some((line) => line.length < minSecondCharacters)) {
+    return yield* error(`its second line is not a secret of ${minSecondCharacters} characters at least`)
   }
   return [first, ...others]
 })

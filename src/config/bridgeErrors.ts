@@ -17,7 +17,7 @@ import type { Path } from "./SettingsSource.ts"
 import { shownAddress } from "./shownAddress.ts"
 
 /** Each entry is compared with the others, so their number has a limit. */
-const mostTopics = 1000
+const maxTopics = 1000
 
 /**
  * `causes` are other keys that contribute to the error. If the user did not write the main key, the error names one of
@@ -47,7 +47,7 @@ export const bridgeErrors = ({ bridges }: Settings): ReadonlyArray<CrossError> =
     const limits = remoteLimits(bridge.peer)
     checkConnection(bridge, limits, report)
     checkTopics(bridge, limits, table, found)
-    if (topics.length > mostTopics) continue
+    if (topics.length > maxTopics) continue
     const destinations = new Set(addresses.flatMap((address) => destinationOf(address) ?? []))
     const near = new Set([...destinations].flatMap((destination) => neighbours.get(destination) ?? []))
     for (const neighbour of near) {
@@ -136,8 +136,8 @@ const checkTopics = (
   if (topics.length === 0) {
     found.push({ paths: [list, table], message: `missing: a bridge needs a table [[bridges.${name}.topics]]` })
   }
-  if (topics.length > mostTopics) {
-    found.push({ paths: [list, table], message: `more than ${mostTopics} entries: use wildcards` })
+  if (topics.length > maxTopics) {
+    found.push({ paths: [list, table], message: `more than ${maxTopics} entries: use wildcards` })
     return
   }
   const reportAt = (index: number): Report => (key, message) => {

@@ -78,7 +78,7 @@ export const suggestionFor = (path: Path): string | undefined => {
  * Limit of suggestions, because each one compares the key with all known ones. A text with more errors is not a
  * settings file.
  */
-const mostSuggestions = 100
+const maxSuggestions = 100
 
 const errorsOf = (error: Schema.SchemaError, tree: Tree) =>
   issuesOf(error.issue).issues.map((issue, index) => {
@@ -88,7 +88,7 @@ const errorsOf = (error: Schema.SchemaError, tree: Tree) =>
       return { path, message: `expected a table, got ${describeValue(valueAt(tree, path))}` }
     }
     if (issue.message !== UNKNOWN) return { path, message: issue.message }
-    const suggestion = index < mostSuggestions ? suggestionFor(path) : undefined
+    const suggestion = index < maxSuggestions ? suggestionFor(path) : undefined
     return { path, message: suggestion === undefined ? UNKNOWN : `${UNKNOWN}; did you mean ${suggestion}?` }
   })
 

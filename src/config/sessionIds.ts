@@ -57,7 +57,7 @@ export const bridgeZone = (bridge: string): string => `bridge:${bridge}`
 export const isBridgeZone = (zone: string): boolean => kindOf(zone) === "bridge"
 
 /** Limit of the setting `connections`. */
-export const mostBridgeConnections = 64
+export const maxBridgeConnections = 64
 
 /** The client id of a session of this bridge. Each of its connections has one. The first connection has the number 0. */
 export const bridgeClientId = (bridge: string, connection: number): string =>

@@ -12,7 +12,7 @@ import type { Fields, Named } from "./table.ts"
 /** The ending of a key whose value has a digest for each named table, as "bridges.*" has. */
 const eachTable = ".*"
 /** Other nodes get no longer value. Above it, one digest stands for all tables. */
-const mostDigestsLength = 2_000
+const maxDigestsLength = 2_000
 
 /** Values as texts, by keys such as "queue.capacity". Nodes of earlier releases get them too, so keep their form. */
 export const uniformSettings = (settings: Settings): ReadonlyMap<string, string> => {
@@ -43,7 +43,7 @@ const digestsOf = (tables: ReadonlyArray<Named<object>>, fields: Fields): string
     `${encodeURIComponent(name)}=${digestOf(comparable(table, fields))}`
   )
   const all = digests.join("&")
-  return all.length <= mostDigestsLength ? all : `*=${digestOf(all)}`
+  return all.length <= maxDigestsLength ? all : `*=${digestOf(all)}`
 }
 
 /** Encoding hides secrets. Defaults are left out, so that a release with a further setting has the same digests. */

@@ -15,7 +15,7 @@ export const workerDirectory = (dataDir: string, worker: number): string =>
   worker === 1 ? dataDir : path.join(dataDir, `worker-${worker}`)
 
 /** The upper limit of `node.workers`. */
-export const mostWorkers = 256
+export const maxWorkers = 256
 
 /** The settings of a worker's store. Only one process can write to a schema in PostgreSQL. */
 export const storeOfWorker = ({ store }: Pick<Settings, "store">, worker: number): Settings["store"] =>

@@ -46,9 +46,9 @@ interface Active extends RuleHealth {
   scope?: Scope.Closeable
 }
 
-/** The number of batches in flight for each connection of the sink. Together they have at most `mostOut` results. */
+/** The number of batches in flight for each connection of the sink. Together they have at most `maxOut` results. */
 const batchesOut = 2
-const mostOut = 20_000
+const maxOut = 20_000
 /** Results in flight do not count for `queue_messages`, so they are limited to this share of it. */
 const partOut = 0.1
 /** Limit of republished messages that wait for the access rules or a plugin. All rules share it. */
@@ -252,7 +252,7 @@ export class MessageRules implements Extension {
       if (present !== undefined) yield* this.endWriter(present)
       const batching = sink ?? sinkOfRepublish
       const { batchSize, poolSize } = batching
-      const window = Math.min(mostOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut))
+      const window = Math.min(maxOut, batchSize * poolSize * batchesOut, Math.ceil(one.queueMessages * partOut))
       active.writer = new ResultWriter(
         { ...batching, window },
         encodingBytes(writer, one, rule.notices),

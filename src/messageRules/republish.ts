@@ -18,7 +18,7 @@ import { bytesOf, jsonOf, textOf, type Value, type ValueMap } from "./sql/Value.
 import { filled, filledBytes, isJsonTemplate, type Template, valueAt } from "./template.ts"
 
 /** Limit of rules that may publish a message one after the other. */
-export const mostHops = 8
+export const maxHops = 8
 
 export interface RepublishParts extends AcknowledgedParts {
   readonly queue: PublishQueue
@@ -72,7 +72,7 @@ export const republishing = (
   const messageOf = (result: Envelope): Message | InputError => {
     const { hops } = result
     const fields = templateFields(result)
-    if (hops >= mostHops) return new InputError(`${mostHops} rules have published it already`)
+    if (hops >= maxHops) return new InputError(`${maxHops} rules have published it already`)
     const qos = qosOfText.get(filled(templates.qos, fields, inFlag))
     const retain = retainOfText.get(filled(templates.retain, fields, inFlag))
     if (qos === undefined) return new InputError("its QoS is not 0, 1 or 2")

@@ -85,14 +85,14 @@ export const lintTemplate = ({ paths, texts }: Template, statement: Statement): 
   ...texts.some((text) => text.includes("${")) ? ["a ${ has no closing }, so it is no placeholder"] : []
 ]
 
-const mostChecked = 100
+const maxChecked = 100
 
 /** One line for each selected value that nothing uses. That may be meant, so only the dry run of a draft reports it. */
 export const unusedFields = ({ paths }: Template, { each, selections, where }: Statement): ReadonlyArray<string> => {
   const selected = each?.selections ?? selections
   const expressions = [...expressionsOf(selected), where, each?.condition].flatMap((one) => allWithin(one))
   const read = new Set(expressions.flatMap((one) => one.kind === "name" ? [one.name] : []))
-  return selected.slice(0, mostChecked).flatMap((one) => {
+  return selected.slice(0, maxChecked).flatMap((one) => {
     if (one === "*" || paths.some((path) => overlap(path, one.path))) return []
     const isStep = one.naming !== "none" && read.has(one.path[0])
     return isStep ? [] : [`${shown(one.path)} is not written, because the template has no \${${shown(one.path)}}`]

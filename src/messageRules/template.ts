@@ -50,7 +50,7 @@ export const parseTemplate = (text: string): Parsed<Template> => {
 
 /** The last texts that were read as JSON, the newest first. A template often reads several parts of one text. */
 const recent: Array<{ readonly text: string; readonly value: Value | undefined }> = []
-const mostRecent = 4
+const maxRecent = 4
 
 const read = (text: string): Value | undefined => {
   const known = recent.find((one) => one.text === text)
@@ -59,7 +59,7 @@ const read = (text: string): Value | undefined => {
   // The texts are forgotten after this turn, so a large payload does not stay in memory.
   if (recent.length === 0) queueMicrotask(() => recent.length = 0)
   recent.unshift({ text, value })
-  recent.length = Math.min(recent.length, mostRecent)
+  recent.length = Math.min(recent.length, maxRecent)
   return value
 }
 

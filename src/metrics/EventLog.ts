@@ -184,7 +184,7 @@ interface KeptLine {
   readonly fields: LogFields
 }
 
-const mostLastLines = 200
+const maxLastLines = 200
 
 /** For `emqttd ctl diagnostics`. */
 export class LastLines {
@@ -192,7 +192,7 @@ export class LastLines {
 
   add(line: KeptLine): void {
     this.lines.push(line)
-    if (this.lines.length > mostLastLines) this.lines.shift()
+    if (this.lines.length > maxLastLines) this.lines.shift()
   }
 
   /** The oldest line comes first. */

@@ -4,10 +4,10 @@
 
 /** The first byte has the number of the running class; 0 = none. The name of class n begins at n * nameBytes. */
 const nameBytes = 32
-const mostClasses = 255
+const maxClasses = 255
 
 export class RunningTask {
-  readonly memory = new Uint8Array(new SharedArrayBuffer((mostClasses + 1) * nameBytes))
+  readonly memory = new Uint8Array(new SharedArrayBuffer((maxClasses + 1) * nameBytes))
   private readonly numbers = new Map<object, number>()
   private last: object | undefined = undefined
 
@@ -24,7 +24,7 @@ export class RunningTask {
   }
 
   private add(constructor: { readonly name: string }): number {
-    if (this.numbers.size === mostClasses) return 0
+    if (this.numbers.size === maxClasses) return 0
     const number = this.numbers.size + 1
     this.numbers.set(constructor, number)
     this.memory.set(new TextEncoder().encode(constructor.name).subarray(0, nameBytes), number * nameBytes)

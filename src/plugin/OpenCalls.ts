@@ -15,7 +15,7 @@ export const callsPerBatch = 2_048
 const toleratedStops = 5
 const suspectBytes = 64 * 1024 * 1024
 const bytesPerCall = 4_096
-const mostSuspects = 1_000
+const maxSuspects = 1_000
 
 export interface OpenCall extends Call {
   readonly origin: Origin
@@ -110,7 +110,7 @@ export class OpenCalls {
     this.onlyBatch = undefined
     this.accused = isGuilty ? undefined : found
     if (!isGuilty) return undefined
-    if (this.suspects.size >= mostSuspects) this.suspects.clear()
+    if (this.suspects.size >= maxSuspects) this.suspects.clear()
     for (const key of [senderKey(found), clientKey(found)]) increment(this.suspects, key)
     return found
   }

@@ -35,7 +35,7 @@ const tooMany: Outcome = {
   reasonCode: ReasonCode.QuotaExceeded
 }
 
-const mostRunning = 16
+const maxRunning = 16
 
 /** Ends the former threads of one plugin. Invariant: the number of threads that do not end is limited. */
 class DismissedThreads {
@@ -46,9 +46,9 @@ class DismissedThreads {
   /** `progress` is the memory that the thread shares with the broker. */
   end(thread: Worker, progress: Int32Array): void {
     if (canInterruptThreads) return void thread.terminate()
-    if (++this.running >= mostRunning) this.hasRoom.closeUnsafe()
+    if (++this.running >= maxRunning) this.hasRoom.closeUnsafe()
     thread.once("exit", () => {
-      if (--this.running < mostRunning) this.hasRoom.openUnsafe()
+      if (--this.running < maxRunning) this.hasRoom.openUnsafe()
     })
     Atomics.store(progress, 3, 1)
     thread.postMessage(null, [])

@@ -197,14 +197,14 @@ export class SeenMessages {
   private readonly blocks = new Set<Block>()
   /** The holders that have more than `safeShare`. */
   private readonly large = new Set<PublisherBlocks>()
-  private readonly mostBlocks: number
+  private readonly maxBlocks: number
   // Most messages belong to the same range as the one before.
   private lastSeries = ""
   private lastIndex = -1
   private lastRange = ""
 
   constructor(capacity: number) {
-    this.mostBlocks = Math.max(layers, Math.ceil(capacity / blockSize))
+    this.maxBlocks = Math.max(layers, Math.ceil(capacity / blockSize))
   }
 
   /** Returns false if the message was seen before, and remembers it otherwise. */
@@ -246,20 +246,20 @@ export class SeenMessages {
   }
 
   private makeBlock(range: string, publisher: string): Int32Array {
-    const entries = this.blocks.size < this.mostBlocks ? new Int32Array(blockSize) : this.freeOne().fill(0)
+    const entries = this.blocks.size < this.maxBlocks ? new Int32Array(blockSize) : this.freeOne().fill(0)
     const holder = this.holders.get(publisher) ?? { publisher, blocks: new Set() }
     const block = { range, holder, entries }
     this.holders.set(publisher, holder)
     this.ranges.set(range, [...this.ranges.get(range) ?? noBlocks, block])
     this.blocks.add(block)
-    invariant(this.blocks.size <= this.mostBlocks, "the memory of seen messages is bounded")
+    invariant(this.blocks.size <= this.maxBlocks, "the memory of seen messages is bounded")
     holder.blocks.add(block)
     if (this.isLarge(holder)) this.large.add(holder)
     return entries
   }
 
   private isLarge({ blocks }: PublisherBlocks): boolean {
-    return blocks.size > Math.max(1, this.mostBlocks * safeShare)
+    return blocks.size > Math.max(1, this.maxBlocks * safeShare)
   }
 
   /** Forgets the oldest block of the largest holder, or the oldest of all if none is large. Returns its memory. */

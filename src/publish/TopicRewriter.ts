@@ -190,12 +190,12 @@ interface Section {
 }
 
 /** These steps take less than 1 ms. A usual pattern needs up to 20 for each byte of the topic. */
-const mostSteps = 200_000
+const maxSteps = 200_000
 
 class OutOfSteps extends Error {}
 
 class Budget {
-  left = mostSteps
+  left = maxSteps
 
   spend(steps: number): void {
     if ((this.left -= steps) < 0) throw new OutOfSteps()

@@ -72,7 +72,7 @@ interface Warning {
 
 const firstWarning = (): Warning => ({ notBefore: 0, rejected: 0 })
 
-const mostWithControl = 100
+const maxWithControl = 100
 
 export class Retainer extends MailboxActor<Message> {
   /** Null if there are no other nodes. Set before the broker listens. */
@@ -171,10 +171,10 @@ export class Retainer extends MailboxActor<Message> {
     if (mailbox.isFull) return "retain.mailbox_capacity"
     if (message.payloadLength === 0) return undefined
     if (message.payloadLength > settings.maxPayloadBytes) return "retain.max_payload"
-    const mostAdded = this.waitingBytes + retainedMemory(message)
+    const maxAdded = this.waitingBytes + retainedMemory(message)
     const hasRoom = tree.size + mailbox.size < settings.maxMessages &&
-      tree.tallies.bytes.total + mostAdded <= settings.maxTotalBytes &&
-      tree.tallies.memory.total + mostAdded <= (settings.maxMemoryBytes ?? Infinity)
+      tree.tallies.bytes.total + maxAdded <= settings.maxTotalBytes &&
+      tree.tallies.memory.total + maxAdded <= (settings.maxMemoryBytes ?? Infinity)
     if (hasRoom && !hasQuota.retained_messages && !hasQuota.retained_bytes) return undefined
     // The decision depends on what the waiting messages add and replace, so the retainer takes its turn now.
     this.run()
@@ -226,7 +226,7 @@ export class Retainer extends MailboxActor<Message> {
     this.changing = true
     tree.set(message, this.expiryOf(message))
     this.changing = false
-    if (message.topicName.hasControl) evictOldest(this.topicsWithControl.add(message.topic), mostWithControl)
+    if (message.topicName.hasControl) evictOldest(this.topicsWithControl.add(message.topic), maxWithControl)
     if (tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
 
@@ -288,7 +288,7 @@ export class Retainer extends MailboxActor<Message> {
   /** Loads a stored message before the broker listens. */
   restore(message: Message): void {
     this.tree.set(message, this.expiryOf(message))
-    if (message.topicName.hasControl) evictOldest(this.topicsWithControl.add(message.topic), mostWithControl)
+    if (message.topicName.hasControl) evictOldest(this.topicsWithControl.add(message.topic), maxWithControl)
     if (this.tree.expiring > 0 && !this.sweepScheduled) this.scheduleSweep(sweepRestMillis)
   }
 

@@ -97,12 +97,12 @@ export const retainWithin = ({ node, retain }: Settings): RetainLimits =>
 const bytesOfSubscription = 1_024
 
 /** Returns the limit for the subscriptions of all sessions. */
-export const mostSubscriptions = ({ node, router }: Settings): number =>
+export const maxSubscriptions = ({ node, router }: Settings): number =>
   router.maxSubscriptions > 0
     ? router.maxSubscriptions
     : Math.floor(ownMemory(node) * (node.memoryHighWatermark || 1) / 2 / bytesOfSubscription)
 
 export const nodeLimitsOf = (settings: Settings): NodeLimits => ({
   sessions: settings.session.maxSessions,
-  subscriptions: mostSubscriptions(settings)
+  subscriptions: maxSubscriptions(settings)
 })

@@ -6,7 +6,7 @@
  * The longest clock tick, in seconds. A waiting client is woken at a tick, so the bucket must have room for the tokens
  * of one tick.
  */
-const leastSeconds = 0.2
+const minSeconds = 0.2
 
 export class TokenBucket {
   readonly perSecond: number
@@ -22,7 +22,7 @@ export class TokenBucket {
   constructor(perSecond: number, burst: number, now: number) {
     this.perSecond = perSecond
     this.burst = burst
-    this.capacity = Math.max(1, perSecond * leastSeconds, burst === 0 ? perSecond : burst)
+    this.capacity = Math.max(1, perSecond * minSeconds, burst === 0 ? perSecond : burst)
     this.tokens = this.capacity
     this.at = now
   }

@@ -10,23 +10,23 @@ export interface Space {
   readonly isReserveLow: boolean
 }
 
-const mostHeadroomBytes = 128 * 1024 * 1024
+const maxHeadroomBytes = 128 * 1024 * 1024
 
 /** The space for the messages that arrive while history is being deleted. */
-export const headroomOf = (limitBytes: number): number => Math.min(limitBytes / 8, mostHeadroomBytes)
+export const headroomOf = (limitBytes: number): number => Math.min(limitBytes / 8, maxHeadroomBytes)
 
 /** History gives way above this size. */
 export const highWatermarkOf = (limitBytes: number): number => limitBytes - headroomOf(limitBytes)
 
 /** The reserve has this many parts of the same size (sqlite/Reserve.ts). */
 export const reserveParts = 3
-const leastPartBytes = 256 * 1024
+const minPartBytes = 256 * 1024
 /** For a longer write-ahead log, SQLite would have to enlarge its shared memory, which is a file too. */
-const mostPartBytes = 15 * 1024 * 1024
+const maxPartBytes = 15 * 1024 * 1024
 
 /** `bytes` are the files of a store and its share of the free space. A power of two rarely changes. */
 export const reservePartOf = (bytes: number): number =>
-  Math.max(leastPartBytes, Math.min(2 ** Math.floor(Math.log2(bytes / 16)), mostPartBytes))
+  Math.max(minPartBytes, Math.min(2 ** Math.floor(Math.log2(bytes / 16)), maxPartBytes))
 
 /** The free space of the disk with this file. Infinity if the system does not tell it. */
 export const freeBytesAt = (file: string, counted: "bavail" | "bfree" = "bavail"): number => {

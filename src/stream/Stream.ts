@@ -14,18 +14,18 @@ import { newLogRow, tombstoneOf } from "./log/records.ts"
 import { keptAt, type LogParts, StreamLog } from "./log/StreamLog.ts"
 
 /** The head stays within a buffer of 4 MiB. */
-const mostSegmentBytes = 4 * 1024 * 1024 - 64 * 1024
+const maxSegmentBytes = 4 * 1024 * 1024 - 64 * 1024
 /** A segment is at most this part of a limit, because it is deleted as a whole. */
 const segmentsAtLeast = 16
 /** Segments grow with their stream from this size on. So a stream on a small disk can give way in small steps. */
-const leastSegmentBytes = 64 * 1024
+const minSegmentBytes = 64 * 1024
 /** Limit of segments that one call deletes, so that a lowered limit does not make one long commit. */
 const deletionsAtOnce = 16
 
 /** A log without messages stays, so that a reader that was behind in it is told. */
-const mostSpentLogs = 64
+const maxSpentLogs = 64
 /** A tombstone covers all earlier times, so the oldest one can go. */
-const mostTombstones = 64
+const maxTombstones = 64
 
 export interface StreamParts extends LogParts {
   readonly log: EventLog
@@ -74,7 +74,7 @@ export class Stream implements Subscriber {
   private readonly parts: StreamParts
   private own: StreamLog | undefined = undefined
   private limits = { maxAgeMillis: Infinity, maxBytes: Infinity, graceBytes: 0 }
-  private segmentBytes = mostSegmentBytes
+  private segmentBytes = maxSegmentBytes
   private readonly watchers = new TopicTrie<Set<Watcher>>()
 
   constructor(name: string, parts: StreamParts) {
@@ -138,7 +138,7 @@ export class Stream implements Subscriber {
   addTombstone(lost: string, origin: string, epoch: number): void {
     const { parts } = this
     const all = [...this.logs.values()].filter(({ row }) => row.isTombstone)
-    for (const { id } of all.slice(0, 1 - mostTombstones)) this.delete(id)
+    for (const { id } of all.slice(0, 1 - maxTombstones)) this.delete(id)
     const row = newLogRow({ ...this.limits, stream: this.name, state: "closed", origin, isTombstone: true })
     const [log, now] = [new StreamLog(tombstoneOf(lost), row, parts), parts.now()]
     log.putDamage(epoch, { behind: now - parts.steadyNow(), isDated: true, firstTime: now })
@@ -163,8 +163,8 @@ export class Stream implements Subscriber {
   }
 
   private sizeSegments(): void {
-    const grown = Math.max(leastSegmentBytes, this.bytes / 8)
-    this.segmentBytes = Math.min(mostSegmentBytes, this.share / segmentsAtLeast, grown)
+    const grown = Math.max(minSegmentBytes, this.bytes / 8)
+    this.segmentBytes = Math.min(maxSegmentBytes, this.share / segmentsAtLeast, grown)
   }
 
   ownLog(): StreamLog {
@@ -257,7 +257,7 @@ export class Stream implements Subscriber {
     if (this.settings === undefined) this.closeOwnLog()
     const spent = [...this.logs.values()].filter(({ isSpent }) => isSpent)
     const isGone = this.settings === undefined && spent.length === this.logs.size
-    for (const { id } of isGone ? spent : spent.slice(0, -mostSpentLogs)) this.delete(id)
+    for (const { id } of isGone ? spent : spent.slice(0, -maxSpentLogs)) this.delete(id)
     this.deleteExcess()
   }
 

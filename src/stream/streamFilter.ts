@@ -17,7 +17,7 @@ export interface StreamFilter {
 }
 
 /** The greatest N of "lastN". */
-export const mostLast = 100_000
+export const maxLast = 100_000
 
 /** A time that never comes. Unlike Infinity, JSON can hold it. */
 export const forever = Number.MAX_SAFE_INTEGER
@@ -74,7 +74,7 @@ export const parseTime = (text: string, now: number): number | undefined => {
 export const parseStart = (text: string, now: number): Start | undefined => {
   if (text === "latest") return { _tag: "Latest" }
   const count = Number(/^last(\d+)$/.exec(text)?.[1])
-  if (count >= 1 && count <= mostLast) return { _tag: "Last", count }
+  if (count >= 1 && count <= maxLast) return { _tag: "Last", count }
   const since = text === "earliest" ? 0 : parseTime(text, now)
   return since === undefined ? undefined : { _tag: "Since", since }
 }
@@ -91,4 +91,4 @@ export const parseRange = (
 
 /** For error messages. */
 export const startForms =
-  `earliest, latest, an age such as 1h, last1 to last${mostLast}, an ISO time, or a Unix time such as 1767225600`
+  `earliest, latest, an age such as 1h, last1 to last${maxLast}, an ISO time, or a Unix time such as 1767225600`

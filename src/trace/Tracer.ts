@@ -18,7 +18,7 @@ import type { TraceFilter } from "./TraceFilter.ts"
 import { aboutTrace, type TraceLine, TraceQueue } from "./TraceQueue.ts"
 
 /** The traces of all principals, without the reserves. */
-export const mostTraces = 8
+export const maxTraces = 8
 /** The reader gets its lines at this interval. */
 const takeMillis = 100
 /** A trace without lines sends an empty comment at this interval, so that no proxy closes the connection. */
@@ -39,7 +39,7 @@ export interface TraceWishes {
 }
 
 /** Client ids that a trace of a network remembers. */
-const mostKnownIds = 10_000
+const maxKnownIds = 10_000
 
 class Trace implements Timed {
   /** The client ids that were seen from the network, because most events of a client have no address. */
@@ -128,7 +128,7 @@ export class Tracer implements PacketFollower, EventFollower {
 
   /** Returns an event stream, or undefined if the principal has used its share of the traces. */
   start(wishes: TraceWishes): ReadableStream<Uint8Array> | undefined {
-    if (!admitsPrincipal(this.byPrincipal, wishes.principal, mostTraces)) return undefined
+    if (!admitsPrincipal(this.byPrincipal, wishes.principal, maxTraces)) return undefined
     this.byPrincipal.add(wishes.principal.name, 1)
     const trace = new Trace(this.parts, wishes, (ended) => {
       if (this.traces.includes(ended)) this.byPrincipal.add(wishes.principal.name, -1)
@@ -173,7 +173,7 @@ export class Tracer implements PacketFollower, EventFollower {
         }
       } else if (!filter.followsClient(clientId, addressOf(client.remoteAddress))) continue
       mayFollow = true
-      if (filter.subject === "address" && knownIds.size < mostKnownIds) knownIds.add(clientId)
+      if (filter.subject === "address" && knownIds.size < maxKnownIds) knownIds.add(clientId)
       if (queue.refuses) continue
       const { alias: number, fields: own, name } = describe(payload)
       const fields = number === undefined ? own : { topic: alias() ?? "(unknown)", ...own }

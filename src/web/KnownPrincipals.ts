@@ -25,7 +25,7 @@ export interface KnownPrincipalsParts {
 }
 
 /** At this limit the user that has not called for the longest time becomes a stranger again. */
-const mostUsers = 10_000
+const maxUsers = 10_000
 
 const holderOf = (key: ApiKey | undefined): LimitedPrincipal | undefined =>
   key && { name: `key ${key.name}`, role: key.role }
@@ -35,7 +35,7 @@ export class KnownPrincipals {
   private readonly secret = randomBytes(32)
   /** MQTT users whose password was right, by `userKeyOf`. */
   private readonly users = new BoundedMap<string, { readonly proof: string; readonly holder: LimitedPrincipal }>(
-    mostUsers
+    maxUsers
   )
   /** Counts the wrong secrets for one name from one network, in its table of client ids. */
   private readonly guesses: FailureGuard

@@ -2,9 +2,9 @@ import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { memoryLimit } from "../../src/platform/memoryLimit.ts"
 import {
+  maxSubscriptions,
   memoryGuard,
   messageCollector,
-  mostSubscriptions,
   ownMemory,
   queueMemory,
   retainWithin
@@ -72,7 +72,7 @@ describe("subscriptions", () => {
   it("are as many as memory has room for, or as the setting says", () => {
     const { router } = defaultSettings
     const settings = withMark(0.5)
-    assert.strictEqual(mostSubscriptions(settings), Math.floor(memoryLimit() / 4_096))
-    assert.strictEqual(mostSubscriptions({ ...settings, router: { ...router, maxSubscriptions: 7 } }), 7)
+    assert.strictEqual(maxSubscriptions(settings), Math.floor(memoryLimit() / 4_096))
+    assert.strictEqual(maxSubscriptions({ ...settings, router: { ...router, maxSubscriptions: 7 } }), 7)
   })
 })

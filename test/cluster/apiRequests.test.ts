@@ -1,6 +1,6 @@
 // Requests between nodes in memory: responses of any length, nodes that are silent, and links that break.
 import { assert, beforeEach, describe, it } from "@effect/vitest"
-import { ApiRequests, mostForPeer } from "../../src/cluster/requests/ApiRequests.ts"
+import { ApiRequests, maxForPeer } from "../../src/cluster/requests/ApiRequests.ts"
 import { PeerRequests } from "../../src/cluster/requests/PeerRequests.ts"
 import { type ApiRequest, type ApiResponse, requestKind } from "../../src/cluster/requests/RequestKind.ts"
 import { MemoryNetwork } from "./MemoryBus.ts"
@@ -106,9 +106,9 @@ describe("requests between nodes", () => {
   it("get 503 above the number that a node serves at the same time, and 500 after a defect", async () => {
     const waiting: Array<(response: ApiResponse) => void> = []
     requests.b.respond = () => new Promise((resolve) => waiting.push(resolve))
-    const all = Array.from({ length: mostForPeer + 1 }, () => requests.a.ask("b", request, 60_000))
-    assert.deepInclude(await settled(all[mostForPeer] ?? all[0]!), { status: 503 })
-    assert.strictEqual(waiting.length, mostForPeer)
+    const all = Array.from({ length: maxForPeer + 1 }, () => requests.a.ask("b", request, 60_000))
+    assert.deepInclude(await settled(all[maxForPeer] ?? all[0]!), { status: 503 })
+    assert.strictEqual(waiting.length, maxForPeer)
     for (const respond of waiting) respond(ok(Buffer.from("x")))
     for (const response of await settled(Promise.all(all.slice(0, -1)))) assert.deepInclude(response, { status: 200 })
     requests.b.respond = () => Promise.reject(new Error("broken"))

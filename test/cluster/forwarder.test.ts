@@ -40,7 +40,7 @@ const limits: StreamLimits = {
   outboxBytes: 10_000_000,
   outboxWhenFull: "drop_oldest",
   forwardTimeoutMillis: 2_000,
-  mostMessageBytes: 1_000_000
+  maxMessageBytes: 1_000_000
 }
 
 /** The data that survives a crash: kind → key → value. */

@@ -55,7 +55,7 @@ class Node implements LocalRouter {
         outboxBytes: 100_000_000,
         outboxWhenFull: "drop_oldest",
         forwardTimeoutMillis: 5_000,
-        mostMessageBytes: 1_000_000
+        maxMessageBytes: 1_000_000
       },
       counts: this.counters,
       members: { status: (other) => names.includes(other) ? "alive" : undefined, present: names },

@@ -4,7 +4,7 @@ import * as os from "node:os"
 import * as path from "node:path"
 import { afterEach, assert, describe, it } from "vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
-import { Invitations, mostOpenInvitations } from "../../src/cluster/invitations/Invitations.ts"
+import { Invitations, maxOpenInvitations } from "../../src/cluster/invitations/Invitations.ts"
 import { acceptToken, type Frame, keyOfToken, newToken, presentToken } from "../../src/cluster/links/invitation.ts"
 import { membershipFile, readMembership } from "../../src/config/KeptMembership.ts"
 import type { Broker } from "../../src/library/LibraryApi.ts"
@@ -134,7 +134,7 @@ describe("a token", () => {
   it("ends by the broker's clock, and only some are open", () => {
     let now = 1_000_000
     const invitations = new Invitations(newDirectory(), () => now)
-    const [first = ""] = Array.from({ length: mostOpenInvitations }, () => invitations.add(1_000))
+    const [first = ""] = Array.from({ length: maxOpenInvitations }, () => invitations.add(1_000))
     assert.isUndefined(invitations.add(1_000))
     const reasons = [1_000_999, 0, 1_001_000].map((time) => {
       now = time

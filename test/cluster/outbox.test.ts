@@ -28,7 +28,7 @@ const outboxOf = (limits: Partial<OutboxLimits>) => {
       outboxBytes: 1_000_000,
       outboxWhenFull: "drop_oldest",
       forwardTimeoutMillis: 1_000,
-      mostMessageBytes: 10_000_000,
+      maxMessageBytes: 10_000_000,
       ...limits
     },
     counts,

@@ -20,7 +20,7 @@ const journalOf = (rows: Map<string, Uint8Array>) => ({
 })
 
 describe("ConnectionRecords", () => {
-  const nodeOf = (network: MemoryNetwork, name: string, mostRecords = 100_000) => {
+  const nodeOf = (network: MemoryNetwork, name: string, maxRecords = 100_000) => {
     const [bus, rows, counts] = [busOf(network, name), new Map(), new Counters()]
     const clock = new HybridClock(() => network.now)
     const quiet = { post: () => {}, onNews: () => {} }
@@ -29,7 +29,7 @@ describe("ConnectionRecords", () => {
       clock,
       counts,
       journal: journalOf(rows),
-      mostRecords,
+      maxRecords,
       rememberMillis: 60_000,
       ...quiet
     })

@@ -1,7 +1,7 @@
 // Certificates over the management API of a real broker.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { createPrivateKey, X509Certificate } from "node:crypto"
-import { mostUploads } from "../../src/access/uploads/Uploads.ts"
+import { maxUploads } from "../../src/access/uploads/Uploads.ts"
 import { makeCa } from "../../src/listener/certificates/makeCertificate.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
@@ -47,10 +47,10 @@ describe("certificates", () => {
 
   it("leave no file behind if there is room for only one of the two", async () => {
     const { uploads } = inner.broker.builtIn
-    for (let count = uploads.all().length; count < mostUploads - 1; count++) {
+    for (let count = uploads.all().length; count < maxUploads - 1; count++) {
       uploads.put({ name: `filler${count}-000000000000.pem`, text: "" })
     }
     assert.strictEqual((await create("localhost")).status, 409)
-    assert.strictEqual(uploads.all().length, mostUploads - 1)
+    assert.strictEqual(uploads.all().length, maxUploads - 1)
   })
 })

@@ -6,7 +6,7 @@ import * as fs from "node:fs"
 import { join } from "node:path"
 import { connect } from "node:tls"
 import { readUpload } from "../../src/access/uploads/Upload.ts"
-import { mostUploads } from "../../src/access/uploads/Uploads.ts"
+import { maxUploads } from "../../src/access/uploads/Uploads.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { eventually } from "../support/eventually.ts"
@@ -157,7 +157,7 @@ describe.skipIf(opensslMissing)("an upload", () => {
     const inner = await start()
     const { uploads } = inner.broker.builtIn
     const { name, text } = Result.getOrThrow(readUpload("ca", Buffer.from(pem("ca.crt"))))
-    for (let number = 0; number < mostUploads; number++) uploads.put({ name: `${number}${name}`, text })
+    for (let number = 0; number < maxUploads; number++) uploads.put({ name: `${number}${name}`, text })
     const { body, status } = await adminCall(inner, "POST", "/api/v1/files", { name, content: text })
     assert.deepStrictEqual([status, body.message.split(".")[0]], [409, "there are 500 uploads already"])
   })

@@ -18,7 +18,7 @@ import { fiberHistory, othersRun, takeOne } from "./histories.ts"
 fiberHistory("BackendPool keeps its limits, and never uses a connection that has failed", function* (random) {
   const [poolSize, maxWaiting] = [1 + random.below(3), random.below(4)]
   const [open, working, callers, lines] = [new Set(), new Set(), [], []]
-  let [now, isReachable, wrongUses, mostAttempts] = [0, true, 0, 0]
+  let [now, isReachable, wrongUses, maxAttempts] = [0, true, 0, 0]
   const log = { warning: () => lines.push("away"), info: () => lines.push("back") }
   const connect = () => {
     const connection = { isClosed: false, isUsable: true, isOpen: () => !connection.isClosed }
@@ -40,7 +40,7 @@ fiberHistory("BackendPool keeps its limits, and never uses a connection that has
       Effect.callback((resume) => {
         if (!connection.isUsable || connection.isClosed || !open.has(connection)) wrongUses++
         connection.isUsable = false
-        mostAttempts = Math.max(mostAttempts, ++attempts)
+        maxAttempts = Math.max(maxAttempts, ++attempts)
         const respond = (kind) => {
           working.delete(respond)
           connection.isUsable = kind !== "away"
@@ -66,7 +66,7 @@ fiberHistory("BackendPool keeps its limits, and never uses a connection that has
       rule(open.size <= poolSize, "pool_size holds")
       rule(pending() <= poolSize + maxWaiting, "max_waiting holds")
       same(wrongUses, 0, "the number of requests on a failed or busy connection")
-      rule(mostAttempts <= 2, "a request is repeated only once")
+      rule(maxAttempts <= 2, "a request is repeated only once")
       rule(lines.every((line, at) => line === (at % 2 === 0 ? "away" : "back")), "each change has one log line")
     },
     *end() {

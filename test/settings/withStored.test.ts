@@ -8,7 +8,7 @@ import { noRevision, recordOf, type Revision, revisionAfter } from "../../src/co
 import { withStored } from "../../src/config/stored/withStored.ts"
 import { lockOutErrors } from "../../src/manage/config/changeSettings.ts"
 import { describeSettings, exportToml } from "../../src/manage/config/handlers.ts"
-import { mostRevisions, Revisions } from "../../src/manage/config/stored/Revisions.ts"
+import { maxRevisions, Revisions } from "../../src/manage/config/stored/Revisions.ts"
 
 const baseOf = (toml: string) =>
   Effect.runSync(Effect.provide(
@@ -93,11 +93,11 @@ describe("revisions of a release that does not merge", () => {
 
   it("are limited, and a node that was away keeps its latest one until it has a later one", () => {
     const revisions = new Revisions(journal, [])
-    for (let time = 0; time < 2 * mostRevisions; time++) revisions.add(after(revisions.latest, time))
-    assert.lengthOf(revisions.all, mostRevisions + 1)
+    for (let time = 0; time < 2 * maxRevisions; time++) revisions.add(after(revisions.latest, time))
+    assert.lengthOf(revisions.all, maxRevisions + 1)
     assert.isFalse(revisions.take(revisions.latest.id, null))
     assert.isFalse(revisions.take("201-0", Buffer.from("damaged")))
-    assert.strictEqual(revisions.latest.number, 2 * mostRevisions)
+    assert.strictEqual(revisions.latest.number, 2 * maxRevisions)
   })
 })
 

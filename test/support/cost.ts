@@ -13,7 +13,7 @@ const costOf = (run: () => void): number => {
   return Math.min(elapsed, user + system || elapsed)
 }
 
-const mostRounds = 50
+const maxRounds = 50
 
 /** Fails if `large` costs `times` as much as `small` or more, even after many further rounds. */
 export const assertCostBelow = (
@@ -23,7 +23,7 @@ export const assertCostBelow = (
   { rounds = 7, what = "" } = {}
 ) => {
   let [ofSmall, ofLarge] = [Infinity, Infinity]
-  for (let round = 1; round <= mostRounds; round++) {
+  for (let round = 1; round <= maxRounds; round++) {
     ofSmall = Math.min(ofSmall, Math.max(1, costOf(small)))
     ofLarge = Math.min(ofLarge, costOf(large))
     if (round >= rounds && ofLarge < times * ofSmall) return

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { join } from "node:path"
 import { afterEach, beforeEach, describe, expect, it } from "vitest"
 import { requestHttpSocket } from "../../src/http/requestHttpSocket.ts"
-import { mostTraces } from "../../src/trace/Tracer.ts"
+import { maxTraces } from "../../src/trace/Tracer.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { publishBytes } from "../support/packets.ts"
 
@@ -134,7 +134,7 @@ describe("a live trace", () => {
   })
 
   it("is refused if there are too many, or if the question is wrong", async () => {
-    for (let count = 0; count < mostTraces; count++) await follow("client=a")
+    for (let count = 0; count < maxTraces; count++) await follow("client=a")
     const responses = await Promise.all(["client=a", "", "client=a&topic=b", "topic=a%23", "address=x"].map(ask))
     expect(responses.map(({ status }) => status)).toEqual([409, 400, 400, 400, 400])
   })

@@ -31,7 +31,7 @@ const Stored = Schema.fromJsonString(
 )
 const decode = Schema.decodeUnknownResult(Stored)
 
-const mostKeys = 100
+const maxKeys = 100
 
 /** The distance between two ranks, which leaves room for others. */
 const step = 2 ** 20
@@ -97,7 +97,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | InputError {
     if (this.isFull) return new InputError("there are authorization.max_built_in_rules rules already")
     // Each unknown key would get an error of its own, with a search for similar names.
-    if (Object.keys(table).length > mostKeys) return new InputError(`a rule has at most ${mostKeys} keys`)
+    if (Object.keys(table).length > maxKeys) return new InputError(`a rule has at most ${maxKeys} keys`)
     const number = this.lastNumber + 1
     const { errors, rule } = readRuleTable(table, number)
     if (errors.length > 0) return new InputError(errors.map(({ message }) => message).join("; "))

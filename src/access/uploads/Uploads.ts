@@ -15,7 +15,7 @@ import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type Upload, uploadOf, uploadRecord } from "./Upload.ts"
 
-export const mostUploads = 500
+export const maxUploads = 500
 
 /** Only the broker's user can read the file. The workers of a node may write it at the same time. Throws. */
 export const writeUpload = (folder: string, { name, text }: Upload): void => {
@@ -39,7 +39,7 @@ export class Uploads extends ReplicatedRecords<Upload> {
 
   constructor({ dataDir, worker }: Settings["node"], journal: Journal, log: EventLog) {
     const encode = (upload: Upload) => uploadRecord(upload).value
-    super(journal, { kind: uploadKind, decode: uploadOf, encode, limit: () => mostUploads })
+    super(journal, { kind: uploadKind, decode: uploadOf, encode, limit: () => maxUploads })
     // All workers use the folder of the first one, whose data directory contains those of the others.
     this.folder = filesFolder(worker > 1 ? path.dirname(dataDir) : dataDir)
     this.log = log
@@ -56,8 +56,8 @@ export class Uploads extends ReplicatedRecords<Upload> {
   /** Returns the batch of the journal, or the reason for a refusal. */
   put(upload: Upload): { readonly batch: number } | InputError {
     if (!this.hasRoomFor(upload.name)) {
-      this.log.warning("upload refused: a limit was reached", { file: upload.name, limit: mostUploads })
-      return new InputError(`there are ${mostUploads} uploads already. Delete those that no setting uses`)
+      this.log.warning("upload refused: a limit was reached", { file: upload.name, limit: maxUploads })
+      return new InputError(`there are ${maxUploads} uploads already. Delete those that no setting uses`)
     }
     return this.store(upload)
   }

@@ -2,7 +2,7 @@
 // leaves.
 import { Effect } from "effect"
 import type { Placement } from "../../bridge/Bridges.ts"
-import { bridgeClientId, mostBridgeConnections } from "../../config/sessionIds.ts"
+import { bridgeClientId, maxBridgeConnections } from "../../config/sessionIds.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { until } from "../../otp/until.ts"
 import type { Sessions } from "../../session/Sessions.ts"
@@ -26,22 +26,22 @@ export const placementInCluster = (
 
 /**
  * Other nodes take over the bridges of this one at once, with their sessions. The effect waits until the sessions have
- * gone, for `mostMillis` at most.
+ * gone, for `maxMillis` at most.
  */
 export const handOverBridges = (
   { bridges, cluster }: BridgingNode,
   sessions: Pick<Sessions, "departingCount" | "get">,
-  mostMillis: number
+  maxMillis: number
 ): Effect.Effect<void> => {
   let taken: ReadonlyArray<string> | undefined
   cluster.post(() => (taken = bridges.withdraw()))
   const isGone = (bridge: string) => {
-    for (let index = 0; index < mostBridgeConnections; index++) {
+    for (let index = 0; index < maxBridgeConnections; index++) {
       if (sessions.get(bridgeClientId(bridge, index)) !== undefined) return false
     }
     return true
   }
   const isDone = () =>
     taken !== undefined && taken.every(isGone) && (taken.length === 0 || sessions.departingCount === 0)
-  return Effect.asVoid(Effect.timeoutOption(until(isDone), mostMillis))
+  return Effect.asVoid(Effect.timeoutOption(until(isDone), maxMillis))
 }

@@ -55,7 +55,7 @@ export const makeClusterRoutes = (
       outboxMessages,
       outboxBytes,
       outboxWhenFull,
-      mostMessageBytes: maxFrameBytes - aroundMessageBytes
+      maxMessageBytes: maxFrameBytes - aroundMessageBytes
     },
     counts: counters,
     onDefect: ({ publisher, topic }, defect) => {

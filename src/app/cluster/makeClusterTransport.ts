@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Socket } from "node:net"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
-import { mostHandshakes, RepeatedLines, tooManyHandshakes } from "../../cluster/links/Links.ts"
+import { maxHandshakes, RepeatedLines, tooManyHandshakes } from "../../cluster/links/Links.ts"
 import { PendingHandshakes } from "../../cluster/links/PendingHandshakes.ts"
 import { readTls } from "../../cluster/readClusterFiles.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
@@ -23,7 +23,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
 ): Effect.fn.Return<ClusterTransport, ClusterFailed> {
   if (!settings.tls) return { tcp, tls: undefined, exchange: () => Effect.void, expiries: () => [] }
   const tls = yield* readTls(settings)
-  const pending = new PendingHandshakes<object>(settings.maxHandshakesPerAddress, mostHandshakes)
+  const pending = new PendingHandshakes<object>(settings.maxHandshakesPerAddress, maxHandshakes)
   const repeated = new RepeatedLines(log, clock)
   const secured = yield* Effect.mapError(
     makeTls({
@@ -32,7 +32,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
       versions: ["1.2", "1.3"],
       handshakeTimeoutMillis: settings.connectTimeoutMillis,
       // `handshakeLimit` closes the oldest handshake before this limit is reached.
-      maxHandshakes: 2 * mostHandshakes,
+      maxHandshakes: 2 * maxHandshakes,
       onFailed: (reason, address) => {
         counters.cluster_links_refused_total++
         repeated.warn("cluster: TLS handshake failed", { address, node: undefined, reason })

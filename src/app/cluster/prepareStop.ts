@@ -21,8 +21,8 @@ export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effe
     // Wills that wait for a response of other nodes are only in memory.
     reconciler.resync.end()
   })
-  const mostMillis = Math.min(settings.cluster.drainTimeoutMillis, settings.node.shutdownTimeoutMillis / 2)
-  const bridgesGone = handOverBridges(node, sessions, mostMillis)
+  const maxMillis = Math.min(settings.cluster.drainTimeoutMillis, settings.node.shutdownTimeoutMillis / 2)
+  const bridgesGone = handOverBridges(node, sessions, maxMillis)
   let gone = 0
   const isDraining = () => {
     if ([...links.peers.keys()].every((name) => takeover.closing.has(name))) return false
@@ -30,8 +30,8 @@ export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effe
     return gone < awaited.length || takeover.moving > 0 || sessions.departingCount > 0
   }
   const clientsGone = Effect.gen(function* () {
-    if (mostMillis === 0 || !isDraining()) return
-    yield* untilNone(() => Number(isDraining()), mostMillis)
+    if (maxMillis === 0 || !isDraining()) return
+    yield* untilNone(() => Number(isDraining()), maxMillis)
     log.info("cluster: sessions have followed their clients", { moved: gone, of: awaited.length })
   })
   const drained = Effect.all([bridgesGone, clientsGone], { concurrency: "unbounded" })

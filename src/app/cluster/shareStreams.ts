@@ -19,7 +19,7 @@ import type { LogSource } from "../../stream/reading/LogSource.ts"
 const startMillis = 5_000
 const pollMillis = 50
 /** A start continues after the newest stored timestamp. A greater lead than this ends when all nodes have stopped. */
-const mostStoredLeadMillis = 600_000
+const maxStoredLeadMillis = 600_000
 
 /** A former release ignores the questions. Without this, each reader would wait for their time limit. */
 const formerRelease: LogSource = { ask: () => Effect.fail({ reason: "its version has no streams" }) }
@@ -45,7 +45,7 @@ export const shareStreams = Effect.fnUntraced(function* (
   const { cluster, introductions, links, membership, otherNodes, routes } = node
   // The workers of a single node share the system clock, and follow it back.
   if (isOnNetwork(settings.cluster)) {
-    const latest = streams.parts.now() + mostStoredLeadMillis
+    const latest = streams.parts.now() + maxStoredLeadMillis
     for (const { segments } of streams.all().flatMap(({ logs }) => [...logs.values()])) {
       node.time.follow(segments.findLast(({ lastTime }) => lastTime < latest)?.lastTime ?? 0)
     }

@@ -42,13 +42,13 @@ export interface LoopWatchParts {
 }
 
 /** Limits of the contents that are followed at a time, of the publishers of each, and of publishers with a loop. */
-const mostContents = 4_096
-const mostPublishers = 8
-const mostLoops = 1_000
+const maxContents = 4_096
+const maxPublishers = 8
+const maxLoops = 1_000
 /** A content is followed for this time. */
 const windowMillis = 10_000
 /** With fewer returns in this time, a loop does little harm, and two devices may just publish equal messages. */
-const mostReturns = 50
+const maxReturns = 50
 /**
  * A loop returns each message many times. This tells it from a remote device that just publishes equal messages, about
  * as often as the local one.
@@ -99,12 +99,12 @@ export class LoopWatch {
     if (ofOthers + content.in > 0) this.looksUntil = Math.max(this.looksUntil, now + windowMillis)
     if (!this.isLooping(publisher, now)) {
       // If messages go round in both directions, those of the remote broker are returns too.
-      const originals = content.in >= mostReturns ? Math.max(1, ofOthers) : ofOthers + content.in
-      if (originals === 0 || count < Math.max(mostReturns, originals * returnsForEach)) return true
+      const originals = content.in >= maxReturns ? Math.max(1, ofOthers) : ofOthers + content.in
+      if (originals === 0 || count < Math.max(maxReturns, originals * returnsForEach)) return true
       this.found({ entry, topic, publisher }, now)
     }
     // Each message of another publisher returns once. A message whose start the watch has missed gets some rounds.
-    if (copies.dropped >= ofOthers + content.in && count % mostReturns !== 0) return true
+    if (copies.dropped >= ofOthers + content.in && count % maxReturns !== 0) return true
     copies.dropped++
     return false
   }
@@ -126,17 +126,17 @@ export class LoopWatch {
     const { looping } = this
     looping.delete(loop.publisher)
     for (const [publisher, until] of looping) {
-      if (until > now && looping.size < mostLoops) break
+      if (until > now && looping.size < maxLoops) break
       looping.delete(publisher)
     }
     looping.set(loop.publisher, this.looksUntil = now + stoppedMillis)
-    invariant(looping.size <= mostLoops, "the publishers with a loop are limited")
+    invariant(looping.size <= maxLoops, "the publishers with a loop are limited")
     this.parts.onLoop(loop)
   }
 
   private copiesOf(content: Content, publisher: string): Copies | undefined {
     const known = content.copies?.get(publisher)
-    if (known !== undefined || content.copies?.size === mostPublishers || !this.parts.isBridge(publisher)) return known
+    if (known !== undefined || content.copies?.size === maxPublishers || !this.parts.isBridge(publisher)) return known
     const copies = { count: 0, dropped: 0, withheld: 0 }
     ;(content.copies ??= new Map()).set(publisher, copies)
     return copies
@@ -149,7 +149,7 @@ export class LoopWatch {
     hashPayload(message, fnv1a(topic, secret), secret, digest)
     const key = digest.high * 2 ** 21 + (digest.low >>> 11)
     let content = contents.get(key)
-    if (content === undefined && contents.size < mostContents) {
+    if (content === undefined && contents.size < maxContents) {
       contents.set(key, content = { since: now, out: 0, in: 0, copies: undefined })
     }
     return content

@@ -10,7 +10,7 @@ import { parseSharedFilter } from "../../mqtt/Topic.ts"
 import { readRoundedJson } from "../../platform/json/readJson.ts"
 import { isNotice } from "../../session/streams/notices.ts"
 import { lossText } from "../../stream/reading/LogSource.ts"
-import { isStreamFilter, mostLast, parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
+import { isStreamFilter, maxLast, parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
 import { UsageError } from "./ClientArguments.ts"
 import type { Warn } from "./StandardOutput.ts"
 
@@ -136,7 +136,7 @@ export class KeptBirths {
   private onEnd: (() => void) | undefined
 
   constructor(topics: ReadonlyArray<string>) {
-    this.topicFilters = [...new Set(topics.flatMap(birthFiltersOf))].map((one) => `$s/last${mostLast}..now/${one}`)
+    this.topicFilters = [...new Set(topics.flatMap(birthFiltersOf))].map((one) => `$s/last${maxLast}..now/${one}`)
   }
 
   /** The session must have no other subscription yet. A refusal shows later, as metrics without names. */

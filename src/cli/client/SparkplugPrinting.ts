@@ -13,10 +13,10 @@ import type { Warn } from "./StandardOutput.ts"
 
 const birthsMemory = 256 * 1024 * 1024
 /** Nobody else waits for this program, so it takes more values than the broker. */
-const mostValues = 10_000_000
+const maxValues = 10_000_000
 
 const decoded = (payload: Buffer, names?: MetricNames) =>
-  decodeSparkplug(unpackSparkplug(payload), names, new ValueCount(mostValues))
+  decodeSparkplug(unpackSparkplug(payload), names, new ValueCount(maxValues))
 
 const timeOf = (payload: SparkplugPayload | ProtobufError): number | undefined =>
   payload instanceof ProtobufError || payload.timestamp === undefined ? undefined : Number(payload.timestamp)

@@ -54,8 +54,8 @@ const subscribe = async (client: BrokerClient, topicFilters: ReadonlyArray<strin
     ...await client.subscribe({ topicFilters, qos, options: SubscriptionOption.RetainAsPublished, properties: [] })
   )
 
-const mostPasses = 20
-const mostPassesInVain = 3
+const maxPasses = 20
+const maxPassesInVain = 3
 const countTopic = "$SYS/broker/retained messages/count"
 /** Mosquitto reports a changed number after 11 seconds at the latest, by default. */
 const newCountMillis = 15_000
@@ -83,7 +83,7 @@ export const findRetained = async (client: BrokerClient, topicFilter: string): P
     await client.ping()
   }
   const subscribedAt = performance.now()
-  for (let pass = 0, inVain = 0; pass < mostPasses && inVain < mostPassesInVain; pass++) {
+  for (let pass = 0, inVain = 0; pass < maxPasses && inVain < maxPassesInVain; pass++) {
     const before = messages.size
     const granted = await subscribe(client, [topicFilter], 0)
     if (granted >= 0x80) throw new BrokerFailed(`the broker refuses to send ${topicFilter}: ${reasonText(granted)}`)

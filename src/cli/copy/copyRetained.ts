@@ -143,11 +143,11 @@ const talking = <A>(work: () => Promise<A>): Effect.Effect<A, ExitWith> =>
 const connected = (broker: BrokerAccess): Effect.Effect<BrokerClient, ExitWith, Scope.Scope> =>
   Effect.acquireRelease(talking(() => BrokerClient.open(broker)), (client) => Effect.promise(() => client.close()))
 
-const mostInflight = 100
+const maxInflight = 100
 
 const publishAll = async (client: BrokerClient, messages: ReadonlyArray<Message>, now: number) => {
   const refused: Array<Refusal> = []
-  const atOnce = Math.min(client.receiveMaximum, mostInflight)
+  const atOnce = Math.min(client.receiveMaximum, maxInflight)
   for (let from = 0; from < messages.length; from += atOnce) {
     await Promise.all(
       messages.slice(from, from + atOnce).map(async (message) => {

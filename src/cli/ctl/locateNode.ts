@@ -14,7 +14,7 @@ import {
   type SettingsSource,
   valueAt
 } from "../../config/SettingsSource.ts"
-import { mostWorkers, workerDirectory, workersFile } from "../../config/workerSettings.ts"
+import { maxWorkers, workerDirectory, workersFile } from "../../config/workerSettings.ts"
 import { adminSocketPath } from "../../manage/server/socket.ts"
 import { readDataFile } from "../../platform/dataFiles.ts"
 import { hasPrivateSockets } from "../../platform/unixSocket.ts"
@@ -28,12 +28,12 @@ const withNeeded = (source: SettingsSource): SettingsSource =>
     return value === undefined ? [] : [{ path, value, origin: source.originOf(path) ?? "" }]
   }))
 
-const mostBadLines = 10
+const maxBadLines = 10
 
 /** Parses the file without the lines that have syntax errors. Returns undefined if there are too many of them. */
 const readableSource = (name: string, text: string): SettingsSource | undefined => {
   const lines = text.split("\n")
-  for (let removed = 0; removed <= mostBadLines; removed++) {
+  for (let removed = 0; removed <= maxBadLines; removed++) {
     const parsed = parseSettings(name, lines.join("\n"))
     if (Result.isSuccess(parsed)) return parsed.success
     const line = Number(/:(\d+)$/.exec(parsed.failure.origin ?? "")?.[1] ?? 0)
@@ -56,9 +56,9 @@ export const locateNode = Effect.fnUntraced(function* (file: string | undefined,
 const workersIn = (dataDir: string, socketOf: (worker: number) => string | undefined): number => {
   try {
     const text = readDataFile(workersFile(dataDir))
-    if (text !== "") return Math.min(Number(text ?? 1), mostWorkers)
+    if (text !== "") return Math.min(Number(text ?? 1), maxWorkers)
     // The node has started on a full disk.
-    return Array.from({ length: mostWorkers }).findLastIndex((_, at) => existsSync(socketOf(at + 1) ?? "")) + 1
+    return Array.from({ length: maxWorkers }).findLastIndex((_, at) => existsSync(socketOf(at + 1) ?? "")) + 1
   } catch {
     // If this fails, the socket of the first worker is not readable either, and that error names the reason.
     return 1

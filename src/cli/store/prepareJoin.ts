@@ -95,7 +95,7 @@ export const onFile = <A>(action: "create" | "read" | "write", file: string, wor
   })
 
 const titles = [[userKind, "users"], [keyKind, "API keys"], [uploadKind, "uploads"], [banRecords, "bans"]] as const
-const mostNames = 20
+const maxNames = 20
 
 const contentOf = Effect.fnUntraced(function* (store: Pick<Engine, "readRecords">) {
   const { values } = yield* readLatestRevision(store)
@@ -103,8 +103,8 @@ const contentOf = Effect.fnUntraced(function* (store: Pick<Engine, "readRecords"
   for (const [kind, title] of titles) {
     const names: Array<string> = []
     yield* eachRecord(store, kind, (row) => isCa(row) || names.push(row.key))
-    const more = names.length > mostNames ? ` and ${names.length - mostNames} more` : ""
-    if (names.length > 0) lines.push(`${title}: ${names.slice(0, mostNames).join(", ")}${more}`)
+    const more = names.length > maxNames ? ` and ${names.length - maxNames} more` : ""
+    if (names.length > 0) lines.push(`${title}: ${names.slice(0, maxNames).join(", ")}${more}`)
   }
   let rules = 0
   yield* eachRecord(store, ruleKind, () => rules++)

@@ -151,7 +151,7 @@ const maxBackoffMillis = 30_000
 /** After a run of this length, the next back-off is the shortest one again. */
 const soundAfterMillis = 60_000
 /** The node stops when every worker has crashed this many times in a row. That takes about a minute. */
-const mostInARow = 8
+const maxInARow = 8
 
 interface Course {
   /** Crashes in a row. A long run resets it. */
@@ -182,7 +182,7 @@ export class Restarts {
 
   isPointless(now: number): boolean {
     const all = [...this.courses.values()]
-    return all.length > 0 && all.every((course) => course.times >= mostInARow && !isSound(course, now))
+    return all.length > 0 && all.every((course) => course.times >= maxInARow && !isSound(course, now))
   }
 }
 

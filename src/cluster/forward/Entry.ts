@@ -22,7 +22,7 @@ export interface Target {
 export const noGroupKeys: ReadonlyArray<string> = []
 export const toRoutes: Target = { routes: true, groups: noGroupKeys, hops: 0 }
 /** A message with this many hops goes to the queue of its group. Messages from another node's queue have them at once. */
-export const mostHops = 3
+export const maxHops = 3
 /**
  * These numbers mark a message that the members on its last node do not accept (`Search`). Release 0.2.0 counts up to 7,
  * but only over nodes that have just lost their last member.
@@ -71,7 +71,7 @@ export const originalPosition = (keys: ReadonlyArray<string>, position: Position
 }
 
 /** The largest size of a run. */
-const mostRunBytes = 32 * 1024
+const maxRunBytes = 32 * 1024
 /**
  * A packet has a run of its own if it has a topic alias, an expiry or a bridge mark. An alias ends with its connection,
  * each node writes a new expiry, and a mark is written among the properties.
@@ -122,7 +122,7 @@ export class Run {
     if (
       message.start !== this.end || message.buffer !== this.buffer || target !== this.target ||
       (message.shape & (alone | Shape.Version5)) !== this.shape || message.receivedAt !== this.receivedAt ||
-      message.publisher !== this.publisher || message.end - this.start > mostRunBytes || message.mark !== undefined
+      message.publisher !== this.publisher || message.end - this.start > maxRunBytes || message.mark !== undefined
     ) return false
     if (message.topicName.isBirth) this.birthOwner = messageOwner(message)
     this.end = message.end

@@ -79,7 +79,7 @@ const unknownStores: PeerStores = { down: new Set(), full: new Map(), knows: () 
 const noNames: NodeNames = { nameOf: () => "", numberOf: () => -1 }
 
 /** The largest number of positions that are kept for peers that are gone. Membership limits the number of streams. */
-const mostPositions = 10_000
+const maxPositions = 10_000
 
 export class Forwarder implements BusPart, MembersListener, Waiter {
   readonly kinds = [
@@ -449,7 +449,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   private reception(name: string): Reception {
     let reception = this.receptions.get(name)
     if (reception === undefined) {
-      if (this.receptions.size >= mostPositions) this.forgetOne()
+      if (this.receptions.size >= maxPositions) this.forgetOne()
       reception = new Reception(name, this.journal)
       this.receptions.set(name, reception)
     }

@@ -51,7 +51,7 @@ interface Job {
 /** How many entries are checked in one turn. */
 const entriesAtATime = 2_048
 /** The largest number of keys for one message. If there are more, the message is copied. */
-const mostKeys = 1_000
+const maxKeys = 1_000
 const idsAtATime = 500
 const busyAtMost = 3_000
 
@@ -208,8 +208,8 @@ export class GapFiller implements BusPart, MembersListener {
     const key = groups.map((group) => group.key).join()
     return getOrInsert(job.targets, key, () => {
       const targets: Array<Target> = []
-      for (let at = 0; at < groups.length; at += mostKeys) {
-        const keys = groups.slice(at, at + mostKeys).map((group) => group.key)
+      for (let at = 0; at < groups.length; at += maxKeys) {
+        const keys = groups.slice(at, at + maxKeys).map((group) => group.key)
         targets.push({ routes: false, groups: keys, hops: 0 })
       }
       return targets

@@ -19,7 +19,7 @@ export interface OutboxOwner {
 }
 
 /** Losses are counted and reported under this many names. All others count as `otherSubscriptions`. */
-const mostNamed = 10
+const maxNamed = 10
 const otherSubscriptions = "(others)"
 
 export class Outbox {
@@ -89,7 +89,7 @@ export class Outbox {
     const { entry, name } = loser
     const isSpared = entry === newest && outboxWhenFull === "drop_oldest" && measure === "bytes"
     if (isSpared && this.bytes - entry.bytes <= outboxBytes) return undefined
-    this.noteLoss(this.losses.has(name) || this.losses.size < mostNamed ? name : otherSubscriptions, entry.count)
+    this.noteLoss(this.losses.has(name) || this.losses.size < maxNamed ? name : otherSubscriptions, entry.count)
     return entry
   }
 

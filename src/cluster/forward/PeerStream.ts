@@ -31,7 +31,7 @@ export interface StreamLimits extends OutboxLimits {
   /** After this time without a response of the peer, a message goes to disk and its publisher is acknowledged. */
   readonly forwardTimeoutMillis: number
   /** A longer message does not fit into a frame and goes to no peer. */
-  readonly mostMessageBytes: number
+  readonly maxMessageBytes: number
 }
 
 export interface StreamCounts extends LooseCounts {
@@ -248,7 +248,7 @@ export class PeerStream {
   }
 
   private isTooLong(message: Message): boolean {
-    if (message.end - message.start <= this.limits.mostMessageBytes) return false
+    if (message.end - message.start <= this.limits.maxMessageBytes) return false
     this.counts.forward_dropped_too_long_total++
     return true
   }

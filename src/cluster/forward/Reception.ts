@@ -17,7 +17,7 @@ interface Unacknowledged {
 
 const noForwards: ReadonlyArray<Forward> = []
 /** The most runs that one frame names. */
-const mostReported = 8_192
+const maxReported = 8_192
 
 export class Reception {
   readonly peer: string
@@ -120,9 +120,9 @@ export class Reception {
   /** Tells the peer what has arrived since the last call. `send` returns false if the link has no room. */
   reportProgress(send: (progress: Progress) => boolean): void {
     if (!this.hasProgressed) return
-    const finished = this.finished.slice(0, mostReported)
+    const finished = this.finished.slice(0, maxReported)
     if (!send({ position: this.position, finished })) return
-    this.finished.splice(0, mostReported)
+    this.finished.splice(0, maxReported)
     this.hasProgressed = this.finished.length > 0
   }
 

@@ -43,7 +43,7 @@ export const gapKey = (stays: ReadonlyArray<Stay>): string =>
 export const forever: Position = { epoch: Number.MAX_SAFE_INTEGER, sequence: 0 }
 
 /** A gap has at most this many stays. The oldest ones are dropped. */
-const mostStays = 16
+const maxStays = 16
 
 /** The frame Gaps is a list of these. Their origin is its receiver. */
 export const ReportedGap = Layout.struct({ id: Layout.text, clientId: Layout.text, stays: Stays })
@@ -74,10 +74,10 @@ export interface SessionGapsOptions extends ForwardContext {
 }
 
 /** The largest number of gaps for one origin. Above it, the oldest gap is dropped. */
-const mostGaps = 100_000
+const maxGaps = 100_000
 /** A session's former node may still report gaps for this long after the session has arrived, in ms. */
 const enteredMillis = 60_000
-const mostEntered = 10_000
+const maxEntered = 10_000
 const frameBytes = 32 * 1024
 
 interface Entered {
@@ -96,7 +96,7 @@ export class SessionGaps implements BusPart, MembersListener {
    * origins may have the same key, but each message comes from one origin.
    */
   private readonly clients = new Map<string, Set<string>>()
-  private readonly entered = new BoundedMap<string, Entered>(mostEntered)
+  private readonly entered = new BoundedMap<string, Entered>(maxEntered)
   /** For sessions that are leaving: what the next node will be told when the move has ended. */
   private readonly leaving = new Map<string, ReadonlyMap<string, ReadonlyArray<Stay>>>()
   /**
@@ -182,7 +182,7 @@ export class SessionGaps implements BusPart, MembersListener {
     const origins = this.leaving.get(clientId)
     if (origins === undefined) return
     this.leaving.delete(clientId)
-    if (this.knownOrigins.size >= mostEntered) this.knownOrigins.clear()
+    if (this.knownOrigins.size >= maxEntered) this.knownOrigins.clear()
     this.knownOrigins.set(clientId, new Set([...this.knownOrigins.get(clientId) ?? [], ...origins.keys()]))
     this.seen.push({ to, bytes: SeenBefore.write({ clientId, origins }) })
     for (const gaps of this.gaps.values()) {
@@ -210,7 +210,7 @@ export class SessionGaps implements BusPart, MembersListener {
         [{ node: bus.self.name, after, until: forever }]
       const formerly = [...known?.stays.filter(({ until }) => until !== forever) ?? [], ...before]
       const id = `${bus.self.epoch}-${++this.serial}-${from}`
-      const gap = { id, origin, clientId, stays: [...formerly.slice(-mostStays), ...here] }
+      const gap = { id, origin, clientId, stays: [...formerly.slice(-maxStays), ...here] }
       if (known !== undefined) this.forget(known)
       if (origin === bus.self.name) {
         fill(gap)
@@ -218,7 +218,7 @@ export class SessionGaps implements BusPart, MembersListener {
       }
       const gaps = this.add(gap)
       journal.putRecord(gapKind, id, GapRecord.write(gap))
-      if (gaps.size > mostGaps) this.dropOldest(gaps)
+      if (gaps.size > maxGaps) this.dropOldest(gaps)
       if (bus.peers.has(origin)) this.tell(origin, [gap], false)
     }
   }

@@ -23,7 +23,7 @@ const hopsShift = 5
 /** The size of a frame with several messages. A longer message has a frame of its own. */
 export const frameBytes = 64 * 1024
 
-const mostAge = 0xffff_ffff
+const maxAge = 0xffff_ffff
 
 /** Begins a body. The positions in it count from `base`. */
 export const beginMessages = (writer: BodyWriter, base: Position): void => {
@@ -46,7 +46,7 @@ export const writeRunWithoutOwner = (writer: BodyWriter, run: Run, offset: numbe
       (expiresAt === 0 ? 0 : expires) | ((shape & Shape.Version5) === 0 ? 0 : version5) | (hops << hopsShift)
   )
   if (offset >= 0) writer.uint32(offset)
-  writer.text(run.publisher).uint32(Math.min(mostAge, Math.max(0, now - run.receivedAt)))
+  writer.text(run.publisher).uint32(Math.min(maxAge, Math.max(0, now - run.receivedAt)))
   if (expiresAt !== 0) writer.float64(expiresAt - now)
   if (groups.length > 0) {
     writer.uint16(groups.length)

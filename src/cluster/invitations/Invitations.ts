@@ -6,9 +6,9 @@ import { membershipFile, writeMembershipFile } from "../../config/KeptMembership
 import { readDataFile } from "../../platform/dataFiles.ts"
 import { keyOfToken, newToken } from "../links/invitation.ts"
 
-export const mostOpenInvitations = 32
+export const maxOpenInvitations = 32
 /** Used and expired invitations stay, so that a refusal can name the reason. */
-const mostClosed = 64
+const maxClosed = 64
 /** Without a store, the broker's clock starts at the system time. A larger step back ends an invitation. */
 const stepBackMillis = 60_000
 
@@ -40,8 +40,8 @@ export class Invitations {
   add(lifetimeMillis: number): string | undefined {
     const all = this.read()
     const open = all.filter((one) => one.used === undefined && !this.hasExpired(one))
-    if (open.length >= mostOpenInvitations) return undefined
-    const closed = all.filter((one) => !open.includes(one)).slice(-mostClosed)
+    if (open.length >= maxOpenInvitations) return undefined
+    const closed = all.filter((one) => !open.includes(one)).slice(-maxClosed)
     const token = newToken()
     this.write([...closed, ...open, { key: keyOfToken(token), from: this.now(), until: this.now() + lifetimeMillis }])
     return token

@@ -39,7 +39,7 @@ export interface DialerOptions {
   readonly isMember: (name: string) => boolean
 }
 
-const mostAttempts = 32
+const maxAttempts = 32
 const firstMillis = 100
 /**
  * If two members can connect to each other, the one with the later name waits for this time. So they rarely connect at
@@ -141,7 +141,7 @@ export class Dialer {
   }
 
   private consider(target: Target, now: number): void {
-    if (target.attempt !== undefined || target.nextAt > now || this.attempts >= mostAttempts) return
+    if (target.attempt !== undefined || target.nextAt > now || this.attempts >= maxAttempts) return
     const { dial, isMember, isUp } = this.options
     const { name } = target
     if (name !== undefined && (isUp(name) || (!target.isMember && isMember(name)))) return

@@ -22,7 +22,7 @@ import { WritePacer } from "./SendQueue.ts"
 /** Number of heartbeat intervals without any input after which a link is closed. */
 const silentHeartbeats = 5
 /** Limit of unauthenticated incoming connections from all networks together. */
-export const mostHandshakes = 512
+export const maxHandshakes = 512
 /**
  * A node sends its Hello as soon as it is connected. An incoming connection is closed if it is silent for longer than
  * this, in ms.
@@ -111,7 +111,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     this.secrets = options.secrets
     this.localSecret = options.localSecret.text
     this.repeated = new RepeatedLines(options.log, () => options.scheduler.now)
-    this.pending = new PendingHandshakes(settings.maxHandshakesPerAddress, mostHandshakes)
+    this.pending = new PendingHandshakes(settings.maxHandshakesPerAddress, maxHandshakes)
     this.tls = options.tls
     this.maxFrameBytes = settings.maxFrameBytes
     this.maxSendQueueBytes = settings.maxSendQueueBytes
@@ -507,7 +507,7 @@ const addressOf = (socket: TcpSocket): string =>
 const isOfThisMachine = (address: string): boolean => /^(?:::ffff:)?127\.|^::1$/i.test(address)
 
 const againMillis = 600_000
-const mostKept = 1_000
+const maxKept = 1_000
 
 interface RefusalFields {
   readonly address: string
@@ -536,7 +536,7 @@ export class RepeatedLines {
     const key = `${line} ${fields.node ?? fields.address.replace(/:\d+$/, "")} ${fields.reason}`
     const before = this.loggedAt.get(key)
     if (before !== undefined && now - before < againMillis) return this.log.debug(line, { ...fields })
-    if (this.loggedAt.size >= mostKept) this.loggedAt.clear()
+    if (this.loggedAt.size >= maxKept) this.loggedAt.clear()
     this.loggedAt.set(key, now)
     this.log.warning(line, { ...fields })
   }

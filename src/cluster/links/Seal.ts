@@ -10,10 +10,10 @@ import { frameHeaderBytes } from "./FrameCutter.ts"
 const algorithm = "aes-256-gcm"
 const tagBytes = 16
 /** Limit of plain bytes in one record. A node must store a whole record before it can check it. */
-const mostBytes = 64 * 1024
+const maxBytes = 64 * 1024
 
 /** The longest record, as FrameCutter counts: kind, bytes and tag. */
-export const longestRecord = 1 + mostBytes + tagBytes
+export const longestRecord = 1 + maxBytes + tagBytes
 
 /** A 96-bit number that is used only once for each key. */
 class Nonce {
@@ -41,8 +41,8 @@ export class SealedWriter implements Writer {
 
   write(buffer: Buffer, start: number, end: number): boolean {
     let all = true
-    for (let from = start; from < end; from += mostBytes) {
-      all = this.seal(buffer.subarray(from, Math.min(from + mostBytes, end)))
+    for (let from = start; from < end; from += maxBytes) {
+      all = this.seal(buffer.subarray(from, Math.min(from + maxBytes, end)))
     }
     return all
   }

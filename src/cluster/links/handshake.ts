@@ -25,7 +25,7 @@ const proofBytes = 32
 const magic = "EMQC"
 
 /** Number of secrets that are valid at the same time: the old and the new one during a change. */
-export const mostSecrets = 2
+export const maxSecrets = 2
 
 /** Limit for each frame of a handshake, in bytes. */
 export const longestHandshakeFrame = 4096
@@ -127,7 +127,7 @@ export const readChallenge = (body: Buffer): Challenge => {
   const reader = new BodyReader(body)
   const said = reader.data()
   const proofs = [Buffer.from(reader.take(proofBytes))]
-  while (proofs.length < mostSecrets && reader.left >= proofBytes) proofs.push(Buffer.from(reader.take(proofBytes)))
+  while (proofs.length < maxSecrets && reader.left >= proofBytes) proofs.push(Buffer.from(reader.take(proofBytes)))
   return { said, identity: Identity.read(said), proofs }
 }
 

@@ -38,7 +38,7 @@ export interface JoinRefusal {
 }
 
 /** Above this number, the refusal that was repeated longest ago is dropped. `cluster_links_refused_total` counts all. */
-const mostRefusals = 32
+const maxRefusals = 32
 /** A refusal is shown for this time after its last repetition, in ms. */
 const shownMillis = 300_000
 
@@ -50,7 +50,7 @@ export class JoinGuard implements BusPart, LinkGuard {
   private readonly data: OwnData
   private provenance: Provenance
   private readonly peers = new Map<string, Standing>()
-  private readonly refusedNodes = new BoundedMap<string, JoinRefusal>(mostRefusals)
+  private readonly refusedNodes = new BoundedMap<string, JoinRefusal>(maxRefusals)
 
   constructor(links: Links, journal: JoinGuard["journal"], now: () => number, data: OwnData) {
     this.links = links

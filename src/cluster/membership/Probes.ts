@@ -18,7 +18,7 @@ interface Relay {
   readonly until: number
 }
 
-const mostRelays = 10_000
+const maxRelays = 10_000
 
 export class Probes {
   private readonly own = new Map<number, Probe>()
@@ -44,7 +44,7 @@ export class Probes {
 
   /** Returns the number for a probe that is sent for another node, or undefined if there are too many. */
   relay(asker: string, number: number, now: number, timeoutMillis: number): number | undefined {
-    if (this.relays.size >= mostRelays) return undefined
+    if (this.relays.size >= maxRelays) return undefined
     const own = this.next()
     this.relays.set(own, { asker, number, until: now + 2 * timeoutMillis })
     return own

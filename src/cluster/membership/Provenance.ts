@@ -33,7 +33,7 @@ export type Standing = typeof Standing.Type
 export const noProvenance: Provenance = { origin: "", marks: [] }
 
 /** Each change of the secret adds a mark. */
-const mostMarks = 16
+const maxMarks = 16
 
 /** Nodes that are configured for one cluster have the same mark, also before they have met. */
 export const markOf = (clusterName: string, secret: string): string =>
@@ -42,7 +42,7 @@ export const markOf = (clusterName: string, secret: string): string =>
 /** At the limit, a mark of a peer displaces none. Otherwise two nodes could send each other marks for ever. */
 export const withMarks = (own: ReadonlyArray<string>, ofPeer: ReadonlyArray<string>, current: ReadonlyArray<string>) =>
   [...new Set([...ofPeer.filter((mark) => !own.includes(mark) && !current.includes(mark)), ...own, ...current])]
-    .slice(-mostMarks)
+    .slice(-maxMarks)
 
 export const overlap = (one: ReadonlyArray<string>, other: ReadonlyArray<string>): boolean =>
   one.some((text) => other.includes(text))

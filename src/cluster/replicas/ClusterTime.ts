@@ -5,14 +5,14 @@
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 
-const mostLeadMillis = 24 * 60 * 60 * 1000
+const maxLeadMillis = 24 * 60 * 60 * 1000
 /** Smaller differences may come from rounding. Following them would drive the time forward step by step. In ms. */
-const leastStepMillis = 3
+const minStepMillis = 3
 /** The offset of the last run counts this long, so that the lead of a wrong clock does not last for ever. */
 const restoredMillis = 10 * 60 * 1000
 const storedStepMillis = 50
 /** On a slow link, each time seems behind. So an exchange ends after this many responses. */
-const mostResponses = 4
+const maxResponses = 4
 
 interface ClusterTimeOptions {
   readonly bus: Bus
@@ -46,8 +46,8 @@ export class ClusterTime implements BusPart {
     const system = this.options.system()
     const steady = this.options.steady()
     const lead = steady + this.offset - system
-    if (lead < 0 || (lead > mostLeadMillis && this.options.isBounded())) this.offset = system - steady
-    if (lead < -leastStepMillis) this.options.onJump()
+    if (lead < 0 || (lead > maxLeadMillis && this.options.isBounded())) this.offset = system - steady
+    if (lead < -minStepMillis) this.options.onJump()
     return steady + this.offset
   }
 
@@ -58,19 +58,19 @@ export class ClusterTime implements BusPart {
   restore(offset: number): void {
     const steady = this.options.steady()
     if (Number.isFinite(offset)) this.storedOffset = offset
-    if (steady + offset < this.options.system() + mostLeadMillis) {
+    if (steady + offset < this.options.system() + maxLeadMillis) {
       this.restored = { offset, until: steady + restoredMillis }
     }
   }
 
   /** Some clock of the cluster has shown this time. */
   follow(time: number): void {
-    if (time >= this.options.system() + mostLeadMillis && this.options.isBounded()) return this.options.onRejected(time)
-    if (time > this.now() + leastStepMillis) this.offset = time - this.options.steady()
+    if (time >= this.options.system() + maxLeadMillis && this.options.isBounded()) return this.options.onRejected(time)
+    if (time > this.now() + minStepMillis) this.offset = time - this.options.steady()
   }
 
   linkUp({ name }: Pick<Peer, "name">): void {
-    this.send(name, mostResponses)
+    this.send(name, maxResponses)
   }
 
   /**
@@ -81,7 +81,7 @@ export class ClusterTime implements BusPart {
     const from = new BodyReader(body)
     const time = from.uint64()
     const responsesLeft = from.atEnd ? 1 : from.uint8()
-    const isInDoubt = responsesLeft === mostResponses || Math.abs(time - this.now()) > leastStepMillis
+    const isInDoubt = responsesLeft === maxResponses || Math.abs(time - this.now()) > minStepMillis
     this.follow(time)
     if (isInDoubt && responsesLeft > 0) this.send(name, responsesLeft - 1)
   }
@@ -96,7 +96,7 @@ export class ClusterTime implements BusPart {
     if (this.restored !== undefined && this.options.steady() > this.restored.until) this.restored = undefined
     const offset = Math.max(this.offset, this.restored?.offset ?? -Infinity)
     if (Math.abs(offset - this.storedOffset) > storedStepMillis) this.options.onOffset(this.storedOffset = offset)
-    if (Math.abs(this.offset - this.reportedOffset) <= leastStepMillis) return
+    if (Math.abs(this.offset - this.reportedOffset) <= minStepMillis) return
     this.reportedOffset = this.offset
     for (const peer of this.options.bus.peers.values()) this.linkUp(peer)
   }

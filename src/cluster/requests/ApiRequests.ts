@@ -4,7 +4,7 @@ import { sum } from "../../std/collections.ts"
 import { FrameKind } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import type { PeerRequests } from "./PeerRequests.ts"
-import { ApiRequest, type ApiResponse, longFrames, mostRequestBytes, requestKind } from "./RequestKind.ts"
+import { ApiRequest, type ApiResponse, longFrames, maxRequestBytes, requestKind } from "./RequestKind.ts"
 
 /** The reason for a missing response, in a few words for people. */
 export interface NoResponse {
@@ -12,10 +12,10 @@ export interface NoResponse {
 }
 
 /** The longest response. The longest page of clients has about 3 MB. */
-export const mostResponseBytes = 32 * 1024 * 1024
+export const maxResponseBytes = 32 * 1024 * 1024
 /** Requests of one other node that this node serves at the same time. Further ones get the status 503. */
-export const mostForPeer = 64
-const mostTextBytes = 0xffff
+export const maxForPeer = 64
+const maxTextBytes = 0xffff
 
 export class ApiRequests {
   /** Serves a request of another node, which waits for `limitMillis` at most. It is set once this node can respond. */
@@ -39,12 +39,12 @@ const writeRequest = (request: ApiRequest): Uint8Array | undefined => {
   const { accept, body, principal, contentType, method, path, role } = request
   const texts = [method, path, role, principal, contentType, accept]
   const sizes = texts.map((text) => Buffer.byteLength(text))
-  if (sum(sizes) + body.length > mostRequestBytes || sizes.some((size) => size > mostTextBytes)) return undefined
+  if (sum(sizes) + body.length > maxRequestBytes || sizes.some((size) => size > maxTextBytes)) return undefined
   return ApiRequest.write(request)
 }
 
 const writeResponse = ({ body, headers, status }: ApiResponse): Uint8Array => {
-  const fitting = headers.filter(([name, value]) => Buffer.byteLength(name + value) <= mostTextBytes)
+  const fitting = headers.filter(([name, value]) => Buffer.byteLength(name + value) <= maxTextBytes)
   return new BodyWriter(body.length + 1024).uint16(status).uint16(fitting.length).texts(fitting.flat()).raw(body)
     .written()
 }
@@ -67,7 +67,7 @@ const apiRequest = requestKind<ApiRequest, ApiResponse>("api", {
   frames: longFrames(FrameKind.ApiRequest, FrameKind.ApiResponse, FrameKind.ApiCancel),
   request: { write: writeRequest, read: ApiRequest.read },
   response: { write: writeResponse, read: readResponse },
-  mostForPeer,
-  mostBytes: mostResponseBytes,
+  maxForPeer,
+  maxBytes: maxResponseBytes,
   refusal
 })

@@ -6,7 +6,7 @@ import { getOrInsert, increment } from "../../std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import {
   errorLayout,
-  mostRequestBytes,
+  maxRequestBytes,
   namedFrames,
   noBytes,
   type Piece,
@@ -44,7 +44,7 @@ export interface RequestContext {
 }
 
 /** The bytes of responses that have arrived in part, unless one response may be longer. */
-const mostPartialBytes = 256 * 1024 * 1024
+const maxPartialBytes = 256 * 1024 * 1024
 /** Pieces of one kind sent in one turn of the cluster, so that other frames get between them. */
 const piecesPerTurn = 16
 /** The first protocol whose links prove that both nodes know the secret. */
@@ -210,7 +210,7 @@ export class PeerRequests implements BusPart {
         if (kind.refusal === undefined) this.sendError(peer, id, error, reason)
         else this.sendFrame(peer, kind.frames.response, { id, bytes: kind.response.write(kind.refusal(error, reason)) })
       }
-      if (serving.size >= kind.mostForPeer) {
+      if (serving.size >= kind.maxForPeer) {
         return refuse("busy", "the node serves too many requests of this node already")
       }
       const work = new AbortController()
@@ -242,7 +242,7 @@ export class PeerRequests implements BusPart {
       const respond = (response: Response) => {
         const hasLink = this.channels.get(channel.peer)?.get(kind.name) === channel
         // If too many responses wait for a full link, the peer's request times out.
-        if (hasLink && channel.unsent.length < kind.mostForPeer) {
+        if (hasLink && channel.unsent.length < kind.maxForPeer) {
           this.respond(channel, id, kind.response.write(response))
         }
       }
@@ -314,9 +314,9 @@ export class PeerRequests implements BusPart {
     if (link.version < firstTrustedVersion || (layout.hasName && this.takesNames.get(peer) === false)) {
       return unsupported
     }
-    if ((this.openCounts.get(name) ?? 0) > kind.mostOpen) return notSent("too many requests wait for other nodes")
+    if ((this.openCounts.get(name) ?? 0) > kind.maxOpen) return notSent("too many requests wait for other nodes")
     const isQueued = layout.hasPieces && !kind.isUrgent
-    if (bytes === undefined || bytes.length > (isQueued ? kind.mostBytes : mostRequestBytes)) {
+    if (bytes === undefined || bytes.length > (isQueued ? kind.maxBytes : maxRequestBytes)) {
       return notSent("the request is too long to be passed on")
     }
     if (isQueued) this.enqueue(this.channelOf(peer, kind), { layout, id, limitMillis, bytes })
@@ -325,11 +325,11 @@ export class PeerRequests implements BusPart {
   }
 
   private onResponse(open: Open, { bytes, id, isLast }: Piece): void {
-    const { mostBytes } = open.kind
+    const { maxBytes } = open.kind
     open.pieces.push(bytes)
     open.bytes += bytes.length
     this.partialBytes += bytes.length
-    if (open.bytes > mostBytes || (!isLast && this.partialBytes > Math.max(mostBytes, mostPartialBytes))) {
+    if (open.bytes > maxBytes || (!isLast && this.partialBytes > Math.max(maxBytes, maxPartialBytes))) {
       this.cancel(id, "failed", "its response is too long")
     } else if (isLast) open.complete(Buffer.concat(open.pieces))
   }
@@ -360,7 +360,7 @@ export class PeerRequests implements BusPart {
     const channel = this.channelOf(peer, server.kind)
     // The cancellation of an unfinished request is lost if the link is full.
     if (channel.partial[0]?.id !== piece.id) channel.partial = []
-    if (channel.partial.length * pieceBytes > server.kind.mostBytes) throw new RangeError("a request is too long")
+    if (channel.partial.length * pieceBytes > server.kind.maxBytes) throw new RangeError("a request is too long")
     channel.partial.push(piece)
     if (piece.isLast) server.start(channel, piece, Buffer.concat(channel.partial.splice(0).map(({ bytes }) => bytes)))
   }

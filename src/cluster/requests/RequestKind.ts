@@ -22,11 +22,11 @@ export interface RequestKind<Request, Response> {
   /** The time for the response, unless the caller names another. */
   readonly limitMillis: number
   /** Requests of this node that wait for other nodes. */
-  readonly mostOpen: number
+  readonly maxOpen: number
   /** Requests of one other node that this node serves at the same time. */
-  readonly mostForPeer: number
+  readonly maxForPeer: number
   /** The longest request or response. */
-  readonly mostBytes: number
+  readonly maxBytes: number
   /** Request and response are one short frame each. They leave at once, also on a congested link. */
   readonly isUrgent: boolean
   /** Turns an error into a response, for frames that cannot carry errors. */
@@ -43,10 +43,10 @@ export const requestKind = <Request, Response>(
   request: json(),
   response: json(),
   limitMillis: 5_000,
-  mostOpen: 1_024,
-  mostForPeer: 1_024,
+  maxOpen: 1_024,
+  maxForPeer: 1_024,
   // This is enough for one message of the largest size that MQTT allows.
-  mostBytes: 257 * 1024 * 1024,
+  maxBytes: 257 * 1024 * 1024,
   isUrgent: false,
   ...options
 })
@@ -80,7 +80,7 @@ export interface ApiResponse {
 }
 
 /** Every link accepts frames of 256 KiB (`cluster.max_frame`). */
-export const mostRequestBytes = 200 * 1024
+export const maxRequestBytes = 200 * 1024
 export const pieceBytes = 60 * 1024
 
 /** The fields between the number and the bytes, in this order. */

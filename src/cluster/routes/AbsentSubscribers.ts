@@ -40,7 +40,7 @@ const checkMillis = 300
 /** A link that carries nothing is closed long before this time, in ms. */
 const doubtMillis = 30_000
 /** How many subscriptions of a topic can count as busy, and how many filters the name of a share has. */
-const mostFilters = 8
+const maxFilters = 8
 
 export class AbsentSubscribers implements BusPart, MembersListener {
   /** The topic of the latest message from a peer. Each tick takes it as a sample. */
@@ -104,7 +104,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
   }
 
   private filtersHere(topicName: TopicName): ReadonlyArray<string> {
-    return this.options.routesHere(topicName).slice(0, mostFilters).map(({ topicFilter }) => topicFilter)
+    return this.options.routesHere(topicName).slice(0, maxFilters).map(({ topicFilter }) => topicFilter)
   }
 
   private unneededOf(peer: string, list: HolderList): ReadonlySet<string> {
@@ -158,7 +158,7 @@ export class AbsentSubscribers implements BusPart, MembersListener {
 const hasMoved = ({ clientId, token }: FilterHolder, others: ReadonlyArray<FilterHolder>): boolean =>
   isOfClient(clientId) && others.some((other) => other.clientId === clientId && other.token > token)
 
-const nameOf = (filters: ReadonlyArray<string>): string => [...new Set(filters)].sort().slice(0, mostFilters).join(", ")
+const nameOf = (filters: ReadonlyArray<string>): string => [...new Set(filters)].sort().slice(0, maxFilters).join(", ")
 
 interface FilterHolder {
   readonly clientId: string
@@ -180,10 +180,10 @@ interface HolderListsOptions {
 export const listedKind = "cluster_listed_filter"
 
 /** Filters without wildcards take only the first half of this room, unless they are busy. */
-const mostListed = 2_000
-const mostHolders = 32
+const maxListed = 2_000
+const maxHolders = 32
 /** The longest filter or client id in a list, in characters. */
-const mostLength = 256
+const maxLength = 256
 const frameBytes = 32 * 1024
 /** This number of holders says that a filter is not listed any more. */
 const unlisted = 0xff
@@ -213,15 +213,15 @@ export class HolderLists implements BusPart, MembersListener {
 
   /** The holders of a filter on this node, whether it is listed or not. Undefined: it has no durable subscription. */
   ownHolders(filter: string): ReadonlyArray<FilterHolder> | undefined {
-    const holders = this.options.holdersOf(filter, mostHolders)
-    if (holders === undefined || holders.some(({ clientId }) => clientId.length > mostLength)) return []
+    const holders = this.options.holdersOf(filter, maxHolders)
+    if (holders === undefined || holders.some(({ clientId }) => clientId.length > maxLength)) return []
     return holders.length === 0 ? undefined : holders
   }
 
   changed(filters: Iterable<string>): void {
     const { own } = this
     for (const filter of filters) {
-      const hasRoom = own.size < mostListed && (own.size * 2 < mostListed || hasWildcard(filter))
+      const hasRoom = own.size < maxListed && (own.size * 2 < maxListed || hasWildcard(filter))
       if (own.has(filter) || hasRoom) this.update(filter)
     }
     this.sendAll()
@@ -242,14 +242,14 @@ export class HolderLists implements BusPart, MembersListener {
     if (own.delete(filter)) return void own.add(filter)
     this.update(filter)
     for (const oldest of own) {
-      if (own.size <= mostListed) break
+      if (own.size <= maxListed) break
       own.delete(oldest)
       this.announce(oldest)
     }
   }
 
   private update(filter: string): void {
-    if (filter.length <= mostLength && this.ownHolders(filter) !== undefined) this.own.add(filter)
+    if (filter.length <= maxLength && this.ownHolders(filter) !== undefined) this.own.add(filter)
     else if (!this.own.delete(filter)) return
     this.announce(filter)
   }

@@ -22,7 +22,7 @@ import type { BusPart, Members } from "../Bus.ts"
 import { Backlogs } from "../forward/Backlogs.ts"
 import {
   isGapKey,
-  mostHops,
+  maxHops,
   originalPosition,
   type PeerMessage,
   searchHops,
@@ -666,7 +666,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   /** A message for a shared group without a connected member here goes to its queue or to another node. */
   private needsStore({ topicName }: Message, target: Target): boolean {
-    if (target.hops >= mostHops) return true
+    if (target.hops >= maxHops) return true
     const routes = target.routes ? this.router.match(topicName).forwardedRoutes : []
     const groups = target.groups.flatMap((key) => this.groups.get(key) ?? []).filter((one) => one.connectedCount(1) > 0)
     return groups.length < target.groups.length || hasDurableSubscriber({ routes, groups })
@@ -717,7 +717,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   /** Gives a message of a shared group that has been on its way to a member, to the queue, or to a third node. */
   private serve(key: string, message: Message, hops: number, except?: number): Forward | null {
     const { queues } = this.router
-    if (hops >= mostHops) {
+    if (hops >= maxHops) {
       const queue = queues.open(key)
       const search = (["running", "awaited", "over"] as const).find((one) => searchHops[one] === hops)
       const remote = this.routes.table.group(key)

@@ -14,7 +14,7 @@ import {
 } from "../../router/Queues.ts"
 import { sumOf } from "../../std/collections.ts"
 import { type Bus, type BusPart, FrameKind, type MemberChange, type MembersListener, type Peer } from "../Bus.ts"
-import { mostHops, searchHops } from "../forward/Entry.ts"
+import { maxHops, searchHops } from "../forward/Entry.ts"
 import type { ForwardContext, Forwarder } from "../forward/Forwarder.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import type { NodeMembers, RemoteGroup, RemoteTable } from "./RemoteTable.ts"
@@ -121,7 +121,7 @@ export class QueueRelay implements BusPart, OtherMembers {
     if (group === undefined || node === undefined || (this.wouldHide(group, node) && !this.isLeaving)) return false
     if (!this.hasRoom(key, node, message, taker)) return false
     this.grantOf(key, nodes.nameOf(node)).messages--
-    send(node, key, message, mostHops)
+    send(node, key, message, maxHops)
     return true
   }
 

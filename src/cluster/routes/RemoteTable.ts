@@ -123,7 +123,7 @@ const noGroups: ReadonlyArray<RemoteGroup> = []
  */
 const formerly = 1 << 23
 /** How many different sets of nodes are kept for reuse. */
-const mostSets = 4_096
+const maxSets = 4_096
 
 interface RemoteTableOptions {
   readonly topicCache?: number | undefined
@@ -437,7 +437,7 @@ export class RemoteTable {
     const key = nodes.join()
     const known = this.sets.get(key)
     if (known !== undefined) return known
-    if (this.sets.size >= mostSets) this.sets.clear()
+    if (this.sets.size >= maxSets) this.sets.clear()
     this.sets.set(key, nodes)
     return nodes
   }

@@ -48,7 +48,7 @@ const barrierMillis = 1_000
  */
 const relayMillis = 600_000
 /** Above this number of moves, copies do not wait for members without a link. Each tick looks at all moves. */
-const mostRelays = 20_000
+const maxRelays = 20_000
 const firstAskMillis = 100
 const longestAskMillis = 10_000
 
@@ -256,7 +256,7 @@ export class Departures {
   /** An absent member also fills the gap by itself. So the session must be able to recognise what it gets twice. */
   private mayAwaitAbsent({ clientId, readout, peer, relaysUntil }: Departure): boolean {
     const { bus, now } = this.options
-    if (relaysUntil > 0 ? now() >= relaysUntil : this.moves.all.size > mostRelays) return false
+    if (relaysUntil > 0 ? now() >= relaysUntil : this.moves.all.size > maxRelays) return false
     // A copy of the session of a bridge would look like a second bridge.
     return readout?.head.received !== undefined && kindOf(clientId) !== "bridge" &&
       reconciles(bus.peers.get(peer))

@@ -29,7 +29,7 @@ const resources = ["connections", "sessions"] as const
 const frameBytes = 32 * 1024
 const ownersPerFrame = 1_000
 /** If a link is so far behind, it begins again with all owners. */
-const mostChanged = 100_000
+const maxChanged = 100_000
 
 export class OwnerCounts implements BusPart {
   readonly kinds = [FrameKind.OwnerCounts]
@@ -55,7 +55,7 @@ export class OwnerCounts implements BusPart {
 
   changed(owner: Owner): void {
     if (!this.isLimited(owner)) return
-    for (const [peer, { changed }] of this.unsent) if (changed.add(owner).size > mostChanged) this.begin(peer)
+    for (const [peer, { changed }] of this.unsent) if (changed.add(owner).size > maxChanged) this.begin(peer)
     this.sendSoon()
   }
 

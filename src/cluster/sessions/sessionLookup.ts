@@ -32,7 +32,7 @@ export const sessionLookup = (slowdown: number) =>
     },
     limitMillis: 2_000 * slowdown,
     // Each one belongs to a CONNECT, and those have their limit.
-    mostOpen: Infinity,
+    maxOpen: Infinity,
     isUrgent: true
   })
 

@@ -36,7 +36,7 @@ const decodeMemberLogs = Schema.decodeUnknownOption(Schema.fromJsonString(Member
 const refreshSeconds = 60
 /** A worker near its share asks about so many others for their sizes in a second. */
 const workersPerSecond = 4
-const mostMissing = 1_024
+const maxMissing = 1_024
 
 export class LogCatalog implements BusPart, MembersListener {
   private readonly options: Options
@@ -152,7 +152,7 @@ export class LogCatalog implements BusPart, MembersListener {
       const before = this.holdings.get(key)
       // Within one run, a member gives up only logs that have moved or expired.
       const former = before === undefined ? [] : [...before.missing, ...before.epoch === epoch ? [] : before.logs]
-      const missing = former.filter((log) => !logs.includes(log)).slice(0, mostMissing)
+      const missing = former.filter((log) => !logs.includes(log)).slice(0, maxMissing)
       this.record({ stream: stream.name, member, epoch, logs, missing })
       for (const log of logs) this.found(stream, log, member)
     }

@@ -51,11 +51,11 @@ const blocksAtOnce = 64
 /** A part gets this time, and a further millisecond for each KiB. */
 const partMillis = 10_000
 /** An incomplete copy is deleted with its link, or after this time without a part. */
-const mostIdleSeconds = 300
+const maxIdleSeconds = 300
 
 const logRequest = requestKind<Request, Response>("stream log", {
   // A full segment may end with a message of the largest size that MQTT allows.
-  mostBytes: 264 * 1024 * 1024,
+  maxBytes: 264 * 1024 * 1024,
   request: {
     write: ({ blocks, row, ...head }) => {
       const to = new RecordWriter()
@@ -112,7 +112,7 @@ export class LogHandOver implements HandOver, BusPart {
   })
 
   onSecond(): void {
-    for (const [peer, arrival] of this.arrivals) if (++arrival.idleSeconds > mostIdleSeconds) this.discard(peer)
+    for (const [peer, arrival] of this.arrivals) if (++arrival.idleSeconds > maxIdleSeconds) this.discard(peer)
     for (const stream of this.streams.all()) stream.hasSpareLog &&= this.options.node.lifecycle.state !== "member"
   }
 

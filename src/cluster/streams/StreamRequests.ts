@@ -21,7 +21,7 @@ type StreamResponse = { readonly answer: Responses[Question] } | { readonly abse
 /** The time for a response beside the time that a `watch` may wait. */
 const responseMillis = 5_000
 /** Each reader at the end of a stream has one open question to each node. */
-const mostOpen = 200_000
+const maxOpen = 200_000
 
 const writeResponse = (response: StreamResponse): Uint8Array => {
   const items = "answer" in response && "items" in response.answer ? response.answer.items : undefined
@@ -42,8 +42,8 @@ const readResponse = (bytes: Uint8Array): StreamResponse => {
 const streamRequest = requestKind<Asked, StreamResponse>("stream", {
   frames: longFrames(FrameKind.StreamRequest, FrameKind.StreamResponse, FrameKind.StreamCancel),
   response: { write: writeResponse, read: readResponse },
-  mostOpen,
-  mostForPeer: mostOpen,
+  maxOpen,
+  maxForPeer: maxOpen,
   refusal: (_, reason) => ({ absence: { reason } })
 })
 

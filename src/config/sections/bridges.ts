@@ -1,6 +1,6 @@
 // `[bridges.<name>]`: a connection from this broker to another one, and the topics that it carries.
 import type { Dialling } from "../../platform/outbound/addressGuard.ts"
-import { mostBridgeConnections } from "../sessionIds.ts"
+import { maxBridgeConnections } from "../sessionIds.ts"
 import {
   addressList,
   choice,
@@ -121,7 +121,7 @@ const fields = {
   user: setting("user", mqttText, "")`
     The local user whose access rules apply to the messages that the bridge publishes and receives here. "" = it may use
     all topics of its table.`,
-  connections: setting("connections", integer(1, mostBridgeConnections), 1)`
+  connections: setting("connections", integer(1, maxBridgeConnections), 1)`
     Connections to the remote broker, {range}, each with its own client id. The messages of one publisher stay on one
     connection and in order. Raise it if one connection is too slow.`,
   maxHops: setting("max_hops", integer(1, 100), 3)`

@@ -62,16 +62,16 @@ export const noRevision: Revision = {
 }
 
 /** The limit for the tombstones, the ancestors and the losers of a lineage. The oldest ones go first. */
-const mostRemembered = 1_000
+const maxRemembered = 1_000
 
 export const bounded = (values: StoredValues, { edits, horizon, includes, lost }: Lineage): Lineage => {
   const tombstones = [...edits].filter(([key]) => !values.has(key)).sort(([, a], [, b]) => winnerFirst(a, b))
-  const dropped = new Map(tombstones.slice(mostRemembered))
+  const dropped = new Map(tombstones.slice(maxRemembered))
   return {
     edits: new Map([...edits].filter(([key]) => !dropped.has(key))),
     horizon: [horizon, ...dropped.values()].sort(winnerFirst)[0] ?? horizon,
-    includes: includes.slice(0, mostRemembered),
-    lost: lost.slice(0, mostRemembered)
+    includes: includes.slice(0, maxRemembered),
+    lost: lost.slice(0, maxRemembered)
   }
 }
 

@@ -23,15 +23,15 @@ export interface ChangedValues {
 }
 
 /** The limit for all values together, as JSON. A revision must fit into a request to another node. */
-const mostBytes = 128 * 1024
-const mostKeys = 4_000
+const maxBytes = 128 * 1024
+const maxKeys = 4_000
 const tooLarge: KeyError = {
   key: "",
   message: "the stored settings may have at most 128 KiB and 4,000 keys. Move some into the settings file"
 }
 
 export const isTooLarge = (values: StoredValues): boolean =>
-  values.size > mostKeys || Buffer.byteLength(JSON.stringify([...values])) > mostBytes
+  values.size > maxKeys || Buffer.byteLength(JSON.stringify([...values])) > maxBytes
 
 const isJson = Schema.is(Schema.Json)
 
@@ -39,9 +39,9 @@ export const changeValues = (
   former: StoredValues,
   { set = {}, unset = [] }: Change
 ): Result.Result<ChangedValues, ReadonlyArray<KeyError>> => {
-  if (JSON.stringify([set, unset]).length > 2 * mostBytes) return Result.fail([tooLarge])
+  if (JSON.stringify([set, unset]).length > 2 * maxBytes) return Result.fail([tooLarge])
   const given = [...leavesOf(Object.fromEntries(Object.entries(set).map(([key, one]) => [key, parsed(key, one)])))]
-  if (given.length + unset.length > mostKeys) return Result.fail([tooLarge])
+  if (given.length + unset.length > maxKeys) return Result.fail([tooLarge])
   const formerKeys = [...former.keys()]
   // A stored key can always be removed, even if this release does not know it.
   const unknown = [

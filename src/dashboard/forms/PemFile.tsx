@@ -24,10 +24,10 @@ const pemContents: ReadonlyMap<string, ListedFile["contains"][number]> = new Map
 export const isOwnCa = ({ name }: ListedFile): boolean => name.startsWith("emqttd-authority-")
 
 /** The broker takes far less. This limit keeps the page from reading a file that was chosen by mistake. */
-const mostBytes = 512 * 1024
+const maxBytes = 512 * 1024
 
 const upload = async (file: File): Promise<ListedFile> => {
-  if (file.size > mostBytes) throw new Error(t.tooLarge(bytesText(file.size)))
+  if (file.size > maxBytes) throw new Error(t.tooLarge(bytesText(file.size)))
   const content = toBase64(new Uint8Array(await file.arrayBuffer()))
   return (await change("POST", "files", { name: file.name, content, encoding: "base64" })).json()
 }

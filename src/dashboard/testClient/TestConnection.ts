@@ -38,7 +38,7 @@ interface TestState {
 
 const keptLines = 100
 const keptSent = 10
-const mostPerSecond = 5_000
+const maxPerSecond = 5_000
 const pingMillis = 10_000
 
 const initial: TestState = { filters: [], isRepeating: false, lines: [], sent: [] }
@@ -187,7 +187,7 @@ export class TestConnection {
     if (type === Type.Publish) {
       const now = performance.now()
       if (now > this.second.end) this.second = { end: now + 1000, messages: 0 }
-      if (++this.second.messages > mostPerSecond) return this.disconnect("warn", t.flooded(mostPerSecond))
+      if (++this.second.messages > maxPerSecond) return this.disconnect("warn", t.flooded(maxPerSecond))
       if (qos > 0) sendAck(qos === 1 ? Type.Puback : Type.Pubrec)
       return note("idle", packet.topic, packet)
     }

@@ -16,7 +16,7 @@ import { openTopic } from "./address.ts"
 const t = texts.topics
 
 /** Each open branch is a request of the event stream. Above this limit the oldest branch closes. */
-const mostOpen = 36
+const maxOpen = 36
 
 interface TreeState {
   readonly current: string | undefined
@@ -25,7 +25,7 @@ interface TreeState {
 }
 
 const ancestorsOf = (topic: string): ReadonlyArray<string> =>
-  topic.split("/", mostOpen).slice(0, -1).map((_, at, levels) => levels.slice(0, at + 1).join("/"))
+  topic.split("/", maxOpen).slice(0, -1).map((_, at, levels) => levels.slice(0, at + 1).join("/"))
 
 const itemsOf = (tree: Element | null) => [...tree?.querySelectorAll<HTMLElement>("[role=treeitem]") ?? []]
 
@@ -46,7 +46,7 @@ export const Tree = ({ current, search }: { readonly search: string; readonly cu
     setOpen(
       open.includes(topic)
         ? open.filter((one) => one !== topic)
-        : [...open.filter((one) => !path.includes(one)), ...path].slice(-mostOpen)
+        : [...open.filter((one) => !path.includes(one)), ...path].slice(-maxOpen)
     )
   }
   useLayoutEffect(() => {

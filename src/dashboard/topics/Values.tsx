@@ -11,13 +11,13 @@ import { Alert, tell } from "../widgets/notices.tsx"
 import { Json, Payload, save, type ShowField } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Code, Name, NameLink, Time } from "../widgets/Text.tsx"
-import { chart, type ChartedField, chartedFields, isCharted, mostFields, removeFromChart } from "./address.ts"
+import { chart, type ChartedField, chartedFields, isCharted, maxFields, removeFromChart } from "./address.ts"
 import { fieldAt } from "./fields.ts"
 import { type FollowedValues, loadPayload, unpack, type Value } from "./useValues.ts"
 
 const t = texts.values
 const c = texts.columns
-const mostChanges = 8
+const maxChanges = 8
 
 const lineOf = (topic: string, { at, content, payload_bytes, publisher, qos, retain, start }: Value): string => {
   const body = content.kind === "binary" || content.kind === "image" || content.kind === "sparkplug"
@@ -113,8 +113,8 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
 const FieldButton = ({ children, field }: { readonly field: ChartedField; readonly children: ComponentChildren }) => {
   const toggle = () => {
     if (isCharted(field)) removeFromChart(field)
-    else if (chartedFields().length < mostFields) chart([...chartedFields(), field])
-    else tell(texts.chart.full(mostFields))
+    else if (chartedFields().length < maxFields) chart([...chartedFields(), field])
+    else tell(texts.chart.full(maxFields))
   }
   return (
     <button class="chartable" title={texts.chart.add} aria-pressed={isCharted(field)} onClick={toggle}>
@@ -152,7 +152,7 @@ const Changes = ({ after, before }: { readonly before: Content; readonly after: 
       </h3>
       <ul class="changes">
         {all.length === 0 && <li class="quiet">{t.same}</li>}
-        {all.slice(0, mostChanges).map(({ from, path, to }) => (
+        {all.slice(0, maxChanges).map(({ from, path, to }) => (
           <li key={path}>
             <Name of={path} /> <del>{shown(from)}</del> → <ins>{shown(to)}</ins>
           </li>

@@ -8,7 +8,7 @@ export interface ChartedField {
 }
 
 /** Each field has a colour of its own. */
-export const mostFields = 8
+export const maxFields = 8
 
 /** No topic contains "#", so it can separate the topic from the field. */
 export const keyOf = ({ field, topic }: ChartedField): string => field === "" ? topic : `${topic}#${field}`
@@ -32,7 +32,7 @@ const show = (change: Partial<ReturnType<typeof current>>): void => {
   go("topics", open, parameters)
 }
 
-export const chartedFields = (): ReadonlyArray<ChartedField> => current().keys.slice(0, mostFields).map(fieldOf)
+export const chartedFields = (): ReadonlyArray<ChartedField> => current().keys.slice(0, maxFields).map(fieldOf)
 
 export const isCharted = (field: ChartedField): boolean => current().keys.includes(keyOf(field))
 

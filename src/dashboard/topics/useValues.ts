@@ -26,7 +26,7 @@ export interface FollowedValues {
 }
 
 const kept = 100
-const mostLoadedBytes = 1024 * 1024
+const maxLoadedBytes = 1024 * 1024
 /** Nodes get a birth at slightly different times. */
 const birthLeewayMillis = 1_000
 
@@ -49,7 +49,7 @@ const withResponse = async (
   const valueOf = async (value: TopicValue): Promise<Value> => {
     const { at, id, payload, payload_bytes: size } = value
     const given = fromBase64(payload)
-    const loads = wantsWhole && value === arrived.at(-1) && given.length < size && size <= mostLoadedBytes
+    const loads = wantsWhole && value === arrived.at(-1) && given.length < size && size <= maxLoadedBytes
     // The broker has only the latest payload as a whole. If another has come since, this one shows that it is cut.
     const start = loads ? await loadPayload(topic, id).catch(() => given) : given
     await unpack(topic, start)

@@ -26,9 +26,9 @@ interface Props {
 }
 
 /** A larger payload can only be downloaded. */
-const mostShown = 1024 * 1024
+const maxShown = 1024 * 1024
 /** A longer JSON text is not folded. */
-const mostFolded = 65_536
+const maxFolded = 65_536
 
 export const save = (name: string, content: Bytes | string): void => {
   const link = document.createElement("a")
@@ -50,7 +50,7 @@ export const Payload = ({ loadAll, read = contentOf, showField = asItIs, size, s
   const view = () => {
     // oxlint-disable-next-line react/forbid-dom-props -- the type is one of ours, and the rest is base64
     if (image !== false) return <img src={image} alt={t.kinds.image} />
-    if ("value" in content && size <= mostFolded) return <Json value={content.value} showField={showField} />
+    if ("value" in content && size <= maxFolded) return <Json value={content.value} showField={showField} />
     const text = <Text of={content.text} most={Infinity} lines />
     return !isCut && (content.kind === "number" || content.kind === "text") ? showField([], content.text, text) : text
   }
@@ -61,7 +61,7 @@ export const Payload = ({ loadAll, read = contentOf, showField = asItIs, size, s
         <span>
           {t.kinds[content.kind]} · {isCut ? t.cut(bytesText(bytes.length), bytesText(size)) : bytesText(size)}
         </span>
-        {isCut && size <= mostShown && (
+        {isCut && size <= maxShown && (
           <button
             class="plain"
             onClick={() => whole().then((all) => setLoaded({ start, all }), showError)}

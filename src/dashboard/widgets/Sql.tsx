@@ -21,11 +21,11 @@ const token = new RegExp(
 )
 
 /** A longer text has no colours, so that it cannot make countless elements. */
-const mostColoured = 10_000
+const maxColoured = 10_000
 
 export const Sql = ({ of }: { readonly of: string }) => (
   <code class="sql" dir="ltr">
-    {of.length > mostColoured ? <Text of={of} most={Infinity} lines /> : [...of.matchAll(token)].map((match, at) => {
+    {of.length > maxColoured ? <Text of={of} most={Infinity} lines /> : [...of.matchAll(token)].map((match, at) => {
       const [text] = match
       const kind = Object.entries(match.groups ?? {}).find(([, found]) => found !== undefined)?.[0]
       const shown = hasMarks(text) ? <Text key={at} of={text} most={Infinity} lines /> : text

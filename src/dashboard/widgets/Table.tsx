@@ -41,7 +41,7 @@ interface Props<Row> {
 }
 
 /** While its order is frozen, a table takes new rows up to this length. */
-const mostHeld = 200
+const maxHeld = 200
 
 const shown = (value: ComponentChildren) =>
   typeof value === "number"
@@ -59,7 +59,7 @@ export const Table = <Row extends object | number>(
   const present = new Map(rows?.map((row, index) => [keyOf(row, index), row]))
   const isHeld = response?.edition !== undefined && response.edition === last.current.edition &&
     Boolean(body.current?.querySelector(":hover, :focus-visible"))
-  const listed = isHeld ? [...new Map([...last.current.rows, ...present])].slice(0, mostHeld) : [...present]
+  const listed = isHeld ? [...new Map([...last.current.rows, ...present])].slice(0, maxHeld) : [...present]
   last.current = { rows: new Map(listed), edition: response?.edition }
 
   if (response?.error !== undefined) return <Alert of={response.error} />

@@ -14,7 +14,7 @@ interface Props {
 }
 
 /** Further marks are plain text, so that a large payload cannot make countless elements. */
-const mostPieces = 400
+const maxPieces = 400
 /** Tables do not break a text of this length, such as an address with its port. */
 const shortLength = 21
 
@@ -34,14 +34,14 @@ export const Text = ({ isName = false, lines = false, most = 400, of }: Props) =
   const pieces = text.split(isName ? invisibleInName : invisible)
   const isPlain = (piece: string, at: number) => at % 2 === 0 || (lines && "\n\t".includes(piece))
   const isShort = text.length <= shortLength && pieces.length === 1
-  const breaksAnywhere = text.length > mostPieces || pieces.length > 1 || (lines ? longRun : noWord).test(text)
-  const plain = (piece: string) => isShort || lines || text.length > mostPieces ? piece : withBreaks(piece)
+  const breaksAnywhere = text.length > maxPieces || pieces.length > 1 || (lines ? longRun : noWord).test(text)
+  const plain = (piece: string) => isShort || lines || text.length > maxPieces ? piece : withBreaks(piece)
   return (
     <bdi
       class={isShort ? "short" : breaksAnywhere ? "unbroken" : undefined}
       title={of.length > most ? withMarks(of) : undefined}
     >
-      {pieces.length > mostPieces
+      {pieces.length > maxPieces
         ? pieces.map((piece, at) => isPlain(piece, at) ? piece : withMarks(piece)).join("")
         : pieces.map((piece, at) =>
           isPlain(piece, at) ? plain(piece) : <span key={at} class="mark">{markOf(piece)}</span>

@@ -4,7 +4,7 @@ import { isIP } from "node:net"
 import { hostname, networkInterfaces } from "node:os"
 
 /** A certificate is sent in each handshake, so it has to stay small. */
-const mostHosts = 100
+const maxHosts = 100
 
 const label = "[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?"
 const domainName = new RegExp(`^(?:\\*\\.)?(?:${label}\\.)*${label}$`)
@@ -21,8 +21,8 @@ const hostOf = (text: string): string | undefined => {
 
 /** Checks what a user has given. A failure is a message for this user. */
 export const readHosts = (texts: ReadonlyArray<string>): Result.Result<ReadonlyArray<string>, string> => {
-  if (texts.length === 0 || texts.length > mostHosts) {
-    return Result.fail(`a certificate needs 1 to ${mostHosts} host names or addresses`)
+  if (texts.length === 0 || texts.length > maxHosts) {
+    return Result.fail(`a certificate needs 1 to ${maxHosts} host names or addresses`)
   }
   const wrong = texts.find((text) => hostOf(text) === undefined)
   return wrong === undefined ? Result.succeed([...new Set(texts.flatMap((text) => hostOf(text) ?? []))]) : Result.fail(

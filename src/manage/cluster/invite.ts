@@ -2,7 +2,7 @@
 // The node checks all that it can before the restart. After a refusal it serves as before.
 import { Effect, Schema } from "effect"
 import { isIPv6 } from "node:net"
-import { Invitations, mostOpenInvitations } from "../../cluster/invitations/Invitations.ts"
+import { Invitations, maxOpenInvitations } from "../../cluster/invitations/Invitations.ts"
 import {
   beginMembership,
   newMembership,
@@ -32,7 +32,7 @@ import { InviteRequest, type InviteResponse } from "./inviteMessages.ts"
 
 const longestMillis = 7 * 24 * 3_600_000
 /** The new node tries the addresses of the line one after the other. */
-const mostAddresses = 4
+const maxAddresses = 4
 /** The response leaves in this time, before the restart closes the socket. */
 const responseMillis = 100
 
@@ -92,7 +92,7 @@ const addInvitation = Effect.fnUntraced(
     )
     if (token === undefined) {
       return yield* refuse(
-        `${mostOpenInvitations} invitations are open: use one, or wait until one expires`
+        `${maxOpenInvitations} invitations are open: use one, or wait until one expires`
       )
     }
     actor.post(() => guard?.found())
@@ -104,7 +104,7 @@ const addInvitation = Effect.fnUntraced(
       strangersOf(node).length === 0
     const addresses = request.advertise !== ""
       ? [request.advertise]
-      : [...new Set([advertised, ...isGuessed ? others : []])].slice(0, mostAddresses)
+      : [...new Set([advertised, ...isGuessed ? others : []])].slice(0, maxAddresses)
     const notes = [
       isLoopback(nodeAddressOf(addresses[0] ?? "")?.host ?? "") && "Only nodes on this machine can reach this address.",
       cluster.tls && "The new node also needs cluster.tls, with its certificate, key and ca.",

@@ -135,7 +135,7 @@ const advice = "Run emqttd ctl config on the machine of a node for this change"
 const wayIn = ["address", "port", "path", "proxyProtocol", "trustForwardedFor", "tlsVersions", "ciphers"] as const
 
 /** A browser cannot load the page or send a change below these limits. */
-const leastLimits = [
+const minLimits = [
   ["maxConnections", 16],
   ["maxRequests", 16],
   ["maxHeader", 8 * 1024],
@@ -159,7 +159,7 @@ export const lockOutErrors = (before: Settings, after: Settings, address: string
   const keys = [
     ...(barred.length === reachable.length ? barred : []),
     ...(before.http.hosts.every((host) => after.http.hosts.includes(host)) ? [] : ["http.hosts"]),
-    ...leastLimits.filter(([name, least]) => after.http[name] < Math.min(least, before.http[name]))
+    ...minLimits.filter(([name, least]) => after.http[name] < Math.min(least, before.http[name]))
       .map(([name]) => `http.${http.fields[name].key}`)
   ]
   return keys.map((key) => ({ key, message: `this could lock you out of the HTTP API. ${advice}` }))

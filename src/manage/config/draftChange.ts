@@ -90,7 +90,7 @@ const keptSecrets = (
     .map(([key]) => ({ key, message: "its table had an error, so write this secret again" }))
 
 /** Different values for one key. The dashboard sends a dry run at each pause in typing. */
-const mostGuesses = 100
+const maxGuesses = 100
 const minutes = 10
 
 const salt = randomBytes(32)
@@ -99,7 +99,7 @@ const salt = randomBytes(32)
 const guardOf = oncePerNode(() =>
   new FailureGuard({
     failuresPerAddress: 0,
-    failuresPerClientId: mostGuesses,
+    failuresPerClientId: maxGuesses,
     failureWindowMillis: minutes * 60_000,
     failurePauseMillis: minutes * 60_000,
     failuresRemembered: 10_000

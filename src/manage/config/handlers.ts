@@ -18,7 +18,7 @@ import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { Config, ConfigApi, RevisionEntry, SettingDeclaration, TableDeclaration } from "./api.ts"
 import { changeSettings, revisionNamed } from "./changeSettings.ts"
 import { readOnlyBecause } from "./draftChange.ts"
-import { mostRevisions } from "./stored/Revisions.ts"
+import { maxRevisions } from "./stored/Revisions.ts"
 
 export const handlers: Handlers<typeof ConfigApi> = (node) => {
   const { nodeSettings } = node
@@ -59,7 +59,7 @@ const configOf = (node: ManagedNode): Omit<Config, "nodes"> => {
 
 const historyOf = ({ nodeSettings: { revisions } }: ManagedNode): ReadonlyArray<RevisionEntry> => {
   const { all, latest, lost } = revisions
-  return all.filter((one, index) => index < mostRevisions || lost.includes(one)).map((one) => ({
+  return all.filter((one, index) => index < maxRevisions || lost.includes(one)).map((one) => ({
     revision: one.number,
     id: one.id,
     author: one.author,

@@ -9,7 +9,7 @@ import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedMessageRule, MessageRulesApi } from "./api.ts"
 
 /** The response must not become too long. */
-const mostListed = 1_000
+const maxListed = 1_000
 
 export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
   const listed = Effect.gen(function* () {
@@ -30,7 +30,7 @@ export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
       const skip = Math.max(0, query.skip ?? 0)
       return {
         total: refused.length,
-        results: refused.slice(skip, skip + mostListed).map(({ at, reason, result }) => ({
+        results: refused.slice(skip, skip + maxListed).map(({ at, reason, result }) => ({
           id: result.id,
           at,
           reason,

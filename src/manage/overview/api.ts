@@ -67,7 +67,7 @@ export type Concern = typeof Concern.Type
 export type FoundConcern = Omit<Concern, "node" | "since"> & { readonly since?: number }
 export type Attention = typeof Attention.Type
 
-const mostRows = 200
+const maxRows = 200
 
 const eachFigure = <A>(of: (name: keyof Load) => A): Record<keyof Load, A> => ({
   clients: of("clients"),
@@ -95,7 +95,7 @@ export const combinedAttention = (all: All<Attention>): Attention => {
   const reports = Map.groupBy(all.flatMap(({ concerns }) => concerns), ({ kind, subject }) => `${kind} ${subject}`)
   return {
     concerns: [...reports.values()].flatMap((same) => same.slice(0, 1))
-      .sort((one, other) => concernKinds.indexOf(one.kind) - concernKinds.indexOf(other.kind)).slice(0, mostRows)
+      .sort((one, other) => concernKinds.indexOf(one.kind) - concernKinds.indexOf(other.kind)).slice(0, maxRows)
   }
 }
 

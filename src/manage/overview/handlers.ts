@@ -28,7 +28,7 @@ export const handlers: Handlers<typeof OverviewApi> = (node) => ({
   attention: () => Effect.map(findConcerns(node), (concerns) => ({ concerns }))
 })
 
-const mostOfKind = 5
+const maxOfKind = 5
 const recentMillis = 5 * 60_000
 const dayMillis = 86_400_000
 const certificateDays = 30
@@ -54,7 +54,7 @@ const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
     ...ofControlCharacters(node),
     ...ofConnections(node)
   ]
-  return concernKinds.flatMap((kind) => found.filter((one) => one.kind === kind).slice(0, mostOfKind))
+  return concernKinds.flatMap((kind) => found.filter((one) => one.kind === kind).slice(0, maxOfKind))
     .map(({ since, ...one }): Concern => ({ ...one, node: nodeName(node), since: since ? Math.round(since) : null }))
 })
 
@@ -212,9 +212,9 @@ function* ofQueues(sessions: Sessions): Work<ReadonlyArray<FoundConcern>> {
   let longest: ReadonlyArray<{ readonly clientId: string; readonly owed: number; readonly isAway: boolean }> = []
   for (const { client, clientId, owed } of atMost(sessions.clientCount, sessions.ofClients())) {
     yield 1
-    if (owed < longQueue || owed <= (longest[mostOfKind - 1]?.owed ?? 0)) continue
+    if (owed < longQueue || owed <= (longest[maxOfKind - 1]?.owed ?? 0)) continue
     longest = [...longest, { clientId: shownId(clientId), owed, isAway: client === null }]
-      .sort((one, other) => other.owed - one.owed).slice(0, mostOfKind)
+      .sort((one, other) => other.owed - one.owed).slice(0, maxOfKind)
   }
   return longest.map(({ clientId, isAway, owed }) => ({
     kind: "queue",
@@ -257,7 +257,7 @@ function* ofConnections(node: ManagedNode): Iterable<FoundConcern> {
   const recent = recordersOf(node).lost.since(now - recentMillis)
   const mostFrequent = (event: string, subjectOf: (one: LostConnection) => string) =>
     [...Map.groupBy(recent.filter(({ info }) => info.event === event), subjectOf)]
-      .sort(([, one], [, other]) => other.length - one.length).slice(0, mostOfKind)
+      .sort(([, one], [, other]) => other.length - one.length).slice(0, maxOfKind)
   const described = (all: ReadonlyArray<LostConnection>, what: string) => ({
     message: `${counted(all.length, "connection")} ${what}. Last reason: ${reasonOf(all.at(-1))}`,
     since: clock.toSystemTime(all[0]?.at ?? now),

@@ -3,7 +3,7 @@
 // A response to another node concerns this node alone, so requests cannot loop.
 import { randomUUID } from "node:crypto"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
-import { type ApiRequests, mostForPeer, mostResponseBytes } from "../../cluster/requests/ApiRequests.ts"
+import { type ApiRequests, maxForPeer, maxResponseBytes } from "../../cluster/requests/ApiRequests.ts"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
@@ -30,7 +30,7 @@ export const otherNodes = (
     const principal = { name: request.principal, role: request.role }
     const waiting = principal.role === "viewer" ? ofViewers.get(node) ?? new Tally<string>() : undefined
     if (waiting !== undefined) {
-      if (!admitsWithin(waiting, principal, { limit: mostForPeer - forAdministrators })) {
+      if (!admitsWithin(waiting, principal, { limit: maxForPeer - forAdministrators })) {
         return { node, reason: `too many requests of ${principal.name} wait for it` }
       }
       waiting.add(principal.name, 1)
@@ -92,7 +92,7 @@ const readResponse = async ({ body, headers, status }: Response, limitMillis: nu
   try {
     for (let read = await reader?.read(); read !== undefined && !read.done; read = await reader?.read()) {
       bytes += read.value.length
-      if (bytes > mostResponseBytes) {
+      if (bytes > maxResponseBytes) {
         await reader?.cancel()
         throw new RangeError("the response is too long")
       }

@@ -6,13 +6,13 @@ import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
 import { nodeName } from "../server/ManagedNode.ts"
 import type { StoreApi } from "./api.ts"
 
-const mostLosses = 1_000
+const maxLosses = 1_000
 
 export const handlers: Handlers<typeof StoreApi> = (node) => ({
   status: Effect.fnUntraced(function* () {
     const bytes = yield* Effect.all(Record.map(node.state, ({ size }) => size))
     const { all, isLocked } = node.losses
-    const listed = all.slice(0, mostLosses)
+    const listed = all.slice(0, maxLosses)
     const damage = yield* Effect.all(Record.map(node.state, (state) => state.damage(listed)))
     const losses = listed.map((loss) => ({
       node: nodeName(node),

@@ -22,10 +22,10 @@ import type { Chart, ChartPoint, ChartQuery } from "./api.ts"
 import { findStream, openCursor, openRange } from "./openRange.ts"
 
 const defaultIntervals = 300
-const mostIntervals = 5_000
+const maxIntervals = 5_000
 const messagesAtOnce = 2_000
 /** A payload is read in one step, which must stay short. A larger one is skipped. */
-const mostPayloadBytes = 1024 * 1024
+const maxPayloadBytes = 1024 * 1024
 /** The cost of reading a payload beside its bytes, and the bytes that cost one step (otp/inSlices.ts). */
 const costOfMessage = 3
 const bytesPerStep = 30
@@ -58,7 +58,7 @@ function* add(intervals: Intervals, messages: ReadonlyArray<StreamMessage>, from
     let size = payload.length
     intervals.add(
       intervals.has(correctedTime) ? correctedTime : time,
-      payload.length > mostPayloadBytes ? undefined : reader.valueOf(payload, (bytes) => size += bytes)
+      payload.length > maxPayloadBytes ? undefined : reader.valueOf(payload, (bytes) => size += bytes)
     )
     yield costOfMessage + size / bytesPerStep
   }
@@ -69,8 +69,8 @@ export const reduceRange = Effect.fnUntraced(function* (node: ManagedNode, name:
   const { intervals: most = defaultIntervals, since, topic, until } = query
   yield* findStream(node, name)
   if (!validateTopicName(topic)) return yield* new Invalid({ message: "topic: expected a topic without wildcards" })
-  if (!Number.isInteger(most) || most < 1 || most > mostIntervals) {
-    return yield* new Invalid({ message: `intervals: expected a whole number from 1 to ${mostIntervals}, not ${most}` })
+  if (!Number.isInteger(most) || most < 1 || most > maxIntervals) {
+    return yield* new Invalid({ message: `intervals: expected a whole number from 1 to ${maxIntervals}, not ${most}` })
   }
   const cursor = yield* openRange(node, name, { filter: topic, since, until })
   const readerAt = yield* valueReaders(node, name, query, cursor.until)
@@ -179,11 +179,11 @@ export const fieldValue = (field: string): ValueReader["valueOf"] => {
 }
 
 /** Decoding this many values takes some 10 ms. A larger payload is skipped. */
-const mostValues = 50_000
+const maxValues = 50_000
 const birthsAtOnce = 100
 
 const metricValue = (field: string, names: MetricNames): ValueReader["valueOf"] => (payload, onUnpacked) => {
-  const decoded = decodeSparkplug(unpackSparkplug(payload, onUnpacked), names, new ValueCount(mostValues))
+  const decoded = decodeSparkplug(unpackSparkplug(payload, onUnpacked), names, new ValueCount(maxValues))
   return decoded instanceof ProtobufError ? undefined : chartedNumber(valueAt(valuesByName(decoded.metrics), field))
 }
 

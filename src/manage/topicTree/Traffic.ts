@@ -68,11 +68,11 @@ const publisherBytes = 250
 /** Each topic keeps this much of its last payload. Longer values may take a quarter of the memory. */
 export const shortValueBytes = 80
 const longestName = 1_024
-const mostLevels = 32
+const maxLevels = 32
 const topicsOfPublisher = 8
 /** An unsettled message keeps the whole buffer of its socket in memory. */
-const mostUnsettled = 128
-const mostOpened = 32
+const maxUnsettled = 128
+const maxOpened = 32
 const openedMillis = 30_000
 /**
  * Counting a message is cheap if its topic has just had another message. All other messages are counted exactly up to
@@ -138,7 +138,7 @@ export class Traffic implements MessageCounter {
     }
     if (node.unsettled === undefined) this.unsettled.push(node)
     node.unsettled = message
-    if (this.unsettled.length >= mostUnsettled) this.settle()
+    if (this.unsettled.length >= maxUnsettled) this.settle()
   }
 
   /** Brings `last` of all topics up to date. */
@@ -156,7 +156,7 @@ export class Traffic implements MessageCounter {
 
   /** Keeps samples of this topic for a while. If too many topics are open, this topic keeps only its last value. */
   open(node: TopicNode): void {
-    if (node.samples === undefined && this.opened.size >= mostOpened) return
+    if (node.samples === undefined && this.opened.size >= maxOpened) return
     node.samples ??= new Samples(node.last)
     node.samples.wantedUntil = this.clock.now + openedMillis
     this.opened.set(node.topic, node)
@@ -174,7 +174,7 @@ export class Traffic implements MessageCounter {
   add(topic: string): TopicNode | undefined {
     if (this.isFull || topic.length > longestName) return undefined
     const levels = topic.split("/")
-    if (levels.length > mostLevels) return undefined
+    if (levels.length > maxLevels) return undefined
     let node = this.root
     let end = -1
     for (const level of levels) {
@@ -210,10 +210,10 @@ const kept = 19
 const longestPublisher = 256
 
 /** `number` is that of the message in its topic; 0 for a retained message that was not counted. */
-export const sampleOf = (message: Message, number: number, mostBytes = sampleBytes) => {
+export const sampleOf = (message: Message, number: number, maxBytes = sampleBytes) => {
   const { buffer, end, payloadLength: bytes, publisher, qos, receivedAt: at, retain } = message
   // The start of the payload has a character for each byte. Short texts need less memory than buffers.
-  const start = buffer.toString("latin1", end - bytes, end - bytes + Math.min(bytes, mostBytes))
+  const start = buffer.toString("latin1", end - bytes, end - bytes + Math.min(bytes, maxBytes))
   return { number, at, publisher: publisher.length > longestPublisher ? "" : publisher, qos, retain, start, bytes }
 }
 

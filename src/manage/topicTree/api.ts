@@ -8,7 +8,7 @@ import { type All, holder, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
 
-export const mostBranches = 200
+export const maxBranches = 200
 
 export const Branch = Schema.Struct({
   topic: Schema.String,
@@ -103,7 +103,7 @@ export const combinedBranches = (all: All<Branches>): Branches => {
   return {
     total: Math.max(byTopic.size, ...all.map(({ total }) => total)),
     branches: [...byTopic.values()].map((same) => same.reduce(combinedBranch))
-      .sort((one, other) => ascending(one.topic, other.topic)).slice(0, mostBranches),
+      .sort((one, other) => ascending(one.topic, other.topic)).slice(0, maxBranches),
     left_out: sumOf(all, ({ left_out }) => left_out)
   }
 }

@@ -10,7 +10,7 @@ import type { RetainedNode } from "../../retain/RetainedTree.ts"
 import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
 import { runInSlices } from "../server/ManagedNode.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
-import { type Branch, mostBranches, type TopicTreeApi } from "./api.ts"
+import { type Branch, maxBranches, type TopicTreeApi } from "./api.ts"
 import { type Sample, sampleOf, shortValueBytes, type TopicNode } from "./Traffic.ts"
 import { trafficWatchOf } from "./TrafficWatch.ts"
 
@@ -41,10 +41,10 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
       : undefined
 
   /** The retained message may have come while nothing was counted. */
-  const lastAt = (entry: TopicEntry, mostBytes?: number): Sample | undefined => {
+  const lastAt = (entry: TopicEntry, maxBytes?: number): Sample | undefined => {
     const last = entry.counted?.last
     const retained = retainedAt(entry)
-    return retained === undefined || retained.receivedAt <= (last?.at ?? 0) ? last : sampleOf(retained, 0, mostBytes)
+    return retained === undefined || retained.receivedAt <= (last?.at ?? 0) ? last : sampleOf(retained, 0, maxBytes)
   }
 
   const childOf = ({ counted, retained, topic }: TopicEntry, level: string): TopicEntry => ({
@@ -120,7 +120,7 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
       const at = Math.max(entry.counted?.lastAt ?? 0, last?.at ?? 0)
       const count = childCountOf(entry)
       const isInBoth = entry.counted?.children !== undefined && (entry.retained?.childCount ?? 0) > 0
-      const compares = isInBoth && count <= mostBranches
+      const compares = isInBoth && count <= maxBranches
       rows.push({
         topic: entry.topic ?? "",
         children: compares ? [...childrenOf(entry)].filter(Boolean).length : count,
@@ -152,7 +152,7 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
       yield* runInSlices(node, () => watch.addKnownNames())
       const { entries, ...wanted } = listing(parent, search)
       const { rows, total } = yield* runInSlices(node, () =>
-        makePage({ limit: mostBranches, ...wanted }, {
+        makePage({ limit: maxBranches, ...wanted }, {
           entries,
           nameOf: ({ topic = "" }) => topic,
           rowOf: (child) => child

@@ -11,7 +11,7 @@ import { recordersOf } from "../server/recorders.ts"
 import type { TraceApi, TraceQuery } from "./api.ts"
 
 const defaultSeconds = 600
-const mostSeconds = 3_600
+const maxSeconds = 3_600
 
 const tracerOf = oncePerNode((node) => {
   const { arena, scheduler, wheel } = node.services
@@ -28,8 +28,8 @@ export const handlers: Handlers<typeof TraceApi> = (node) => ({
       return yield* new Forbidden({ message })
     }
     const filter = yield* filterOf(query)
-    if (seconds <= 0 || seconds > mostSeconds) {
-      return yield* new Invalid({ message: `seconds: ${seconds} is not between 1 and ${mostSeconds}` })
+    if (seconds <= 0 || seconds > maxSeconds) {
+      return yield* new Invalid({ message: `seconds: ${seconds} is not between 1 and ${maxSeconds}` })
     }
     const tracer = tracerOf(node)
     const stream = tracer.start({ principal, filter, payload, millis: 1_000 * seconds })

@@ -108,16 +108,16 @@ export type RuleDryRun = typeof RuleDryRun.Type
 export type TableDraft = typeof TableDraft.Type
 export type ProposedTable = typeof ProposedTable.Type
 
-export const mostTriedMessages = 10
+export const maxTriedMessages = 10
 
-/** Keeps the first of the messages with the same topic and payload, and at most `mostTriedMessages`. */
+/** Keeps the first of the messages with the same topic and payload, and at most `maxTriedMessages`. */
 export const distinctMessages = <A>(
   messages: ReadonlyArray<A>,
   contentOf: (message: A) => readonly [topic: string, payload: string]
 ): ReadonlyArray<A> => {
   const byContent = new Map<string, A>()
   for (const message of messages) {
-    if (byContent.size === mostTriedMessages) break
+    if (byContent.size === maxTriedMessages) break
     const content = contentOf(message).join("\0")
     if (!byContent.has(content)) byContent.set(content, message)
   }

@@ -18,7 +18,7 @@ import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { BridgeDraft, BridgeDryRun, DryRunStep, SinkDraft, SinkDryRun, TrialsApi } from "./api.ts"
 import { proposeDraftTable, tryDraftRule } from "./tryDraftRule.ts"
 
-const mostDryRuns = 16
+const maxDryRuns = 16
 /** Somebody waits for the response, so no step takes longer. */
 const longestStepMillis = 10_000
 const longestDryRunMillis = 60_000
@@ -40,7 +40,7 @@ const bounded = <A, E, R>(node: ManagedNode, dryRun: Effect.Effect<A, E, R>): Ef
   })
   return Effect.acquireUseRelease(
     Effect.sync(() => ++running.count),
-    (count) => count > mostDryRuns ? refused(`${mostDryRuns} dry runs are in progress. Try again in a moment`) : inTime,
+    (count) => count > maxDryRuns ? refused(`${maxDryRuns} dry runs are in progress. Try again in a moment`) : inTime,
     () => Effect.sync(() => running.count--)
   )
 }

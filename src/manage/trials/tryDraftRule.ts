@@ -19,7 +19,7 @@ import { openCursor } from "../streams/openRange.ts"
 import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
 import {
   distinctMessages,
-  mostTriedMessages,
+  maxTriedMessages,
   type RuleDraft,
   type RuleDryRun,
   type RuleRemark,
@@ -28,7 +28,7 @@ import {
 } from "./api.ts"
 
 /** A response has this many results of a message, and this many characters of each text. */
-const mostResults = 20
+const maxResults = 20
 const longestText = 2_000
 /** A rule reads about this many bytes of a payload in one step (otp/inSlices.ts). */
 const bytesPerStep = 64
@@ -47,8 +47,8 @@ const readSql = ({ currentSettings }: ManagedNode, sql: string): ParsedRule | Ru
 }
 
 const givenMessages = Effect.fnUntraced(function* ({ services }: ManagedNode, examples: RuleDraft["messages"] = []) {
-  if (examples.length > mostTriedMessages) {
-    return yield* new Invalid({ message: `messages: at most ${mostTriedMessages} messages` })
+  if (examples.length > maxTriedMessages) {
+    return yield* new Invalid({ message: `messages: at most ${maxTriedMessages} messages` })
   }
   if (examples.some(({ topic }) => !validateTopicName(topic))) {
     return yield* new Invalid({ message: "messages: expected topics without + and #" })
@@ -93,13 +93,13 @@ const problemOf = (outcome: TriedRule | undefined): string | undefined => {
 
 function* shown({ at, message, outcome, source }: Tried, template: Template | undefined): Work<TriedMessage> {
   const total = outcome?.results.length ?? 0
-  let shortened = total > mostResults
+  let shortened = total > maxResults
   const short = (text: string): string => {
     shortened ||= text.length > longestText
     return text.slice(0, longestText).toWellFormed()
   }
   const results: Array<TriedMessage["results"][number]> = []
-  for (const result of outcome?.results.slice(0, mostResults) ?? []) {
+  for (const result of outcome?.results.slice(0, maxResults) ?? []) {
     const json = jsonOf(result)
     const filled = template === undefined ? undefined : outcome?.fill(template, result)
     results.push({ json: short(json), ...(filled === undefined ? {} : { filled: short(filled) }) })
@@ -154,7 +154,7 @@ export const proposeDraftTable = Effect.fnUntraced(function* (node: ManagedNode,
   const rule = readSql(node, draft.sql)
   if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
   const { tried } = yield* tryOnMessages(node, rule, draft.messages)
-  const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, mostResults) ?? [])
+  const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, maxResults) ?? [])
   const proposal = proposeTable(draft.type, draft.table, rule.statement, results)
   if (proposal === undefined) {
     return yield* new Invalid({ message: "sql: the columns are not known. Name them after DO, or give a message" })
@@ -167,9 +167,9 @@ interface RecentMessage {
   readonly message: Message
 }
 
-const mostFilters = 10
+const maxFilters = 10
 /** The search of each tree ends after this many topics. */
-const mostTopics = 100_000
+const maxTopics = 100_000
 /** An editor runs the rule after each key. */
 const largestPayload = 1024 * 1024
 const streamMillis = 1_000
@@ -180,20 +180,20 @@ const newestFirst = (all: ReadonlyArray<RecentMessage>): ReadonlyArray<RecentMes
 /** Asking makes the topic tree count for a while. So the next request gets the messages that came meanwhile. */
 function* latestMessages(node: ManagedNode, filters: ReadonlyArray<string>): Work<ReadonlyArray<RecentMessage>> {
   let found: ReadonlyArray<RecentMessage> = []
-  let left = mostTopics
+  let left = maxTopics
   for (const { last, topic } of trafficWatchOf(node).look().topics.values()) {
     if (left-- === 0) break
     yield filters.length
     // The tree keeps only the start of a long payload.
     if (last === undefined || last.start.length < last.bytes) continue
-    if (last.at <= (found[mostTriedMessages - 1]?.message.receivedAt ?? 0)) continue
+    if (last.at <= (found[maxTriedMessages - 1]?.message.receivedAt ?? 0)) continue
     if (!filters.some((filter) => matches(filter, topic))) continue
     const { at: now, publisher, retain } = last
     const payload = Buffer.from(last.start, "latin1")
     const qos = last.qos === 1 || last.qos === 2 ? last.qos : 0
     const message = Message.make({ topic, payload, qos, retain, publisher, properties: null, now })
-    found = newestFirst([...found, { source: "latest", message }]).slice(0, mostTriedMessages)
-    yield mostTriedMessages
+    found = newestFirst([...found, { source: "latest", message }]).slice(0, maxTriedMessages)
+    yield maxTriedMessages
   }
   return found
 }
@@ -202,7 +202,7 @@ function* retainedMessages({ services }: ManagedNode, filter: string): Work<Read
   const stepsAtOnce = 100
   const cursor = services.retainer.cursor(filter)
   const found: Array<RecentMessage> = []
-  for (let steps = 0; steps < mostTopics && !cursor.done && found.length < mostTriedMessages; steps += stepsAtOnce) {
+  for (let steps = 0; steps < maxTopics && !cursor.done && found.length < maxTriedMessages; steps += stepsAtOnce) {
     const message = cursor.next(stepsAtOnce)
     if (message !== undefined) found.push({ source: "retained", message })
     yield stepsAtOnce
@@ -215,10 +215,10 @@ const streamMessages = Effect.fnUntraced(function* (node: ManagedNode, filter: s
   const { streams } = node.services
   const stream = streams.candidatesFor(filter)[0]?.name
   if (stream === undefined) return []
-  const position = streams.positionAt(stream, { _tag: "Last", count: mostTriedMessages })
+  const position = streams.positionAt(stream, { _tag: "Last", count: maxTriedMessages })
   const options = { subject: { stream, filter }, position, until: streams.parts.now(), principal: yield* Author }
   const messages = yield* openCursor(node, options).pipe(
-    Effect.flatMap((cursor) => cursor.next(mostTriedMessages)),
+    Effect.flatMap((cursor) => cursor.next(maxTriedMessages)),
     Effect.map((page) => page.messages),
     Effect.scoped,
     Effect.timeoutOrElse({ duration: streamMillis, orElse: () => Effect.succeed([]) })
@@ -234,7 +234,7 @@ const streamMessages = Effect.fnUntraced(function* (node: ManagedNode, filter: s
  * The search has a limit, however many topics the node has. The same message may come from several sources.
  */
 const recentMessages = Effect.fnUntraced(function* (node: ManagedNode, topicFilters: ReadonlyArray<string>) {
-  const filters = topicFilters.slice(0, mostFilters)
+  const filters = topicFilters.slice(0, maxFilters)
   const found = [
     ...yield* Effect.forEach(filters, (filter) => streamMessages(node, filter), { concurrency: "unbounded" }),
     ...yield* Effect.forEach(filters, (filter) => runInSlices(node, () => retainedMessages(node, filter))),

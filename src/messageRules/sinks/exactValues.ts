@@ -41,14 +41,14 @@ export const asDouble = (value: Value): string => {
 }
 
 /**
- * The database shows the shortest text that means the same float, with at most `mostDigits` digits. A device may print
+ * The database shows the shortest text that means the same float, with at most `maxDigits` digits. A device may print
  * its float with the digits of a double: 23.100000381469727 is the float 23.1.
  */
-export const asFloat = (value: Value, mostDigits: number): string => {
+export const asFloat = (value: Value, maxDigits: number): string => {
   const text = asDouble(value)
   const number = Number(text)
   const float = Math.fround(number)
-  for (let digits = 1; digits <= mostDigits; digits++) {
+  for (let digits = 1; digits <= maxDigits; digits++) {
     const shown = Number(float.toPrecision(digits))
     if (shown === number) return text
     if (Math.fround(shown) !== float) continue

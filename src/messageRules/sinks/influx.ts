@@ -14,7 +14,7 @@ interface PointOfResult extends Point {
   readonly id: string
 }
 
-const mostSeries = 10_000
+const maxSeries = 10_000
 /** Longer lines are not remembered, so that a client cannot fill the memory. */
 const longestRemembered = 1_000
 
@@ -47,7 +47,7 @@ class PointClashes {
   remember(written: ReadonlyArray<PointOfResult>): void {
     for (const point of written) {
       const length = point.series.length + sumOf(point.fields, ([key, value]) => key.length + value.length)
-      if (this.last.size >= mostSeries && !this.last.has(point.series)) this.last.clear()
+      if (this.last.size >= maxSeries && !this.last.has(point.series)) this.last.clear()
       if (length <= longestRemembered) this.last.set(point.series, point)
     }
   }

@@ -23,7 +23,7 @@ import type { Step, Value } from "./Value.ts"
 /** A deeper expression is refused, because the parser and the functions call themselves for each level. */
 const deepest = 100
 /** Limit of operators such as + and [1] in one rule. Their functions call each other too. */
-const mostOperators = 1_000
+const maxOperators = 1_000
 const longestRange = 100_000
 
 type Signs<Sign> = ReadonlyMap<string, Sign>
@@ -240,7 +240,7 @@ export class Parser {
   }
 
   private countLink(): void {
-    if (++this.operators > mostOperators) throw new RuleSyntaxError(this.tokens.peek().at, "the rule is too long")
+    if (++this.operators > maxOperators) throw new RuleSyntaxError(this.tokens.peek().at, "the rule is too long")
   }
 
   private isRange(): boolean {

@@ -1,6 +1,6 @@
 // The numbers of message rules. Integers are exact. Other numbers pass through unchanged, and calculations use the
 // nearest double. Pure.
-import { Decimal, exactNumber, type JsonNumber, mostDigits, scientificOf } from "../../platform/json/Json.ts"
+import { Decimal, exactNumber, type JsonNumber, maxDigits, scientificOf } from "../../platform/json/Json.ts"
 import { RuleLimit } from "./Budget.ts"
 
 export { Decimal }
@@ -34,17 +34,17 @@ export const bigintOf = (value: Numeric): bigint | undefined => {
   if (typeof value === "bigint") return value
   if (typeof value === "number" && Number.isSafeInteger(value)) return BigInt(value)
   const { digits, exponent, isNegative } = scientificOf(value.toString())
-  if (exponent < digits.length || exponent > mostDigits) return undefined
+  if (exponent < digits.length || exponent > maxDigits) return undefined
   return BigInt((isNegative ? "-" : "") + digits.padEnd(exponent, "0"))
 }
 
 const largestSafe = BigInt(Number.MAX_SAFE_INTEGER)
-const tooLarge = 10n ** BigInt(mostDigits - 1)
+const tooLarge = 10n ** BigInt(maxDigits - 1)
 
 /** Every bigint that becomes a value goes through here, so small integers are always a `number`. Throws RuleLimit. */
 export const integerValue = (value: bigint): number | bigint => {
   if (value >= -largestSafe && value <= largestSafe) return Number(value)
-  if (value >= tooLarge || value <= -tooLarge) throw new RuleLimit(`an integer has ${mostDigits} digits or more`)
+  if (value >= tooLarge || value <= -tooLarge) throw new RuleLimit(`an integer has ${maxDigits} digits or more`)
   return value
 }
 

@@ -36,10 +36,10 @@ export interface ResolvedMetric {
 }
 
 /** A birth of about 60,000 metrics has this many values. */
-const mostValues = 500_000
+const maxValues = 500_000
 /** In the list for the API, members repeat the name of their metric. So it can be much longer than its birth. */
-const mostCharacters = 8 * 1024 * 1024
-const mostLevelsOfPath = 16
+const maxCharacters = 8 * 1024 * 1024
+const maxLevelsOfPath = 16
 /** The parent of a metric that is no member. */
 const top = -1
 
@@ -55,7 +55,7 @@ const rowsOf = (metrics: ReadonlyArray<WireMetric>): ReadonlyArray<Row> => {
   const add = ({ alias, datatype = 0, name, template_value }: WireMetric, parent: number, prefix: number): void => {
     if (name === undefined) return
     characters += prefix + name.length
-    if (characters > mostCharacters) throw new ProtobufError("its names are too long", true)
+    if (characters > maxCharacters) throw new ProtobufError("its names are too long", true)
     const row = rows.push({ name, alias: alias?.toString() ?? "", datatype, parent }) - 1
     for (const member of template_value?.metrics ?? []) add(member, row, prefix + name.length + 1)
   }
@@ -86,7 +86,7 @@ export class MetricNames {
   /** Takes the result of `unpackSparkplug`. */
   static ofBirth(payload: Uint8Array | ProtobufError): MetricNames | ProtobufError {
     if (payload instanceof ProtobufError) return payload
-    return orError(() => new MetricNames(rowsOf(readWireNames(payload, new ValueCount(mostValues)))))
+    return orError(() => new MetricNames(rowsOf(readWireNames(payload, new ValueCount(maxValues)))))
   }
 
   static ofList(all: ReadonlyArray<NamedMetric>): MetricNames {
@@ -140,7 +140,7 @@ export class MetricNames {
     let row = this.find("name", path, top)
     for (
       let level = 0, slash = path.indexOf("/");
-      row === undefined && slash >= 0 && level < mostLevelsOfPath;
+      row === undefined && slash >= 0 && level < maxLevelsOfPath;
       level++
     ) {
       const template = this.find("name", path.slice(start, slash), parent)

@@ -52,7 +52,7 @@ export type SparkplugPayload = {
 }
 
 /** Other clients wait while the broker decodes a payload, so its values have a limit. */
-export const mostValues = 100_000
+export const maxValues = 100_000
 
 /** Only older browsers lack `toBase64`. */
 const base64Of = (bytes: Uint8Array & { toBase64?(): string }): string => {
@@ -165,7 +165,7 @@ class Typing {
 export const decodeSparkplug = (
   bytes: Uint8Array | ProtobufError,
   names = noNames,
-  values = new ValueCount(mostValues)
+  values = new ValueCount(maxValues)
 ): SparkplugPayload | ProtobufError =>
   bytes instanceof ProtobufError ? bytes : orError(() => {
     const { body, metrics, ...head } = readWirePayload(bytes, values)

@@ -178,12 +178,12 @@ export interface CompressedBody {
 }
 
 /** A payload with more values is no envelope, so the search ends early. */
-const mostValues = 32
+const maxValues = 32
 const unpackedBytes = { least: 256 * 1024, factor: 100, most: 4 * 1024 * 1024 }
 
 /** Returns undefined for all other payloads. */
 export const compressedBody = (payload: Uint8Array): CompressedBody | ProtobufError | undefined => {
-  const envelope = orError(() => readWireEnvelope(payload, new ValueCount(mostValues)))
+  const envelope = orError(() => readWireEnvelope(payload, new ValueCount(maxValues)))
   if (envelope instanceof ProtobufError || envelope.uuid !== compressedUuid) return undefined
   const { body = new Uint8Array(), metrics } = envelope
   const algorithm = metrics.find(({ name }) => name === "algorithm")?.string_value ?? "deflate"

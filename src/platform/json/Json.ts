@@ -27,7 +27,7 @@ export interface JsonObject {
 }
 
 /** A longer integer stays a Decimal, because the time to read and write a bigint grows faster than its length. */
-export const mostDigits = 400
+export const maxDigits = 400
 
 /** A double holds every number with this many digits. */
 export const safeDigits = 15
@@ -61,7 +61,7 @@ export const exactNumber = (text: string): JsonNumber => {
   const size = Math.abs(nearest)
   if (text.length <= safeDigits && size > 1e-300 && size < Infinity) return nearest
   if (!/[.eE]/.test(text)) {
-    return size <= Number.MAX_SAFE_INTEGER ? nearest : text.length <= mostDigits ? BigInt(text) : new Decimal(text)
+    return size <= Number.MAX_SAFE_INTEGER ? nearest : text.length <= maxDigits ? BigInt(text) : new Decimal(text)
   }
   if (size === Infinity) return new Decimal(text)
   const printed = String(nearest)

@@ -5,7 +5,7 @@ import { addTo, allBytes, type ByteSet } from "./byteSets.ts"
 import { anchors, type Item, parseRegex, RegexRefused, type Repeat } from "./parseRegex.ts"
 
 export const longestPattern = 4096
-export const mostStates = 10_000
+export const maxStates = 10_000
 
 /** The kinds of states. A run is a fork whose next state reads a byte and leads back to it, as in `a*`. */
 export const stateKinds = { read: 0, fork: 1, run: 2, mark: 3, check: 4, done: 5 } as const
@@ -83,7 +83,7 @@ class StateBuilder {
   }
 
   add(kind: number, next: number, detail: number, other = 0): number {
-    if (this.states.length >= mostStates * 4) throw this.tooLarge()
+    if (this.states.length >= maxStates * 4) throw this.tooLarge()
     return this.states.push(kind, next, detail, other) - 4
   }
 
@@ -93,7 +93,7 @@ class StateBuilder {
    */
   build(item: Item, next: number, nextIfEmpty: number): number {
     // Empty groups have no states, but building them takes time too.
-    if (++this.built > mostStates * 4) throw this.tooLarge()
+    if (++this.built > maxStates * 4) throw this.tooLarge()
     switch (item._tag) {
       case "Byte": {
         const offset = this.sets.get(item.set) ?? this.sets.size * item.set.length
@@ -149,6 +149,6 @@ class StateBuilder {
   }
 
   private tooLarge(): RegexRefused {
-    return new RegexRefused(`the repetitions of the pattern expand to more than ${mostStates} parts`, false)
+    return new RegexRefused(`the repetitions of the pattern expand to more than ${maxStates} parts`, false)
   }
 }

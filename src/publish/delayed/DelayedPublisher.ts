@@ -63,8 +63,8 @@ const loadedAtOnce = { messages: messagesPerTick, bytes: 4 * 1024 * 1024 }
 /** The back-off after a source of access rules has not responded, or the store of another node has failed, in ms. */
 const retryMillis = 2_000
 /** Limits of the publishers that wait for a result, and of the messages that other nodes have not confirmed. */
-const mostLines = 1_000
-const mostForwards = 10_000
+const maxLines = 1_000
+const maxForwards = 10_000
 /** The cost of a message, for `Scheduler.spend`. */
 const stepsPerMessage = 64
 
@@ -101,7 +101,7 @@ export class DelayedPublisher extends Actor implements Timed {
     if (delayed.size > 0) this.lookAgain()
     delayed.followCommits(this.scheduler.now)
     for (const [publisher, line] of this.lines) this.goOn(publisher, line)
-    for (let next = delayed.first; next !== undefined && this.lines.size < mostLines; next = delayed.first) {
+    for (let next = delayed.first; next !== undefined && this.lines.size < maxLines; next = delayed.first) {
       if (next.dueAt > this.scheduler.now || next.batch > journal.committed || !this.mayGoOn()) return
       if (next.record === undefined) {
         // Otherwise all messages that wait for the disk would come into memory.
@@ -135,7 +135,7 @@ export class DelayedPublisher extends Actor implements Timed {
   private mayGoOn(): boolean {
     const { isClosed, journal } = this.parts
     if (journal.failing !== null || journal.isFull || journal.lacksLease || isClosed()) return false
-    if (this.scheduler.now < this.beginsAt || this.forwards >= mostForwards) return false
+    if (this.scheduler.now < this.beginsAt || this.forwards >= maxForwards) return false
     if (!this.scheduler.spend(stepsPerMessage)) return true
     this.wake()
     return false

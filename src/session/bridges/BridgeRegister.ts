@@ -31,7 +31,7 @@ export interface BridgeSize {
 }
 
 /** This limit keeps another node from filling the memory of this one. */
-const mostEntries = 100_000
+const maxEntries = 100_000
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
@@ -45,7 +45,7 @@ export class BridgeRegister extends ReplicatedRecords<string> {
       kind: bridgeRecords,
       decode: (_key, value) => decoder.decode(value),
       encode: (text) => encoder.encode(text),
-      limit: () => mostEntries
+      limit: () => maxEntries
     })
   }
 

@@ -21,7 +21,7 @@ import type { MemberSession } from "./Members.ts"
 
 const pageSize = 512
 /** A longer queue goes to disk first, so that it comes back in pages and holds up nobody. */
-const mostAtOnce = 4_096
+const maxAtOnce = 4_096
 
 interface Group {
   readonly queue: GroupQueue
@@ -48,7 +48,7 @@ export class GiveBack {
 
   begin(): void {
     const { connected, durable, outgoing, subscriptions } = this.session
-    const hasMany = outgoing.queue.size > mostAtOnce
+    const hasMany = outgoing.queue.size > maxAtOnce
     const mayRead = !connected && durable !== null && (hasMany || outgoing.backlog !== null)
     const filters = mayRead ? subscriptions?.topicFilters().filter(isShared) ?? [] : []
     if (durable !== null && filters.length > 0 && hasMany) outgoing.leaveOnDisk(durable, 0)

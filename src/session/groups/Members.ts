@@ -43,14 +43,14 @@ export const mayRead = (route: Route, message: Message): boolean => {
 }
 
 /** The broker adds fewer bytes than this to a packet. */
-const mostAddedBytes = 64
+const maxAddedBytes = 64
 
 const fits = (route: Route, message: Message, moreBytes: number): boolean => {
   const { subscriber, subscriptionIdentifiers } = route
   const client = isSession(subscriber) ? subscriber.client : null
   if (client === null) return true
   const most = client.maximumPacketSize - moreBytes
-  if (message.end - message.start + mostAddedBytes <= most) return true
+  if (message.end - message.start + maxAddedBytes <= most) return true
   const { aliases, mountpoint, translation, version } = client
   const sent = mountpoint === "" ? message : translation?.toClient(message) ?? message
   const hop = { version, qos: qosFor(route, message), subscriptionIdentifiers, topicAlias: aliases ? 1 : 0 }
@@ -65,7 +65,7 @@ export const accepts = (route: Route, message: Message, moreBytes = 0): boolean 
 // --- the room of a member --------------------------------------------------------------------------------------------
 
 /** The queue gives a member at most this many messages at a time. */
-const mostAtOnce = 64
+const maxAtOnce = 64
 
 /** The free slots in the member's window, including those that its inbox will take. */
 const windowOf = (session: MemberSession, topicFilter: string): number =>
@@ -78,7 +78,7 @@ const windowOf = (session: MemberSession, topicFilter: string): number =>
 export const hasRoom = ({ subscriber, topicFilter }: Route, qos: number, message?: Message): boolean => {
   if (!isSession(subscriber)) return subscriber.hasRoom?.(message) !== false
   // If one message fills the socket, the next ones wait in the member's queue, or are dropped with QoS 0.
-  const most = qos === 0 ? 1 : Math.max(1, Math.min(mostAtOnce, subscriber.services.settings.queue.capacity))
+  const most = qos === 0 ? 1 : Math.max(1, Math.min(maxAtOnce, subscriber.services.settings.queue.capacity))
   return subscriber.inbox.messageCount < Math.min(most, windowOf(subscriber, topicFilter))
 }
 

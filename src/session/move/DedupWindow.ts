@@ -169,7 +169,7 @@ export const readDedup = (from: RecordReader): DedupState => ({
 const keptMillis = 30_000
 const endedAtOnce = 1_000
 /** With this number of blocks, the record of one session still fits into a frame. */
-const mostBlocksOfOne = 2_048
+const maxBlocksOfOne = 2_048
 
 interface WindowOwner {
   endDedup(): void
@@ -186,12 +186,12 @@ export class DedupWindows {
   /** The time of each session's last move, the oldest first. */
   private readonly owners = new Map<WindowOwner, number>()
   private readonly now: () => number
-  private readonly mostBlocks: number
+  private readonly maxBlocks: number
   private readonly counts: { cluster_receipts_dropped_total: number }
 
-  constructor(now: () => number, mostBlocks: number, counts: { cluster_receipts_dropped_total: number }) {
+  constructor(now: () => number, maxBlocks: number, counts: { cluster_receipts_dropped_total: number }) {
     this.now = now
-    this.mostBlocks = mostBlocks
+    this.maxBlocks = maxBlocks
     this.counts = counts
   }
 
@@ -206,7 +206,7 @@ export class DedupWindows {
 
   /** Returns true if a window of this size has to drop a block before it gets another one. The drop is counted. */
   demandsDrop(blocks: number): boolean {
-    if (blocks === 0 || (blocks < mostBlocksOfOne && this.blocks < this.mostBlocks)) return false
+    if (blocks === 0 || (blocks < maxBlocksOfOne && this.blocks < this.maxBlocks)) return false
     this.counts.cluster_receipts_dropped_total++
     return true
   }

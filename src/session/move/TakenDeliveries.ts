@@ -27,14 +27,14 @@ export interface TakenRange {
 export type TakenFrom = Pick<TakenRange, "node" | "session">
 
 /** The limit of ranges. A session reaches it if it moves this often without a response from its former nodes. */
-const mostNotes = 16
+const maxNotes = 16
 
 export class TakenDeliveries {
   all: ReadonlyArray<TakenRange>
   private readonly ghosts = new WeakMap<TakenRange, number>()
 
   constructor(notes: ReadonlyArray<TakenRange>) {
-    this.all = notes.slice(-mostNotes)
+    this.all = notes.slice(-maxNotes)
   }
 
   /** Returns the deliveries that have not been taken before. */
@@ -69,7 +69,7 @@ export class TakenDeliveries {
     }
     const ghost = before === undefined ? undefined : this.ghosts.get(before)
     if (ghost !== undefined) this.ghosts.set(note, ghost)
-    this.all = [...this.all.filter((one) => one !== before), note].slice(-mostNotes)
+    this.all = [...this.all.filter((one) => one !== before), note].slice(-maxNotes)
   }
 
   /** Returns true if there was a range. */

@@ -335,7 +335,7 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
 // later is checked then.
 
 /** The highest number of subscriptions that can be checked within one turn. */
-const mostChecked = 1_000
+const maxChecked = 1_000
 
 /**
  * Two users had a session of this client id while their nodes did not see each other. Neither gets the messages of
@@ -383,7 +383,7 @@ const allowed = (session: Session, subscriptions: SessionState["subscriptions"])
   const permissions = new Permissions(client.services.rules, client.subject, 0)
   // Some access rules need a check of each message. This call sets that check up.
   applyRules(session, client, [], permissions)
-  return subscriptions.slice(0, mostChecked).filter((row) =>
+  return subscriptions.slice(0, maxChecked).filter((row) =>
     storedSubscription(row).some((one) => {
       const filter = unmountedFilter(client.mountpoint, aclFilter(one))
       return filter !== undefined && permissions.subscribe(filter, one.qos).allowed

@@ -29,7 +29,7 @@ export interface Wanted {
 
 /** The senders divide this share of the limit. */
 const sentShare = 3 / 8
-const leastReserve = 16 * 1024 * 1024
+const minReserve = 16 * 1024 * 1024
 
 /** A client without progress is stalled after this time. Some sockets show none within a packet, so its size adds time. */
 const stallSeconds = 5
@@ -112,7 +112,7 @@ export class Backpressure {
 
   /** A message may take half of what is left, so a smaller one always finds room. */
   private fitsReserve({ sentBytes }: Sender, { bytes, topic }: Wanted): boolean {
-    const left = Math.max(leastReserve, this.memory.limit / 4) - this.reservedBytes
+    const left = Math.max(minReserve, this.memory.limit / 4) - this.reservedBytes
     return sentBytes <= littleBytes && bytes <= left / 2 && !this.reservedTopics.has(topic)
   }
 

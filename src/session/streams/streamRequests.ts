@@ -69,7 +69,7 @@ const wholeStream = ({ filters }: StreamSettings, mountpoint: string): string =>
 // Gives a new subscription its bookmark in a stream, and turns it into the text of a stored subscription and back.
 
 /** The limit for the subscriptions of one session that read streams. */
-export const mostStreamSubscriptions = 100
+export const maxStreamSubscriptions = 100
 
 /** Many clients subscribe again after each reconnect. They go on at their position, unless they ask for another start. */
 export const bookmarkFor = (

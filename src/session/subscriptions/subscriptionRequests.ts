@@ -14,7 +14,7 @@ import { unmountedFilter } from "../mountpoint.ts"
 import type { SessionMove } from "../move/SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
-import { bookmarkFor, mostStreamSubscriptions, withStreamRequests } from "../streams/streamRequests.ts"
+import { bookmarkFor, maxStreamSubscriptions, withStreamRequests } from "../streams/streamRequests.ts"
 import { automaticAs, subscriptionCost, type SubscriptionHolder, Subscriptions } from "./Subscriptions.ts"
 
 /** The session, as its requests for subscriptions see it. */
@@ -200,7 +200,7 @@ const limitReached = (
 ): string | undefined => {
   if (subscriptions.size >= settings.session.maxSubscriptions) return "session.max_subscriptions"
   if (stream === undefined) return undefined
-  if (subscriptions.ofStreams.size >= mostStreamSubscriptions) return `${mostStreamSubscriptions} streams of a session`
+  if (subscriptions.ofStreams.size >= maxStreamSubscriptions) return `${maxStreamSubscriptions} streams of a session`
   return streams.admits(stream.name, subscriptions.holder.owner) ? undefined : `streams.${stream.name}.max_readers`
 }
 

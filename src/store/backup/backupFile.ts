@@ -10,7 +10,7 @@ import { Effect } from "effect"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { DatabaseSync } from "node:sqlite"
-import { mostWorkers } from "../../config/workerSettings.ts"
+import { maxWorkers } from "../../config/workerSettings.ts"
 import { syncFolder } from "../../platform/dataFiles.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { storeFailure } from "../Engine.ts"
@@ -133,7 +133,7 @@ const ofCopy = (database: DatabaseSync, name: string): Pick<Backup, "extract" | 
 const ofBundle = (database: DatabaseSync, name: string): Pick<Backup, "extract" | "workers"> => {
   const workers = database.prepare("SELECT DISTINCT worker FROM piece ORDER BY worker").all()
     .map(({ worker }) => Number(worker))
-  if (!workers.every((worker) => Number.isInteger(worker) && worker >= 1 && worker <= mostWorkers)) {
+  if (!workers.every((worker) => Number.isInteger(worker) && worker >= 1 && worker <= maxWorkers)) {
     throw new StoreError("damaged", `store ${name}: the file is damaged`)
   }
   const pieces = database.prepare("SELECT bytes FROM piece WHERE worker = ? ORDER BY position")

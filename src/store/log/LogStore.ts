@@ -132,7 +132,7 @@ export class LogStore<Wait> {
   }
 
   /** Does one step, and begins a checkpoint if none is running. Returns true when the checkpoint is finished. */
-  *checkpointStep(mostWork = Infinity): Step<Wait, boolean> {
+  *checkpointStep(maxWork = Infinity): Step<Wait, boolean> {
     const tail = this.catchUp()
     const { checkpoint, logBytes } = this.running ??= {
       checkpoint: new Checkpoint(
@@ -144,7 +144,7 @@ export class LogStore<Wait> {
       ),
       logBytes: this.logBytes
     }
-    if (!(yield* checkpoint.step(Math.min(this.workDue, mostWork)))) return false
+    if (!(yield* checkpoint.step(Math.min(this.workDue, maxWork)))) return false
     this.running = undefined
     this.logBytes -= logBytes
     invariant(this.logBytes >= 0, "a checkpoint deletes only rows that the log has")

@@ -10,7 +10,7 @@ import { packBatch, recordKeyOf, topicOf } from "./packBatch.ts"
 import { type Damaged, type KeyedRow, type Lost, noWrites, type Step, type Tables, type Writes } from "./Tables.ts"
 
 /** If this many losses share the beginning of their key, further ones get only that beginning. */
-const mostAlike = 32
+const maxAlike = 32
 
 export const anything: Lost = { table: "log", key: [] }
 
@@ -27,7 +27,7 @@ export const mergeLoss = (known: Array<Loss>, lost: Lost): Loss => {
     known.filter((loss) => covers({ table, key: key.slice(0, length) }, loss)).length
   // A record keeps its kind, because a loss of any kind locks clients out.
   let length = table === "record" ? 1 : 0
-  while (length < key.length && countAlike(length) < mostAlike * (key.length - length)) length++
+  while (length < key.length && countAlike(length) < maxAlike * (key.length - length)) length++
   const loss = newLoss(table, key.slice(0, length))
   known.push(loss)
   return loss

@@ -177,14 +177,14 @@ export class Queues<Wait> {
 
   /** Reads about `limit` deliveries of each queue with two queries. It leaves the last queues out if they are large. */
   private *readParts(wanted: ReadonlyArray<PageWanted>): Step<Wait, ReadonlyArray<Part>> {
-    const mostHeads = Math.min(headsAtOnce, Math.max(...wanted.map(({ limit }) => limit)) + 1)
+    const maxHeads = Math.min(headsAtOnce, Math.max(...wanted.map(({ limit }) => limit)) + 1)
     const ranges = wanted.map(({ after, session }) => ({ session, from: after + 1, to: lastSequence }))
-    const found = yield* this.tables.readHeads(ranges, mostHeads)
+    const found = yield* this.tables.readHeads(ranges, maxHeads)
     const choices: Array<Choice> = []
     let bytes = 0
     for (const [index, one] of wanted.entries()) {
       if (bytes >= deliveryPageBytes) break
-      const choice = this.chooseChunks(one, found[index] ?? [], mostHeads)
+      const choice = this.chooseChunks(one, found[index] ?? [], maxHeads)
       choices.push(choice)
       bytes += choice.bytes
     }
@@ -200,7 +200,7 @@ export class Queues<Wait> {
     })
   }
 
-  private chooseChunks(wanted: PageWanted, found: ReadonlyArray<ChunkHead>, mostHeads: number): Choice {
+  private chooseChunks(wanted: PageWanted, found: ReadonlyArray<ChunkHead>, maxHeads: number): Choice {
     const { after, limit, session } = wanted
     const heads: Array<ChunkHead> = []
     let [count, bytes] = [0, 0]
@@ -211,7 +211,7 @@ export class Queues<Wait> {
       count += head.first <= after ? 1 : head.deliveries
       bytes += head.size
     }
-    return { wanted, heads, bytes, to: found.length < mostHeads ? lastSequence : found.at(-1)?.last ?? lastSequence }
+    return { wanted, heads, bytes, to: found.length < maxHeads ? lastSequence : found.at(-1)?.last ?? lastSequence }
   }
 
   /** Gives each shared delivery its message. A delivery whose message is damaged is lost. */

@@ -13,7 +13,7 @@ const noIdentifiers: ReadonlyArray<number> = []
 /** The most bytes that the numbers of a delivery and of a message take. */
 const numberBytes = 64
 
-const mostBytesOf = ({ packet, publisher }: MessageRow): number => numberBytes + packet.length + publisher.length * 3
+const maxBytesOf = ({ packet, publisher }: MessageRow): number => numberBytes + packet.length + publisher.length * 3
 
 /** The packet is the rest of the record. */
 const writeContent = (to: RecordWriter, { expiresAt, packet, publisher, receivedAt, shape }: MessageRow): void => {
@@ -39,7 +39,7 @@ const readContent = (from: RecordReader, end: number, message: number, viewBytes
 export const messageBytes = ({ packet, publisher }: MessageRow): number => packet.length + Buffer.byteLength(publisher)
 
 export const writeMessageRecord = (to: RecordWriter, row: MessageRow): void => {
-  const begun = beginRecord(to, Operation.PutMessage, row.message, 0, mostBytesOf(row))
+  const begun = beginRecord(to, Operation.PutMessage, row.message, 0, maxBytesOf(row))
   writeContent(to, row)
   endRecord(to, begun)
 }
@@ -56,7 +56,7 @@ export const writeDeliveryRecord = (to: RecordWriter, row: DeliveryRow, message:
     isShared ? Operation.PutSharedDelivery : Operation.PutDelivery,
     row.session,
     row.sequence,
-    topicFilter.length * 3 + identifiers.length * 5 + (isShared ? numberBytes : mostBytesOf(message))
+    topicFilter.length * 3 + identifiers.length * 5 + (isShared ? numberBytes : maxBytesOf(message))
   )
   to.varint(exchangeOf(row))
   to.varint(row.message)

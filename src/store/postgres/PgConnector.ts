@@ -41,8 +41,8 @@ export type Prepare = (connection: PgConnection, isPooled: boolean) => Effect.Ef
  * A statement without a response after this time counts as a lost connection. The time doubles with each such failure
  * in a row, so that a server that is only slow gets its work done.
  */
-const leastPatienceMillis = 5_000
-const mostPatienceMillis = 40_000
+const minPatienceMillis = 5_000
+const maxPatienceMillis = 40_000
 
 /** A broker needs the primary. An export may read from a standby, and waits longer because it cannot try again. */
 type Purpose = "broker" | "export"
@@ -61,7 +61,7 @@ export class PgConnector {
   /** The servers in the order in which they are tried. One that fails goes to the end. */
   private servers: ReadonlyArray<Server>
   private formerProcess: ServerProcess | undefined
-  private patienceMillis = leastPatienceMillis
+  private patienceMillis = minPatienceMillis
 
   constructor(address: PgAddress, prepare: Prepare, purpose: Purpose = "broker") {
     this.address = address
@@ -77,12 +77,12 @@ export class PgConnector {
   ): Effect.Effect<A, StoreFailure> {
     return Effect.gen({ self: this }, function* () {
       const session = yield* this.connected()
-      const usual = this.purpose === "export" ? mostPatienceMillis : this.patienceMillis
+      const usual = this.purpose === "export" ? maxPatienceMillis : this.patienceMillis
       session.patienceMillis = Duration.toMillis(within ?? usual)
       const result = yield* work(session.connection).pipe(
         Effect.tapError(() => Effect.sync(() => this.failed(session)))
       )
-      this.patienceMillis = leastPatienceMillis
+      this.patienceMillis = minPatienceMillis
       return result
     }).pipe(
       // The failure may have left a transaction open. A new connection starts without one.
@@ -102,7 +102,7 @@ export class PgConnector {
 
   private failed({ hasTimedOut }: PgSession): void {
     if (!hasTimedOut) return
-    this.patienceMillis = Math.min(2 * this.patienceMillis, mostPatienceMillis)
+    this.patienceMillis = Math.min(2 * this.patienceMillis, maxPatienceMillis)
     this.passOverHost()
   }
 
@@ -153,13 +153,13 @@ export class PgConnector {
     return Effect.gen({ self: this }, function* () {
       const [server = { path: "" }] = this.servers
       const connecting = connectPostgres(address.database, server, {
-        timeoutMillis: leastPatienceMillis,
+        timeoutMillis: minPatienceMillis,
         maxMessageSize: 512 * 1024 * 1024,
         // Behind a pooler, a statement prepared on one connection does not exist on the next.
         prepare: !this.isPooled
       })
       const scope = Scope.makeUnsafe()
-      const session = yield* PgSession.open(connecting, leastPatienceMillis).pipe(
+      const session = yield* PgSession.open(connecting, minPatienceMillis).pipe(
         Scope.provide(scope),
         Effect.onError(() => Scope.close(scope, Exit.void))
       )

@@ -53,7 +53,7 @@ export interface PostgresOptions {
 }
 
 /** A checkpoint step holds the event loop, so a large batch is followed by several short steps. */
-const mostStepWork = 2 * 1024 * 1024
+const maxStepWork = 2 * 1024 * 1024
 
 interface Parts {
   readonly name: string
@@ -142,7 +142,7 @@ class PostgresEngine extends PageReader implements Engine {
   get checkpointStep(): Effect.Effect<boolean, StoreFailure> {
     const { access, name, store } = this.parts
     return access.transaction(
-      Effect.andThen(access.requireLease, runSteps(name, () => store.checkpointStep(mostStepWork)))
+      Effect.andThen(access.requireLease, runSteps(name, () => store.checkpointStep(maxStepWork)))
     )
       .pipe(
         // The batch that waits for this step is not the cause, so it must not be skipped.
@@ -153,7 +153,7 @@ class PostgresEngine extends PageReader implements Engine {
   private dueSteps(): Effect.Effect<void, StoreFailure> {
     const { store } = this.parts
     return Effect.gen({ self: this }, function* () {
-      for (let left = store.workDue; left > 0 && store.isCheckpointDue; left -= mostStepWork) yield* this.checkpointStep
+      for (let left = store.workDue; left > 0 && store.isCheckpointDue; left -= maxStepWork) yield* this.checkpointStep
     })
   }
 

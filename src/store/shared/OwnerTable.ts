@@ -43,11 +43,11 @@ export type Stage = (typeof Stage)[keyof typeof Stage]
 export interface OwnerTable {
   /**
    * Applies all changes in one transaction, and returns each row after its change. A client id occurs once at most. The new
-   * token is the same for all changes. It is at least `leastToken`, and greater than all tokens of earlier calls.
+   * token is the same for all changes. It is at least `minToken`, and greater than all tokens of earlier calls.
    */
   change(
     changes: ReadonlyArray<OwnerChange>,
-    leastToken: number
+    minToken: number
   ): Effect.Effect<ReadonlyArray<OwnerRow | undefined>, StoreFailure>
   /** The rows of this node with a client id above `after`, ascending by UTF-8 bytes. Start with "". */
   readOwn(

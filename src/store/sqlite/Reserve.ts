@@ -18,7 +18,7 @@ const rowBytes = 64 * 1024
 /** These pages may exist only in the write-ahead log. So a store without a free page can still record a deletion. */
 const overdraftPages = 32
 /** SQLite's default for `max_page_count`. */
-const mostPages = 0xffff_fffe
+const maxPages = 0xffff_fffe
 
 export class Reserve {
   /** The size of each part. 0 until the disk gets tight. It never shrinks in a run. */
@@ -79,7 +79,7 @@ export class Reserve {
     // ext4 keeps some blocks for root.
     const free = freeBytesAt(this.file, ownUser() === 0 ? "bfree" : "bavail")
     const pages = Math.floor((fs.statSync(this.file).size + free) / statements.pageBytes)
-    statements.exec(`PRAGMA max_page_count = ${Math.min(pages + overdraftPages, mostPages)}`)
+    statements.exec(`PRAGMA max_page_count = ${Math.min(pages + overdraftPages, maxPages)}`)
   }
 
   /** Adds a piece of what is missing. Returns false if the reserve is complete, or if there is no room. */

@@ -38,7 +38,7 @@ export interface SqliteOptions {
 
 type Resume = (result: Effect.Effect<StoreResult, StoreFailure>) => void
 
-const mostStarts = 3
+const maxStarts = 3
 
 class Writer {
   readonly losses = new LossFeed()
@@ -92,7 +92,7 @@ class Writer {
    */
   private startedAgain(): boolean {
     const asked = this.unheard
-    if (asked === null || this.starts >= mostStarts || asked.some(({ isGone }) => isGone)) return false
+    if (asked === null || this.starts >= maxStarts || asked.some(({ isGone }) => isGone)) return false
     this.starts++
     const thread = this.thread = this.start()
     for (const { ask, id } of asked) thread.postMessage({ id, ask }, [])

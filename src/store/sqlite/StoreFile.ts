@@ -30,7 +30,7 @@ const firstWalCheckpointPages = 64
 const vacuumPages = 256
 /** Steps in each second, if workers share a tight disk. */
 const shrinkSteps = 8
-const leastWriteBytes = 64 * 1024
+const minWriteBytes = 64 * 1024
 /** The work of a checkpoint step that has not fitted on the disk. */
 const smallStepBytes = 8 * 1024
 
@@ -229,7 +229,7 @@ export class StoreFile {
     this.usedBytes = statements.usedBytes - reserve.heldBytes
     this.space = {
       limitBytes: Math.max(0, Math.min(maxBytes, this.usedBytes + reserve.roomBytes)),
-      maxWriteBytes: Math.max(leastWriteBytes, Math.min(maxBytes / 64, reserve.stepBytes)),
+      maxWriteBytes: Math.max(minWriteBytes, Math.min(maxBytes / 64, reserve.stepBytes)),
       isReserveLow: reserve.isLow
     }
   }

@@ -6,7 +6,7 @@ import { openWal, scanWal } from "./pages/scanWal.ts"
 import { isInUse } from "./takeLock.ts"
 
 /** Limit of problems that `integrity_check` lists. */
-const mostErrors = 20
+const maxErrors = 20
 
 /** The log of a running broker changes during the scan, and readers see all its commits anyway. */
 export const isWalDamaged = (file: string, isSynced: boolean): boolean => {
@@ -22,7 +22,7 @@ export const isWalDamaged = (file: string, isSynced: boolean): boolean => {
 /** One line for each. With any of them, reads may miss rows and not notice it. */
 export const structureErrors = (database: DatabaseSync, file: string, isSynced: boolean): ReadonlyArray<string> => [
   ...isWalDamaged(file, isSynced) ? ["the write-ahead log is damaged before its last commit"] : [],
-  ...database.prepare(`PRAGMA integrity_check(${mostErrors})`).all()
+  ...database.prepare(`PRAGMA integrity_check(${maxErrors})`).all()
     .map((row) => String(Object.values(row)[0]))
     .filter((line) => line !== "ok")
 ]

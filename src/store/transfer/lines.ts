@@ -3,7 +3,7 @@
 // delivery includes its message, so no line depends on another.
 import { Option, Schema } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
-import { mostWorkers } from "../../config/workerSettings.ts"
+import { maxWorkers } from "../../config/workerSettings.ts"
 import type {
   DeliveryRow,
   MessageRow,
@@ -23,7 +23,7 @@ export const versionWithWorkers = 3
 const Number0 = Schema.Number
 const EndlessNumber = Schema.NullOr(Schema.Number)
 const Bytes = Schema.String
-const WorkerNumber = Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: mostWorkers }))
+const WorkerNumber = Schema.Int.check(Schema.isBetween({ minimum: 1, maximum: maxWorkers }))
 
 const message = {
   packet: Bytes,

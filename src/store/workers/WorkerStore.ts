@@ -1,7 +1,7 @@
 // Says where the store of a worker is, according to the settings of its node.
 import { Effect } from "effect"
 import type { Settings } from "../../config/Settings.ts"
-import { mostWorkers, storeOfWorker, workerDirectory } from "../../config/workerSettings.ts"
+import { maxWorkers, storeOfWorker, workerDirectory } from "../../config/workerSettings.ts"
 import type { StoreFailure } from "../Engine.ts"
 import { storeFile, storeUrlOf } from "../openEngine.ts"
 
@@ -20,7 +20,7 @@ export const workerStore = (settings: Settings, worker: number): WorkerStore => 
 })
 
 export const possibleStores = (settings: Settings): ReadonlyArray<WorkerStore> =>
-  Array.from({ length: mostWorkers }, (_, index) => workerStore(settings, index + 1))
+  Array.from({ length: maxWorkers }, (_, index) => workerStore(settings, index + 1))
 
 /** Takes the settings of one worker, or of a node without workers. A shared database is asked for its schema. */
 export const memberStore = (member: Settings): Effect.Effect<WorkerStore, StoreFailure> =>

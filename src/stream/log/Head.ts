@@ -5,13 +5,13 @@ import { Buffer } from "node:buffer"
 import type { Message } from "../../mqtt/Message.ts"
 import { invariant } from "../../std/invariant.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
-import { Items, mostItems, type Selection, type TopicChoice, writeItem } from "./items.ts"
+import { Items, maxItems, type Selection, type TopicChoice, writeItem } from "./items.ts"
 
 /** A block ends with the item that brings it to this size. */
 export const blockBytes = 16 * 1024
 
 /** The topics of a head are sorted within one turn. */
-const mostTopics = 16_384
+const maxTopics = 16_384
 
 interface Topic {
   readonly text: string
@@ -49,12 +49,12 @@ export class Head {
     return this.to.length
   }
 
-  isFull(mostBytes: number): boolean {
-    return this.to.length >= mostBytes || this.count === mostItems || this.byTopic.size === mostTopics
+  isFull(maxBytes: number): boolean {
+    return this.to.length >= maxBytes || this.count === maxItems || this.byTopic.size === maxTopics
   }
 
   append(message: Message, time: number): void {
-    invariant(this.starts.length < mostItems, "a full head is sealed before its next message")
+    invariant(this.starts.length < maxItems, "a full head is sealed before its next message")
     const start = this.to.length
     writeItem(this.to, this.end - this.first, time, message)
     this.note(start, this.to.length - start, message.topic, time)

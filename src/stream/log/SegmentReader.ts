@@ -29,11 +29,11 @@ export interface BlockRange {
 /** An LRU cache, bounded by the sizes that its user gives. */
 class Cache<Value> {
   private readonly entries = new Map<string, { readonly value: Value; readonly bytes: number }>()
-  private readonly mostBytes: number
+  private readonly maxBytes: number
   private bytes = 0
 
-  constructor(mostBytes: number) {
-    this.mostBytes = mostBytes
+  constructor(maxBytes: number) {
+    this.maxBytes = maxBytes
   }
 
   get(key: string): Value | undefined {
@@ -46,7 +46,7 @@ class Cache<Value> {
     if (this.entries.has(key)) return
     const bytes = size + key.length + 512
     for (const [oldest, entry] of this.entries) {
-      if (this.bytes + bytes <= this.mostBytes) break
+      if (this.bytes + bytes <= this.maxBytes) break
       this.entries.delete(oldest)
       this.bytes -= entry.bytes
     }

@@ -14,7 +14,7 @@ import { RecordReader } from "../../store/records/RecordReader.ts"
 import type { RecordWriter } from "../../store/records/RecordWriter.ts"
 
 /** The index has two bytes. */
-export const mostItems = 65_536
+export const maxItems = 65_536
 
 const indexAt = 4
 const timeAt = 6

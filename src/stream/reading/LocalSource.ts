@@ -26,7 +26,7 @@ const blocksPerResponse = 256
 /** A filter for a few topics needs one block of each segment. So several segments are read at the same time. */
 const segmentsPerResponse = 64
 /** The smallest item has about this size. */
-const leastItemBytes = 20
+const minItemBytes = 20
 const usualItemBytes = 256
 
 /** The matching messages of a span, below the offset `end`. */
@@ -209,7 +209,7 @@ export class LocalSource implements LogSource {
     const choice = new TopicChoice(filter)
     const segments = log.segments.slice(start, start + segmentsPerResponse)
     const [first] = segments
-    const bounds = { from, before: log.readableEnd, most: Math.ceil(bytes / leastItemBytes) }
+    const bounds = { from, before: log.readableEnd, most: Math.ceil(bytes / minItemBytes) }
     if (first === undefined) return [headPart(log.head, log.headSpan, choice, bounds)]
     if (first.first === log.formerHead?.first) return [headPart(log.formerHead, first, choice, bounds)]
     const { correction } = range.of(first)

@@ -1,9 +1,9 @@
 // Where a reader stands in a stream: one offset for each log, and the start for logs that it has not met yet. A durable
 // session stores it as text, and the HTTP API gives this text as the cursor of a page. Pure.
-import { forever, mostLast, type Start } from "../streamFilter.ts"
+import { forever, maxLast, type Start } from "../streamFilter.ts"
 
 /** Each start of a node without a store makes a new log, so the oldest offsets have to go at some time. */
-const mostLogs = 1_024
+const maxLogs = 1_024
 
 /** In the text, `floor` and `beganAt` stand as the offsets of these logs. So earlier releases accept them. */
 const floorLog = "000000000000"
@@ -38,8 +38,8 @@ export class Position {
   /** Returns undefined if `text` is no result of `toString`. */
   static parse(text: string): Position | undefined {
     const [since = "", last = "", ...offsets] = text.split(".")
-    const isValid = [since, last].every((one) => /^\d{1,16}$/.test(one)) && Number(last) <= mostLast &&
-      offsets.length <= mostLogs + 1 && offsets.every((one) => /^[0-9a-f]{12}-\d{1,16}$/.test(one))
+    const isValid = [since, last].every((one) => /^\d{1,16}$/.test(one)) && Number(last) <= maxLast &&
+      offsets.length <= maxLogs + 1 && offsets.every((one) => /^[0-9a-f]{12}-\d{1,16}$/.test(one))
     if (!isValid) return undefined
     const position = new Position(Number(since), Number(last))
     for (const one of offsets) position.offsets.set(one.slice(0, 12), Number(one.slice(13)))
@@ -62,7 +62,7 @@ export class Position {
 
   /** Forgets the oldest log that is gone, if there are too many. */
   makeRoom(isPresent: (log: string) => boolean): void {
-    if (this.offsets.size < mostLogs - 2) return
+    if (this.offsets.size < maxLogs - 2) return
     this.offsets.delete([...this.offsets.keys()].find((log) => !isPresent(log)) ?? "")
   }
 }

@@ -12,14 +12,14 @@ import type { Absence, LogSource, Question, Questions, RemoteSources, Responses 
 const turnsPerNode = 8
 const turnsPerOwner = 2
 
-/** A search for the last messages holds up to `mostLast` entries of each log. Each owner has one at a time. */
-const mostSearches = 4
+/** A search for the last messages holds up to `maxLast` entries of each log. Each owner has one at a time. */
+const maxSearches = 4
 
 const largePage = 256 * 1024
 const smallPage = 16 * 1024
 /** Pages may take an eighth of `queue.max_memory`, within these bounds. */
-const leastHeldBytes = 8 * 1024 * 1024
-const mostHeldBytes = 64 * 1024 * 1024
+const minHeldBytes = 8 * 1024 * 1024
+const maxHeldBytes = 64 * 1024 * 1024
 
 /** A page that waits for its reader. If it is dropped, it is read again later. */
 export interface HeldPage {
@@ -36,7 +36,7 @@ export class Sources {
   private readonly local: LogSource
   private readonly ofNodes = new Turns(turnsPerNode)
   private readonly ofOwners = new Turns(turnsPerOwner)
-  private readonly searches = new Turns(mostSearches)
+  private readonly searches = new Turns(maxSearches)
   private readonly searchesOfOwners = new Turns(1)
   /** With their sizes, the oldest first. */
   private readonly held = new Map<HeldPage, number>()
@@ -44,7 +44,7 @@ export class Sources {
   private readonly heldLimit: number
 
   constructor(self: string, local: LogSource, fork: Sources["fork"], memoryLimit: number) {
-    this.heldLimit = Math.max(leastHeldBytes, Math.min(mostHeldBytes, memoryLimit / 8))
+    this.heldLimit = Math.max(minHeldBytes, Math.min(maxHeldBytes, memoryLimit / 8))
     this.self = self
     this.local = local
     this.fork = fork

@@ -182,15 +182,15 @@ export class StreamCursor implements LogReader {
   }
 
   /**
-   * Waits for up to `limit` messages, or fewer if their payloads reach `mostBytes`. The page is empty only at the end.
+   * Waits for up to `limit` messages, or fewer if their payloads reach `maxBytes`. The page is empty only at the end.
    * Only for a cursor without `wake`.
    */
-  next(limit: number, mostBytes = 1024 * 1024): Effect.Effect<CursorPage> {
+  next(limit: number, maxBytes = 1024 * 1024): Effect.Effect<CursorPage> {
     return Effect.callback<CursorPage>((resume) => {
       const messages: Array<StreamMessage> = []
       let bytes = 0
       const fill = (): void => {
-        while (messages.length < limit && bytes < mostBytes) {
+        while (messages.length < limit && bytes < maxBytes) {
           const message = this.take()
           if (message === undefined && !this.isAtEnd) return
           if (message === undefined) break

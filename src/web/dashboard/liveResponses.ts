@@ -19,7 +19,7 @@ export interface LiveEvent {
   readonly body: unknown
 }
 
-const mostQuestions = 48
+const maxQuestions = 48
 const longestQuestion = 16_384
 const longestResponse = 2 * 1024 * 1024
 /** The pause after a request is this many times its duration, within these limits in ms. */
@@ -30,7 +30,7 @@ const longestPause = 5_000
 const staggerMillis = 3
 
 const isQuestions = (value: unknown): value is ReadonlyArray<string> =>
-  Array.isArray(value) && value.length > 0 && value.length <= mostQuestions &&
+  Array.isArray(value) && value.length > 0 && value.length <= maxQuestions &&
   value.every((one) => typeof one === "string" && one.length <= longestQuestion)
 
 export const liveResponses = ({ api, counters, log, settings }: SiteServices) => {
@@ -38,7 +38,7 @@ export const liveResponses = ({ api, counters, log, settings }: SiteServices) =>
   return async ({ request }: SiteRequest, principal: Principal): Promise<Response> => {
     const questions: unknown = await readJsonBody(request)
     if (!isQuestions(questions)) {
-      return errorResponse(400, "Invalid", `Expected a list of 1 to ${mostQuestions} paths below /api/v1/.`)
+      return errorResponse(400, "Invalid", `Expected a list of 1 to ${maxQuestions} paths below /api/v1/.`)
     }
     if (!admitsPrincipal(open, principal, settings().http.maxStreams)) {
       counters.event_streams_refused_total++

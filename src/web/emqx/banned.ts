@@ -127,14 +127,14 @@ const regexOf = (pattern: string): Regex | RegexRefused =>
   catching(RegexRefused, () => compileRegex(Buffer.from(pattern).toString("latin1"), false))
 
 /** The limit for one name, in steps of the search. A step of otp/inSlices.ts is about a hundred of these. */
-const mostSteps = 5_000_000
+const maxSteps = 5_000_000
 
 /** Returns undefined if a name needs too many steps. */
 function* matching(bans: ReadonlyArray<Ban>, as: string, regex: Regex): Work<ReadonlyArray<Ban> | undefined> {
   const found: Array<Ban> = []
   for (const ban of bans) {
     const budget = {
-      left: mostSteps,
+      left: maxSteps,
       spend(steps: number) {
         if ((this.left -= steps) < 0) throw new RangeError("the search needs too many steps")
       }
@@ -145,7 +145,7 @@ function* matching(bans: ReadonlyArray<Ban>, as: string, regex: Regex): Work<Rea
       if (budget.left < 0) return undefined
       throw error
     }
-    yield 1 + Math.ceil((mostSteps - budget.left) / 100)
+    yield 1 + Math.ceil((maxSteps - budget.left) / 100)
   }
   return found
 }

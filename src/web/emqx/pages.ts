@@ -37,7 +37,7 @@ export const pageResponse = (
 export const pageOf = <A>(all: ReadonlyArray<A>, asked: PageAsked, shown: (one: A) => object): Response =>
   pageResponse(all.slice((asked.page - 1) * asked.limit, asked.page * asked.limit).map(shown), asked, all.length)
 
-const mostLooked = 100_000
+const maxLooked = 100_000
 const rowsAtOnce = 5_000
 
 export interface ListSource<Row> {
@@ -76,14 +76,14 @@ export const pageOfList = Effect.fnUntraced(
   ) {
     const [from, to] = [(page - 1) * limit, page * limit]
     const tooFar = badRequest(
-      `The page is not among the first ${mostLooked} entries. Add a filter, or use /api/v1/${name}, which has no limit.`
+      `The page is not among the first ${maxLooked} entries. Add a filter, or use /api/v1/${name}, which has no limit.`
     )
-    if (from > mostLooked) return yield* tooFar
+    if (from > maxLooked) return yield* tooFar
     const search = new URLSearchParams()
     for (const [filter, value] of Object.entries(filters)) if (value !== undefined) search.set(filter, value)
     const rows: Array<Row> = []
     let missing = {}
-    for (let found = 0, looked = 0; looked <= mostLooked + rowsAtOnce * 2;) {
+    for (let found = 0, looked = 0; looked <= maxLooked + rowsAtOnce * 2;) {
       search.set("limit", String(matches === undefined ? Math.min(to - found, rowsAtOnce) : rowsAtOnce))
       const reply = yield* ask<ListResponse<Row>>(principal, "GET", `/${name}?${search}`)
       const { [name]: some, next, total } = reply.body

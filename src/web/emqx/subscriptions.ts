@@ -12,7 +12,7 @@ import { foundResponse, type ListSource, pageAsked, pageOfList } from "./pages.t
 import { choiceParameter, invalidParameter, quoted, refuseParameters, textParameter } from "./parameters.ts"
 
 /** The list of one client has no pages. */
-const mostOfClient = 10_000
+const maxOfClient = 10_000
 
 export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes => {
   const nameOf = nodeNames(node)
@@ -36,9 +36,9 @@ export const subscriptionsRoutes = (node: ManagedNode, ask: AskApi): EmqxRoutes 
       GET: Effect.fnUntraced(function* ({ principal, names: [client_id = ""] }) {
         const { body: { session } } = yield* askAboutClient<ClientDetails>(ask, principal, "GET", client_id)
         const source = { name: "subscriptions", filters: { client_id } } as const
-        const all = yield* pageOfList<ListedSubscription>(ask, principal, source, { page: 1, limit: mostOfClient })
+        const all = yield* pageOfList<ListedSubscription>(ask, principal, source, { page: 1, limit: maxOfClient })
         if (all.hasNext) {
-          return yield* badRequest(`The client has over ${mostOfClient} subscriptions. /subscriptions has pages.`)
+          return yield* badRequest(`The client has over ${maxOfClient} subscriptions. /subscriptions has pages.`)
         }
         const rows = all.rows.map((one) => ({ ...asEmqx(one), durable: session.stored }))
         return Response.json(rows, { headers: all.missing })

@@ -110,7 +110,7 @@ export class Database {
         return member?.row.token === token ? Effect.succeed(run(member)) : otherwise
       })
     const owners: OwnerTable = {
-      change: (changes, leastToken) => withLease(() => this.change(name, changes, leastToken)),
+      change: (changes, minToken) => withLease(() => this.change(name, changes, minToken)),
       readOwn: (after, limit) =>
         withLease(() =>
           [...this.owners.keys()].filter((clientId) => this.owners.get(clientId).node === name && clientId > after)
@@ -137,8 +137,8 @@ export class Database {
     }
   }
 
-  private change(name: string, changes: ReadonlyArray<OwnerChange>, leastToken: number) {
-    const fresh = this.lastToken = Math.max(this.lastToken + 1, leastToken)
+  private change(name: string, changes: ReadonlyArray<OwnerChange>, minToken: number) {
+    const fresh = this.lastToken = Math.max(this.lastToken + 1, minToken)
     return changes.map((change) => {
       const { _tag, clientId } = change
       const row = changedRow(this.owners.get(clientId), change, name, fresh)

@@ -61,11 +61,11 @@ export class Stage {
   }
 
   /** The process pauses again and again, as on a machine with many busy processes. */
-  starve({ process }: Machine, mostMillis: number): void {
+  starve({ process }: Machine, maxMillis: number): void {
     const { world } = this
     const pause = () => {
       process.frozen = []
-      world.after(world.spread(1, mostMillis), () => {
+      world.after(world.spread(1, maxMillis), () => {
         world.thaw(process)
         world.after(world.spread(1, 30), pause)
       })

@@ -45,7 +45,7 @@ const isBefore = (one: WorldEvent, other: WorldEvent) =>
   one.at < other.at || (one.at === other.at && one.order < other.order)
 
 /** So many events within one millisecond mean that a node is in an endless loop. */
-const mostAtOnce = 200_000
+const maxAtOnce = 200_000
 
 export class World {
   /** Since the start of the run, in ms. */
@@ -126,7 +126,7 @@ export class World {
         continue
       }
       atOnce = Math.floor(event.at) > this.now ? 0 : atOnce + 1
-      if (atOnce > mostAtOnce) throw new Error(`${process.name} is in an endless loop`)
+      if (atOnce > maxAtOnce) throw new Error(`${process.name} is in an endless loop`)
       this.now = event.at
       this.current = process
       this.events++

@@ -15,7 +15,7 @@ import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../Shutdown.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
-const mostRounds = 10
+const maxRounds = 10
 
 /** Returns undefined during the start. Other nodes can send requests before it is over. */
 export type StartedBroker = () =>
@@ -94,7 +94,7 @@ export class Leaving {
       cluster.post(() => introductions.change({ isLeaving: true }))
       for (let round = 1;; round++) {
         const stuck = yield* this.moveAll(options)
-        if (yield* this.inTurn(() => this.conclude(options, (kind) => round === mostRounds || stuck.has(kind)))) break
+        if (yield* this.inTurn(() => this.conclude(options, (kind) => round === maxRounds || stuck.has(kind)))) break
       }
     }
     for (const held of this.leftovers) log.warning("cluster: not handed over, stays in this store", { ...held })

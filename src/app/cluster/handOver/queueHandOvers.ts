@@ -18,7 +18,7 @@ import type { StartedBroker } from "./Leaving.ts"
 /** A result that is on its way to a sink would be written again after the move. A sink may be down, though. */
 const sinkMillis = 3_000
 /** If messages still flow, a round waits for the last ones. The limit is this number times `takeover_timeout`. */
-const mostDrainWaits = 6
+const maxDrainWaits = 6
 
 const owedBy = (sessions: ReadonlyArray<Session>): number => sumOf(sessions, ({ owed }) => owed)
 /** The name of the bridge or message rule. */
@@ -41,7 +41,7 @@ export const queueHandOvers = (node: RestoredNode, { services, sessions }: Core,
   /** Meanwhile, copies of sessions do not wait for absent members, and groups give all their messages away. */
   const drain = Effect.fnUntraced(function* (count: () => number) {
     takeover.hasHandedOver = otherMembers.isLeaving = true
-    for (let waits = 0, before = NaN; waits < mostDrainWaits && counters.forward_received_total !== before; waits++) {
+    for (let waits = 0, before = NaN; waits < maxDrainWaits && counters.forward_received_total !== before; waits++) {
       before = counters.forward_received_total
       if (yield* untilNone(count, takeoverTimeoutMillis)) return
     }

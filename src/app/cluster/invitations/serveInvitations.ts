@@ -16,7 +16,7 @@ import { errorMessage } from "../../../std/errors.ts"
 import type { Broker } from "../../Broker.ts"
 
 /** One peer that responds is enough for a start. */
-const mostPeers = 64
+const maxPeers = 64
 const keepMillis = 500
 
 /** `atStart` is undefined if the node has its cluster from its settings alone. */
@@ -40,7 +40,7 @@ export const serveInvitations = Effect.fnUntraced(
       invitations.use(key, request.node, request.claim)
       // Until the first node comes, a machine with several addresses can only guess the right one.
       if (kept?.peers.length === 0 && reachableAddresses("::").includes(request.reached)) host = request.reached
-      const peers = membersOf(node).slice(0, mostPeers)
+      const peers = membersOf(node).slice(0, maxPeers)
       return { node: membership.self, cluster: settings.cluster.name, secrets: [secret, ...more], peers }
     }
 
@@ -126,7 +126,7 @@ const withPeers = (
   const absent = kept.peers.filter((peer) =>
     !members.some(({ address, name }) => name === peer.name || address === peer.address)
   )
-  const peers = [...members, ...absent].filter(stays).slice(0, mostPeers).sort((one, other) =>
+  const peers = [...members, ...absent].filter(stays).slice(0, maxPeers).sort((one, other) =>
     ascending(one.name, other.name)
   )
   return { ...kept, state: "member", peers, ...inviter !== undefined && stays(inviter) && { inviter } }

@@ -15,7 +15,7 @@ import { Names, OwnerOrder, Wanted } from "../orderFrames.ts"
 import type { ArrivedSession, Order, Ownership } from "../Ownership.ts"
 import type { ClusterReconciler } from "../reconcile/ClusterReconciler.ts"
 import type { Takeover } from "../Takeover.ts"
-import { mostChanges, OwnerBatches, type OwnerBatchesOptions } from "./OwnerBatches.ts"
+import { maxChanges, OwnerBatches, type OwnerBatchesOptions } from "./OwnerBatches.ts"
 import { OwnerChecks } from "./OwnerChecks.ts"
 import { type ClaimCause, type ClaimParts, OwnerClaim } from "./OwnerClaim.ts"
 
@@ -315,8 +315,8 @@ const awaitMembers = Effect.fnUntraced(function* (
 /** If gossip has left two sessions of one client, the later one wins, and the first check merges the other into it. */
 const enterSessions = Effect.fnUntraced(function* ({ clock, database: { batches }, sessions, takeover }: Changeover) {
   const current = [...sessions.all()].filter(({ kind, move }) => !move.isOutdated && kind !== "rule")
-  for (let at = 0; at < current.length; at += mostChanges) {
-    const slice = current.slice(at, at + mostChanges)
+  for (let at = 0; at < current.length; at += maxChanges) {
+    const slice = current.slice(at, at + maxChanges)
     yield* Effect.callback<void>((resume) => {
       let open = slice.length
       const done = () => --open === 0 && resume(Effect.void)
@@ -333,7 +333,7 @@ const enterSessions = Effect.fnUntraced(function* ({ clock, database: { batches 
 /** A crash leaves the rows of sessions that were in no store. */
 const checkOwnRows = Effect.fnUntraced(function* ({ database, sessions, table, takeover }: Changeover) {
   for (let after = "";;) {
-    const rows = yield* untilSuccess(table.readOwn(after, mostChanges))
+    const rows = yield* untilSuccess(table.readOwn(after, maxChanges))
     const last = rows.at(-1)
     if (last === undefined) return
     after = last.clientId

@@ -20,9 +20,9 @@ interface Waiting {
   readonly isWithdrawn: (() => boolean) | undefined
 }
 
-export const mostChanges = 1_000
+export const maxChanges = 1_000
 /** The limit for the client ids of one batch, in characters. */
-const mostLength = 256 * 1024
+const maxLength = 256 * 1024
 const retryMillis = 100
 
 export class OwnerBatches {
@@ -60,7 +60,7 @@ export class OwnerBatches {
     this.waiting = this.waiting.filter((one) => {
       const { clientId } = one.change
       if (one.isWithdrawn?.() === true) return false
-      if (batch.size >= mostChanges || length >= mostLength || batch.has(clientId)) return true
+      if (batch.size >= maxChanges || length >= maxLength || batch.has(clientId)) return true
       batch.set(clientId, one)
       length += clientId.length
       return false

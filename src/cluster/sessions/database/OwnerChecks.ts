@@ -8,7 +8,7 @@ import type { OwnerChange, OwnerRow } from "../../../store/shared/OwnerTable.ts"
 import { Wanted } from "../orderFrames.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
-import { mostChanges, type OwnerBatches } from "./OwnerBatches.ts"
+import { maxChanges, type OwnerBatches } from "./OwnerBatches.ts"
 
 export interface OwnerChecksOptions extends ClusterContext {
   readonly takeover: Pick<Takeover, "departures" | "isMoving">
@@ -60,7 +60,7 @@ export class OwnerChecks {
 
   tick(): void {
     this.startDue()
-    this.sweep = forNext(this.sweep, mostChanges - this.open.size, (clientId) => this.add(clientId))
+    this.sweep = forNext(this.sweep, maxChanges - this.open.size, (clientId) => this.add(clientId))
   }
 
   /** Tells the registry if the row shows that the session here is outdated or has ended. */
@@ -85,7 +85,7 @@ export class OwnerChecks {
 
   private startDue(): void {
     for (const clientId of this.due) {
-      if (this.open.size >= mostChanges) return
+      if (this.open.size >= maxChanges) return
       if (this.start(clientId)) this.due.delete(clientId)
     }
   }
@@ -98,12 +98,12 @@ export class OwnerChecks {
   /** Returns false if the check has to wait. Only one batch of checks is open, so claims do not queue behind them. */
   private start(clientId: string): boolean {
     const { open, options: { batches } } = this
-    if (open.size >= mostChanges || open.has(clientId) || this.isBusy(clientId)) return false
+    if (open.size >= maxChanges || open.has(clientId) || this.isBusy(clientId)) return false
     const change = this.changeFor(clientId)
     open.set(clientId, change)
     const done = (row: OwnerRow | undefined) => {
       this.onResponse(change, row)
-      if (open.size === 0 && this.due.size >= mostChanges) this.startDue()
+      if (open.size === 0 && this.due.size >= maxChanges) this.startDue()
     }
     batches.add(change, done, () => open.get(clientId) !== change)
     return true

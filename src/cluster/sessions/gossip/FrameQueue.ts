@@ -1,11 +1,11 @@
 // Sends frames of the directory that are not repeated later: responses, orders and releases. If the queue of a peer is
 // full, its frames wait here, and later frames queue behind them. Plain code in the cluster's turns.
-// Invariants: while its link is up, a peer gets the frames in the order in which they were sent. At most `mostWaiting`
+// Invariants: while its link is up, a peer gets the frames in the order in which they were sent. At most `maxWaiting`
 // frames wait for one peer. Further frames are dropped and counted.
 import type { Counters } from "../../../metrics/Counters.ts"
 import type { Bus, FrameKind } from "../../Bus.ts"
 
-const mostWaiting = 100_000
+const maxWaiting = 100_000
 
 interface QueuedFrame {
   readonly kind: FrameKind
@@ -31,7 +31,7 @@ export class FrameQueue {
       if (this.bus.send(peer, kind, body)) return true
       if (!this.bus.peers.has(peer)) return false
       this.waiting.set(peer, [{ kind, body: new Uint8Array(body) }])
-    } else if (waiting.length < mostWaiting) waiting.push({ kind, body: new Uint8Array(body) })
+    } else if (waiting.length < maxWaiting) waiting.push({ kind, body: new Uint8Array(body) })
     else this.counts.cluster_words_dropped_total++
     return true
   }

@@ -19,7 +19,7 @@ import { Confirmations, Orders, WantedQuestion } from "./Orders.ts"
 import { type ConnectClaim, Resumptions } from "./Resumptions.ts"
 
 /** How often one CONNECT follows a session that other claims take away. */
-const mostSearches = 4
+const maxSearches = 4
 /**
  * A complete session waits this long for the response to a claim, in ms. The responsible member may hold that response
  * back until this same move has ended.
@@ -201,7 +201,7 @@ export class GossipOwnership implements Ownership {
     const { clientId, mark, resume, searches } = search
     const isMissing = state === null || state.row.outdated === true || this.hasSuccessor(search, state)
     // The node that has responded to a search may have given the session to another claimant first.
-    const hasTries = searches === 0 || (from !== "" && searches < mostSearches)
+    const hasTries = searches === 0 || (from !== "" && searches < maxSearches)
     const maySearch = hasTries && (state !== null || !isTooLateToSearch(this.options.reconciler ?? null, search))
     return isMissing && maySearch && resume && mark === null && this.mayBeElsewhere(clientId, from)
   }

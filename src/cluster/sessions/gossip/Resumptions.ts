@@ -29,7 +29,7 @@ const sessionQuery = requestKind("roll call", {
   },
   limitMillis: 1_000,
   // Each one belongs to a CONNECT, and those have their limit.
-  mostOpen: Infinity,
+  maxOpen: Infinity,
   isUrgent: true
 })
 

@@ -50,7 +50,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
       ...options,
       counts: counters,
       rememberMillis: cluster.forgetAfterMillis,
-      mostRecords: cluster.maxFacts,
+      maxRecords: cluster.maxFacts,
       onNews: (clientId) => sessions.transfers.reconcile(clientId)
     })
     this.awaited = new AwaitedMembers({ ...options, records })

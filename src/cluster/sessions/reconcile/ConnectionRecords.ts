@@ -38,7 +38,7 @@ interface Backlog {
 export interface ConnectionRecordsOptions extends PostingContext {
   readonly rememberMillis: number
   /** Above this number, the oldest record is dropped. */
-  readonly mostRecords: number
+  readonly maxRecords: number
   readonly counts: { cluster_facts_dropped_total: number }
   /** Another node has reported something new about this client id. */
   readonly onNews: (clientId: string) => void
@@ -180,7 +180,7 @@ export class ConnectionRecords implements BusPart {
 
   /** Returns true if the record says something new. */
   private join(clientId: string, news: KeptRecord): boolean {
-    const { clock, counts, mostRecords } = this.options
+    const { clock, counts, maxRecords } = this.options
     const known = this.get(clientId)
     const publishedBefore = this.records.get(clientId)?.publishedAt ?? 0
     const publishedAt = Math.max(news.publishedAt ?? 0, publishedBefore)
@@ -195,10 +195,10 @@ export class ConnectionRecords implements BusPart {
     const willTime = willsBefore > known.willsBefore ? time : this.willTimeOf(clientId)
     this.records.delete(clientId)
     this.records.set(clientId, { node, token, endedBefore, willsBefore, author, time, isOwn, willTime, publishedAt })
-    if (this.records.size <= mostRecords) return true
+    if (this.records.size <= maxRecords) return true
     // One percent is dropped at once, because finding the start of a large map is slow after many deletions.
     for (const [oldest, record] of this.records) {
-      if (this.records.size <= Math.ceil(mostRecords * 0.99)) break
+      if (this.records.size <= Math.ceil(maxRecords * 0.99)) break
       counts.cluster_facts_dropped_total++
       this.forget(oldest, record)
     }

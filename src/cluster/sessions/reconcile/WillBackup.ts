@@ -14,10 +14,10 @@ const frameBytes = 32 * 1024
 /** How many sessions one tick checks for a new backup node. */
 const sessionsPerTick = 2_000
 /** Limit of changes that wait for a congested link. Above it, all wills are copied again later. */
-const mostChanged = 100_000
+const maxChanged = 100_000
 
 /** A larger will may not fit into a frame. Its payload has at most 64 KiB, so only huge properties exceed this. */
-const mostWillBytes = 128 * 1024
+const maxWillBytes = 128 * 1024
 
 const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
 
@@ -41,7 +41,7 @@ export class WillCopies implements BusPart {
   willChanged(clientId: string): void {
     if (this.backup === "" || this.uncopied === "all") return
     if (this.changed.size === 0) this.options.post(() => this.flush())
-    if (this.changed.add(clientId).size > mostChanged) this.beginAgain()
+    if (this.changed.add(clientId).size > maxChanged) this.beginAgain()
   }
 
   linkUp(): void {
@@ -103,7 +103,7 @@ export class WillCopies implements BusPart {
  */
 const writeWill = (to: BodyWriter, clientId: string, copy: WillCopy | undefined): void => {
   const start = to.text(clientId).uint32(0).length
-  if (copy === undefined || copy.packet.length > mostWillBytes) return
+  if (copy === undefined || copy.packet.length > maxWillBytes) return
   to.uint64(copy.token).float64(copy.delayMillis).uint8(copy.isArmed ? 1 : 0).data(Buffer.from(copy.by)).data(
     copy.packet
   )

@@ -30,7 +30,7 @@ const heightOf = ([min, max]: Extent): number => Math.max(max - min, Math.abs(ma
 const flattening = (one: Extent, other: Extent): number =>
   heightOf(joined(one, other)) / Math.min(heightOf(one), heightOf(other))
 
-const mostFlattening = 5
+const maxFlattening = 5
 
 /** A curve goes to the right axis if it and the left one would flatten each other, as temperature and air pressure do. */
 export const axesOf = (curves: ReadonlyArray<Curve>): ReadonlyArray<Axis> => {
@@ -42,7 +42,7 @@ export const axesOf = (curves: ReadonlyArray<Curve>): ReadonlyArray<Axis> => {
     const extent = curve.points.map(({ max, min }): Extent => [min, max]).reduce(joined)
     const cost = (axis: Axis, ifFree: number) =>
       taken.has(axis) ? flattening(taken.get(axis) ?? extent, extent) : ifFree
-    const axis = cost("left", 0) <= Math.max(mostFlattening, cost("right", 0)) ? "left" : "right"
+    const axis = cost("left", 0) <= Math.max(maxFlattening, cost("right", 0)) ? "left" : "right"
     taken.set(axis, joined(taken.get(axis) ?? extent, extent))
     return axis
   })

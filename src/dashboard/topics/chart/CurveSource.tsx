@@ -16,7 +16,7 @@ interface Props extends ChartedField {
 }
 
 /** At ten values a second, these last for more than half an hour. */
-const mostLivePoints = 20_000
+const maxLivePoints = 20_000
 
 export const LiveCurve = ({ field, report, topic }: Props) => {
   const { response: { error, value }, values } = useValues(topic, true)
@@ -27,7 +27,7 @@ export const LiveCurve = ({ field, report, topic }: Props) => {
       const number = points.has(id) ? undefined : numberIn(content, field)
       if (number !== undefined) points.set(id, { time: at, min: number, mean: number, max: number })
     }
-    evictOldest(points, mostLivePoints)
+    evictOldest(points, maxLivePoints)
     const sorted = [...points.values()].sort((one, other) => one.time - other.time)
     report({ points: sorted, missing: value?.missing ?? [], ...(error !== undefined && { error }) })
   }, [values, error])

@@ -22,7 +22,7 @@ import { type RecordJournal, ReplicatedRecords } from "../../../store/Replicated
 import { loader } from "../../../store/StoredState.ts"
 
 /** The length of the history. The store has one more revision, from which the oldest difference starts. */
-export const mostRevisions = 100
+export const maxRevisions = 100
 
 /** Reads the store without a broker. The winner comes first. */
 export const readRevisions = Effect.fnUntraced(function* (reader: Pick<Engine, "readRecords">) {
@@ -118,7 +118,7 @@ export class Revisions extends ReplicatedRecords<Revision> {
   /** Stores a new revision, and deletes the oldest ones. Returns the batch of the journal. */
   add(revision: Revision): number {
     const batch = this.write(revision.id, revision)
-    this.remove(this.all.slice(mostRevisions + 1))
+    this.remove(this.all.slice(maxRevisions + 1))
     return batch
   }
 

@@ -52,7 +52,7 @@ interface Source {
   readonly field?: string | undefined
 }
 
-const mostColumns = 100
+const maxColumns = 100
 /** PostgreSQL cuts a name after 63 bytes, and a number may follow. */
 const longestName = 59
 /** MySQL has no characters beyond U+FFFF in names. */
@@ -126,7 +126,7 @@ export const proposeTable = (
   const quoted = (name: string) => quote + name + quote
   const fields = fieldsOf(statement.sources.map(({ text }) => text))
   const names = new Set<string>()
-  const columns = sourcesOf(statement, results).slice(0, mostColumns).flatMap(({ field = "", path }) => {
+  const columns = sourcesOf(statement, results).slice(0, maxColumns).flatMap(({ field = "", path }) => {
     const placeholder = placeholderOf(path)
     if (placeholder === undefined) return []
     const name = nameOf(path, names)

@@ -72,11 +72,11 @@ export const valuesOf = ({ template: { paths } }: SqlStatement, { fields, id }: 
   })
 
 /** The highest number of parameters in a statement of PostgreSQL, and of MySQL. */
-const mostParameters = 65_535
+const maxParameters = 65_535
 
 /** Returns the highest number of results in one statement. */
 export const resultsAtOnce = ({ rows }: SqlStatement): number =>
-  rows === undefined ? 1 : Math.floor(mostParameters / Math.max(1, rows.row.paths.length))
+  rows === undefined ? 1 : Math.floor(maxParameters / Math.max(1, rows.row.paths.length))
 
 export const sqlFor = ({ rows, template }: SqlStatement, results: number, sign: (n: number) => string): string => {
   if (rows === undefined) return numbered(template, sign, 1)

@@ -18,25 +18,25 @@ const hashing = (algorithm: string) =>
 export const zlibSteps = 10_000
 
 /** The usual level takes too long for some data, so more bytes than this get the fastest. */
-const mostAtUsualLevel = 64 * 1024
+const maxAtUsualLevel = 64 * 1024
 
 const compressing = (compress: (buffer: Buffer, options: { level: number }) => Buffer) =>
   define([bytes], ([buffer], { budget }) => {
-    const isSmall = buffer.length <= mostAtUsualLevel
+    const isSmall = buffer.length <= maxAtUsualLevel
     budget.spend(zlibSteps + buffer.length * (isSmall ? 40 : 12))
     return textOrBytes(compress(buffer, { level: isSmall ? 6 : 1 }))
   })
 
-const mostDecompressedBytes = 64 * 1024 * 1024
+const maxDecompressedBytes = 64 * 1024 * 1024
 const inflateSteps = 2
 /** A rule may work on decompressed data as much as on a message of that size, up to this size. */
-const mostCreditedBytes = 1024 * 1024
+const maxCreditedBytes = 1024 * 1024
 const creditedSteps = 32
 
 const decompressing = (decompress: (buffer: Buffer, options: { maxOutputLength: number }) => Buffer) =>
   define([bytes], ([buffer], { budget }) => {
     budget.spend(zlibSteps + buffer.length * inflateSteps)
-    const maxOutputLength = Math.max(1, Math.min(mostDecompressedBytes, Math.floor(budget.left / (inflateSteps + 1))))
+    const maxOutputLength = Math.max(1, Math.min(maxDecompressedBytes, Math.floor(budget.left / (inflateSteps + 1))))
     let result: Buffer
     try {
       result = decompress(buffer, { maxOutputLength })
@@ -48,7 +48,7 @@ const decompressing = (decompress: (buffer: Buffer, options: { maxOutputLength: 
       budget.spend(Math.min(maxOutputLength, buffer.length * 1032) * inflateSteps)
       return undefined
     }
-    const deserved = Math.min(result.length, mostCreditedBytes) * creditedSteps
+    const deserved = Math.min(result.length, maxCreditedBytes) * creditedSteps
     budget.allow(Math.max(0, deserved - budget.left - budget.spent))
     budget.spend(result.length * inflateSteps)
     return textOrBytes(result)

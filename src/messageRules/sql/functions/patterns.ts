@@ -1,6 +1,6 @@
 // The functions of message rules with regular expressions. As in EMQX, they match bytes and follow PCRE.
 import { NamePattern } from "../../../access/rules/NamePattern.ts"
-import { compileRegex, longestPattern, mostStates, type Regex } from "../../../platform/regex/compileRegex.ts"
+import { compileRegex, longestPattern, maxStates, type Regex } from "../../../platform/regex/compileRegex.ts"
 import { RegexRefused } from "../../../platform/regex/parseRegex.ts"
 import { RegexSearch } from "../../../platform/regex/RegexSearch.ts"
 import { catching } from "../../../std/errors.ts"
@@ -11,7 +11,7 @@ import { define, type Functions, isConstantCall, type Literals, type MaybeValue 
 import { binary } from "./parameters.ts"
 
 /** A pattern may come from a payload. The cache starts anew when its patterns take this much memory. */
-const mostCachedBytes = 8 * 1024 * 1024
+const maxCachedBytes = 8 * 1024 * 1024
 const cache = new Map<string, Regex | RegexRefused>()
 let cachedBytes = 0
 
@@ -28,9 +28,9 @@ const compiled = (pattern: Binary, keepsGroups: boolean, budget?: Budget): Regex
   if (known !== undefined) return known
   const regex = tryCompiling(source, keepsGroups)
   if (source.length > longestPattern) return regex
-  const states = regex instanceof RegexRefused ? (regex.isMalformed ? 0 : mostStates) : regex.states.length / 4
+  const states = regex instanceof RegexRefused ? (regex.isMalformed ? 0 : maxStates) : regex.states.length / 4
   cachedBytes += 1024 + source.length * 256 + states * 16
-  if (cachedBytes > mostCachedBytes) {
+  if (cachedBytes > maxCachedBytes) {
     cache.clear()
     cachedBytes = 0
   }

@@ -1,5 +1,5 @@
 // The functions of message rules that read Sparkplug B. The names of aliases come from the births that the broker knows.
-import { decodeSparkplug, firstError, mostValues } from "../../../mqtt/sparkplug/decodeSparkplug.ts"
+import { decodeSparkplug, firstError, maxValues } from "../../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type MetricNames, noNames, type ResolvedMetric } from "../../../mqtt/sparkplug/MetricNames.ts"
 import { orError, ProtobufError, ValueCount } from "../../../mqtt/sparkplug/readProtobuf.ts"
 import { readWireEnvelope, readWirePayload, type WireMetric } from "../../../mqtt/sparkplug/wirePayload.ts"
@@ -23,7 +23,7 @@ type Decode = (decoding: Decoding, scope: Scope) => Value | ProtobufError
 
 const decoding = (decode: Decode) =>
   define([bytes], ([payload], scope) => {
-    const values = new ValueCount(mostValues)
+    const values = new ValueCount(maxValues)
     const names = scope.columns.metricNames?.() ?? noNames
     const unpacked = unpackSparkplug(payload, (size) => scope.budget.spend(zlibSteps + size))
     const result = unpacked instanceof ProtobufError ? unpacked : decode({ payload, unpacked, names, values }, scope)

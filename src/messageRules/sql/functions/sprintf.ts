@@ -27,7 +27,7 @@ const valueCounts: ReadonlyMap<string, number> = new Map(
 )
 
 /** More digits than this are only zeros. */
-const mostPrecision = 1000
+const maxPrecision = 1000
 const controlSteps = 600
 
 const adjusted = (string: string, length: number, { isLeft, pad, width = length }: Control): string =>
@@ -78,7 +78,7 @@ const termOf = (value: MaybeValue, isPretty: boolean, budget: Budget): string =>
 }
 
 const floatField = (value: number, letter: string, precision = 6): string | undefined => {
-  if (precision < (letter === "e" ? 2 : 1) || precision > mostPrecision) return undefined
+  if (precision < (letter === "e" ? 2 : 1) || precision > maxPrecision) return undefined
   if (letter !== "g") return letter === "e" ? exponentText(value, precision) : decimalText(value, precision)
   const exponent = [0.1, 1, 10, 100, 1000, 10_000].findIndex((limit) => Math.abs(value) < limit) - 2
   return exponent >= -1 && precision - 1 > exponent

@@ -237,13 +237,13 @@ class PgOwnerTable implements OwnerTable {
     this.lost = Effect.fail(storeFailure("locked", `store of ${name}: another emqttd has taken over this store`))
   }
 
-  change(changes: ReadonlyArray<OwnerChange>, leastToken: number) {
+  change(changes: ReadonlyArray<OwnerChange>, minToken: number) {
     const { connection } = this
     const called = connection.query(
       `CALL ${connection.schema}.change_owners(${bigint(1)}, ${bigint(2)}, $3::text[], $4::bytea[], ${bigints(5)}, ` +
         "$6::text[], $7::text[]::boolean[], NULL)",
       this.token,
-      number(leastToken),
+      number(minToken),
       texts(changes.map(({ _tag }) => _tag)),
       bodies(changes.map(({ clientId }) => Buffer.from(clientId))),
       numbers(changes.map((change) => "token" in change ? change.token : 0)),

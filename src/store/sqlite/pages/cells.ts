@@ -53,8 +53,8 @@ export const decodePage = (bytes: Buffer, header: number, hasRowids: boolean, us
   if ((!isLeaf && bytes[header] !== (hasRowids ? 5 : 2)) || pointersEnd > usable) {
     return { cells: [], lastChild: undefined, isSound: false }
   }
-  const mostLocal = hasRowids ? usable - 35 : Math.floor((usable - 12) * 64 / 255) - 23
-  const leastLocal = Math.floor((usable - 12) * 32 / 255) - 23
+  const maxLocal = hasRowids ? usable - 35 : Math.floor((usable - 12) * 64 / 255) - 23
+  const minLocal = Math.floor((usable - 12) * 32 / 255) - 23
   const cells: Array<Cell> = []
   sizes.fill(0)
   for (let pointer = pointers; pointer < pointersEnd; pointer += 2) {
@@ -70,8 +70,8 @@ export const decodePage = (bytes: Buffer, header: number, hasRowids: boolean, us
       rowid = varintAt(bytes, start)
       start = varintEnd(bytes, start)
     }
-    const rest = size <= mostLocal ? size : leastLocal + (size - leastLocal) % (usable - 4)
-    const local = rest <= mostLocal ? rest : leastLocal
+    const rest = size <= maxLocal ? size : minLocal + (size - minLocal) % (usable - 4)
+    const local = rest <= maxLocal ? rest : minLocal
     const end = start + local + (local < size ? 4 : 0)
     if (at < pointersEnd || end > usable) continue
     sizes[at] = Math.max(4, end - at)
@@ -98,12 +98,12 @@ const isFilled = (bytes: Buffer, header: number, usable: number): boolean => {
 }
 
 /** SQLite stores no longer record. */
-const mostRecordBytes = 1e9
+const maxRecordBytes = 1e9
 
 /** Returns a cell that has its whole record. */
 export const withOverflow = (pages: Pages, cell: Cell): Cell => {
   const { local, size, start } = cell
-  if (local === size || size > mostRecordBytes) return cell
+  if (local === size || size > maxRecordBytes) return cell
   const bytes = Buffer.alloc(size)
   let at = cell.bytes.copy(bytes, 0, start, start + local)
   for (let next = uint32At(cell.bytes, start + local); at < size && next > 0;) {

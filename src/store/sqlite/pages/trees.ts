@@ -14,7 +14,7 @@ import {
 import { type Pages, Use } from "./Pages.ts"
 
 /** SQLite has the same limit. */
-const mostLevels = 20
+const maxLevels = 20
 
 /** True if every search finds its entry. A tree with rowids has no `key`, and its records are not read. */
 export const isTreeSound = (pages: Pages, root: number, key?: ReadonlyArray<KeyType>): boolean => {
@@ -27,7 +27,7 @@ export const isTreeSound = (pages: Pages, root: number, key?: ReadonlyArray<KeyT
   }
   const isSoundFrom = (page: number, level: number): boolean => {
     const { cells, isSound, lastChild } = decodePage(pages.read(page), headerOf(page), !key, pages.usableBytes)
-    if (!isSound || level > mostLevels) return false
+    if (!isSound || level > maxLevels) return false
     if (lastChild === undefined) return cells.every((cell) => isInOrder(cell, true))
     const isChild = (child: number) => pages.isUsedAs(child, Use.child, page) && isSoundFrom(child, level + 1)
     return cells.every((cell) => isChild(cell.child) && isInOrder(cell, false)) && isChild(lastChild)

@@ -200,7 +200,7 @@ const claimAt = (claims: Claims, name: string): unknown => {
 const own = (claims: Claims, name: string): unknown => Object.hasOwn(claims, name) ? claims[name] : undefined
 
 /** RFC 7518 section 3.2 requires this length for HS256. */
-const leastSecret = 32
+const minSecret = 32
 const maxKeySetBytes = 262_144
 
 /**
@@ -233,7 +233,7 @@ const secretOf = Effect.fnUntraced(function* ({ secret, secretBase64, secretFile
   const text = Redacted.value(read)
   if (text === "") return undefined
   const bytes = Buffer.from(text, secretBase64 ? "base64" : "utf8")
-  if (bytes.length < leastSecret) return yield* Effect.fail(`auth_jwt.secret: shorter than ${leastSecret} bytes`)
+  if (bytes.length < minSecret) return yield* Effect.fail(`auth_jwt.secret: shorter than ${minSecret} bytes`)
   return bytes
 })
 
