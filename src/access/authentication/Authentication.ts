@@ -70,7 +70,7 @@ export class VerifiedCache extends TtlCache<Verdict> {
   }
 }
 
-/** Remembers refusals for a short time, so a client that repeats a wrong password costs no hash or request. */
+/** Most keys of refusals are never asked for again, so each new one frees those that have expired. */
 export class RefusalCache extends TtlCache<Verdict> {
   put(key: string, verdict: Verdict, now: number): void {
     this.expire(now)
