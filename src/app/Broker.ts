@@ -1,6 +1,6 @@
 // The broker. `Broker.start` goes through the phases of a start in their order. When the scope of the start ends, all
 // parts end, the last one first. If one part crashes, the clients of the other parts are not disturbed.
-import { Data, Deferred, Effect, type Scope, Struct } from "effect"
+import { Data, Deferred, Effect, type Scope } from "effect"
 import { LoginLinks } from "../access/keys/LoginLinks.ts"
 import type { RulesInvalid } from "../access/rules/loadRules.ts"
 import { type LoadedSettings, withoutSources } from "../config/loadSettings.ts"
@@ -8,25 +8,29 @@ import { nodeNameOf } from "../config/nodeAddresses.ts"
 import { openTelemetrySettings } from "../config/openTelemetry.ts"
 import { isClustered } from "../config/sections/cluster.ts"
 import type { Settings } from "../config/Settings.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { TableExpiry } from "../listener/expiring.ts"
 import type { Listeners } from "../listener/Listeners.ts"
+import type { Overload } from "../listener/Overload.ts"
 import { type ClusteredNode, isOutOfCluster, leavingReason } from "../manage/cluster/ClusteredNode.ts"
 import { hasHadStored, readDeferredHttp } from "../manage/config/stored/appliedFile.ts"
 import { NodeSettings } from "../manage/config/stored/NodeSettings.ts"
 import { SettingsPeers } from "../manage/config/stored/SettingsPeers.ts"
 import type { LoginLink } from "../manage/dashboard/api.ts"
 import { makeLoginLink } from "../manage/dashboard/makeLoginLink.ts"
-import { refuse, type Refused } from "../manage/errors.ts"
+import { Refused } from "../manage/errors.ts"
 import type { Reloaded } from "../manage/node/api.ts"
 import { lazyApi } from "../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../manage/server/localUrl.ts"
-import { type HostProgram, type ManagedNode, noProgram } from "../manage/server/ManagedNode.ts"
+import { type BuiltInAccess, type HostProgram, type ManagedNode, noProgram } from "../manage/server/ManagedNode.ts"
 import { recordersOf } from "../manage/server/recorders.ts"
 import { adminSocketPath, claimAdminSocket, startAdmin } from "../manage/server/socket.ts"
+import type { Counters } from "../metrics/Counters.ts"
 import type { IntensityExceeded, Supervisor, TreeNode } from "../otp/Supervisor.ts"
 import { DelayedPublisher } from "../publish/delayed/DelayedPublisher.ts"
-import type { OpenEngine } from "../store/Engine.ts"
-import { lockReason } from "../store/Losses.ts"
+import type { Sessions } from "../session/Sessions.ts"
+import type { Engine, OpenEngine } from "../store/Engine.ts"
+import { lockReason, type Losses } from "../store/Losses.ts"
 import { type NodeState, recordState } from "../store/StoredState.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
@@ -85,27 +89,40 @@ const withNodeName = (settings: Settings): Settings => ({
 const startFailed = ({ exitCode = 74, message }: { readonly message: string; readonly exitCode?: number }) =>
   new BrokerStartFailed({ message, exitCode })
 
-/** The parts that a broker has as its fields. manage/server/ManagedNode.ts describes most of them. */
-const fieldsOf = ({ access, core, extensions: { all, ...named }, shutdown, store, ...parts }: BrokerParts) => ({
-  ...Struct.pick(parts, ["catchUp", "clusteredNode", "listeners", "state"]),
-  ...Struct.pick(core, ["overload", "services", "sessions"]),
-  ...Struct.pick(store, ["engine", "losses"]),
-  ...named,
-  /** Plugins, message rules and bridges, in the order in which they take settings. */
-  extensions: all,
-  counters: core.services.counters,
-  builtIn: access.builtIn,
-  streams: shutdown.streams,
-  /** Fails when a part has crashed too often, so that the process cannot go on. The wait can be interrupted. */
-  run: parts.run,
+export class Broker {
+  readonly services: ConnectionServices
+  readonly sessions: Sessions
+  readonly counters: Counters
+  /** Starts, stops and changes listeners by name. */
+  readonly listeners: Listeners
+  readonly overload: Overload
+  /** The users and access rules in the node's own store. */
+  readonly builtIn: BuiltInAccess
+  readonly clusteredNode: ClusteredNode | undefined
+  /** Undefined if nothing survives a restart. */
+  readonly engine: Engine | undefined
+  readonly state: NodeState
+  readonly losses: Losses
+  /**
+   * Fails when a part has crashed too often, so that the process cannot go on. Callers may be interrupted while they
+   * wait.
+   */
+  readonly run: Effect.Effect<never, IntensityExceeded>
+  /** The open event streams of the HTTP API. */
+  readonly streams: Shutdown["streams"]
   /** Disconnects the clients and writes state to disk. The end of the scope frees the rest. */
-  shutdown: shutdown.run
-})
-
-export class Broker extends Data.Class<ReturnType<typeof fieldsOf>> {
+  readonly shutdown: Effect.Effect<void>
+  /** Plugins, message rules and bridges, in the order in which they take settings. */
+  readonly extensions: Extensions["all"]
+  readonly plugins: Extensions["plugins"]
+  readonly messageRules: Extensions["messageRules"]
+  readonly bridges: Extensions["bridges"]
+  /** The parts that follow the events of clients and messages. */
+  readonly followers: Extensions["followers"]
   /** The stored settings, and the same on the other nodes. */
   readonly nodeSettings: NodeSettings
   readonly settingsPeers: SettingsPeers
+  readonly catchUp: CatchUp
   private readonly access: AccessControl
   private readonly root: Supervisor
   private readonly live: LiveSettings
@@ -115,19 +132,39 @@ export class Broker extends Data.Class<ReturnType<typeof fieldsOf>> {
   /** One-time links that log browsers in. `emqttd ctl dashboard` makes them. */
   readonly loginLinks = new LoginLinks()
   /** The program that started the broker sets this, because it knows where the settings come from. */
-  reloadSettings: Effect.Effect<Reloaded, Refused> = Effect.fail(refuse("this broker cannot reload its settings"))
+  reloadSettings: Effect.Effect<Reloaded, Refused> = Effect.fail(
+    new Refused({ message: "this broker cannot reload its settings" })
+  )
 
   /** The program that started the broker also sets this field. */
   program: HostProgram = noProgram
 
   private constructor(parts: BrokerParts) {
-    super(fieldsOf(parts))
-    const { access, clusteredNode, core, http, shutdown, stored } = parts
+    const { access, clusteredNode, core, extensions, http, listeners, run, shutdown, state, store, stored } = parts
     this.access = access
+    this.extensions = extensions.all
+    this.plugins = extensions.plugins
+    this.messageRules = extensions.messageRules
+    this.bridges = extensions.bridges
+    this.followers = extensions.followers
+    this.builtIn = access.builtIn
+    this.clusteredNode = clusteredNode
+    this.engine = store.engine
+    this.state = state
+    this.losses = store.losses
     this.http = http
+    this.listeners = listeners
+    this.overload = core.overload
     this.root = core.root
+    this.run = run
+    this.services = core.services
+    this.counters = core.services.counters
+    this.sessions = core.sessions
     this.live = core.live
+    this.shutdown = shutdown.run
     this.shutdownState = shutdown
+    this.streams = shutdown.streams
+    this.catchUp = parts.catchUp
     this.nodeSettings = new NodeSettings(this, stored)
     this.settingsPeers = new SettingsPeers(this.nodeSettings, clusteredNode)
     this.live.beforeChange(({ former, isReload, next: { log: { level } } }) =>
@@ -345,21 +382,22 @@ const startDelayedPublisher = (
  * Starts the export to a collector of OpenTelemetry if the environment names one. Otherwise it loads nothing. An error
  * in the variables or in the exporter never keeps the broker from starting.
  */
-const startTelemetry = Effect.fnUntraced(function* (broker: ManagedNode) {
-  const settings = openTelemetrySettings()
-  if (settings === undefined) return
-  const { log } = broker.services
-  for (const error of settings.errors) log.warning("variable of OpenTelemetry ignored", { fault: error })
-  yield* Effect.promise(() => import("./telemetry/exportTelemetry.ts")).pipe(
-    Effect.flatMap(({ exportTelemetry }) => exportTelemetry(broker, settings)),
-    // The text of the defect may contain a value, such as a password in OTEL_EXPORTER_OTLP_HEADERS.
-    Effect.catchDefect((defect) =>
-      Effect.sync(() =>
-        log.error("OpenTelemetry export not started", {
-          reason: defect instanceof Error ? defect.name : "unknown",
-          remedy: "check the values of the variables OTEL_*"
-        })
+const startTelemetry = (broker: ManagedNode): Effect.Effect<void, never, Scope.Scope> =>
+  Effect.suspend(() => {
+    const settings = openTelemetrySettings()
+    if (settings === undefined) return Effect.void
+    const { log } = broker.services
+    for (const error of settings.errors) log.warning("variable of OpenTelemetry ignored", { fault: error })
+    return Effect.promise(() => import("./telemetry/exportTelemetry.ts")).pipe(
+      Effect.flatMap(({ exportTelemetry }) => exportTelemetry(broker, settings)),
+      // The text of the defect may contain a value, such as a password in OTEL_EXPORTER_OTLP_HEADERS.
+      Effect.catchDefect((defect) =>
+        Effect.sync(() =>
+          log.error("OpenTelemetry export not started", {
+            reason: defect instanceof Error ? defect.name : "unknown",
+            remedy: "check the values of the variables OTEL_*"
+          })
+        )
       )
     )
-  )
-})
+  })
