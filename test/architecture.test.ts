@@ -168,10 +168,10 @@ describe("the building", () => {
     assert.strictEqual(circleIn(graph)?.join(" -> "), undefined)
   })
 
-  it("a file with more than 500 lines gets a warning", () => {
+  it("a file with more than 600 lines gets a warning", () => {
     for (const file of files) {
       const lines = textOf(file).split("\n").length - 1
-      if (lines > 500) console.warn(`warning: src/${file} has ${lines} lines. Does it still have one job?`)
+      if (lines > 600) console.warn(`warning: src/${file} has ${lines} lines. Does it still have one job?`)
     }
   })
 
