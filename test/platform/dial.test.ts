@@ -43,7 +43,7 @@ for (const scheme of ["mqtt", "mqtts", "ws", "wss"] as const) {
       await remote.until(() => remote.receivedBytes === 5)
       assert.strictEqual(remote.bytes.toString(), "hello")
       remote.write("response")
-      await dialed.until(() => dialed.bytes === 6)
+      await dialed.until(() => dialed.bytes === "response".length)
       assert.strictEqual(dialed.all.toString(), "response")
       socket.end()
       await dialed.until(() => dialed.calls.includes("close"))
