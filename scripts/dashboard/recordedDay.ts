@@ -36,7 +36,7 @@ export const readingsAt = (minute: number): Record<string, object> => {
 }
 
 /** Returns the settings and the files with which `startBroker` has this day. `end` is the time of the last messages. */
-export const recordedDay = async (nodeName: string) => {
+export const recordedDay = async (nodeName: string, readings = readingsAt) => {
   const realNow = Date.now
   const end = realNow()
   let now = end - minutesOfDay * 60_000
@@ -50,7 +50,7 @@ export const recordedDay = async (nodeName: string) => {
     const { publish, scheduler, settings } = inner.broker.services
     for (let minute = 1; minute <= minutesOfDay; minute++) {
       now += 60_000
-      for (const [topic, reading] of Object.entries(readingsAt(minute))) {
+      for (const [topic, reading] of Object.entries(readings(minute))) {
         const message = {
           topic,
           payload: JSON.stringify(reading),

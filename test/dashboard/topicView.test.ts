@@ -160,7 +160,7 @@ describe("the topic view", patient, () => {
     await ui.fill(ui.details, { Topic: "hall/+" }, "Publish")
     await ui.details.getByRole("alert").waitFor()
     await ui.fill(ui.details, { Topic: "hall/lamp", Payload: "ON" }, "Publish")
-    await eventually("the chart has the new state", async () => (await reading()).value === 1)
+    await legend().locator("strong").getByText("ON", { exact: true }).waitFor()
     assert.strictEqual((await broker.api("GET", "retained/hall%2Flamp")).payload, "ON")
     await ui.checkAccessibility("the form")
   })

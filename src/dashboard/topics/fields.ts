@@ -1,7 +1,7 @@
-// Names the fields of a payload as the broker's charts do, and finds their numbers.
-import { chartedNumber } from "../../manage/topicTree/chartedNumber.ts"
+// Names the fields of a payload as the broker's charts do, and finds their values.
 import { valueAt } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
+import { tryOr } from "../../std/errors.ts"
 import type { Content } from "../format/payload.ts"
 import type { ChartedField } from "./address.ts"
 
@@ -25,10 +25,10 @@ export const nameOf = ({ field, topic }: ChartedField): string => isSparkplug(to
 const partOf = (value: unknown, key: string): unknown =>
   typeof value === "object" && value !== null && Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined
 
-export const numberIn = (content: Content, field: string): number | undefined => {
-  if (content.kind === "sparkplug") return chartedNumber(valueAt(content.value, field))
-  if (content.kind === "json") return chartedNumber(keysOf(field).reduce(partOf, content.value))
-  return field === "" && (content.kind === "number" || content.kind === "text")
-    ? chartedNumber(content.text)
-    : undefined
+/** Returns undefined if the payload has no such field. */
+export const valueIn = (content: Content, field: string): unknown => {
+  if (content.kind === "sparkplug") return valueAt(content.value, field)
+  if (content.kind === "json") return keysOf(field).reduce(partOf, content.value)
+  if (field !== "" || (content.kind !== "number" && content.kind !== "text")) return undefined
+  return content.kind === "text" ? tryOr((): unknown => JSON.parse(content.text), content.text) : content.text
 }

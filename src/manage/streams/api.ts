@@ -81,12 +81,21 @@ export const ChartPoint = Schema.Struct({
   count: Schema.Int
 })
 
+export const ChartState = Schema.Struct({
+  /** The start of the interval. */
+  time: Schema.Finite,
+  /** The different states in the interval, at most eight. The last one is the latest. */
+  seen: Schema.Array(Schema.String)
+})
+
 export const Chart = Schema.Struct({
   since: Schema.Finite,
   until: Schema.Finite,
   interval_millis: Schema.Finite,
   /** An interval without a value has no point. */
   points: Schema.Array(ChartPoint),
+  /** Only for a field with booleans or short texts, and with no other numbers than 0 and 1. */
+  states: Schema.optional(Schema.Array(ChartState)),
   /** The number of messages in the range in which the field is missing, or is neither a number nor a boolean. */
   skipped: Schema.Int,
   ...gaps
@@ -139,6 +148,7 @@ export type StreamsList = typeof StreamsList.Type
 export type KeptMessage = typeof KeptMessage.Type
 export type MessagesPage = typeof MessagesPage.Type
 export type ChartPoint = typeof ChartPoint.Type
+export type ChartState = typeof ChartState.Type
 export type Chart = typeof Chart.Type
 export type MessagesQuery = typeof MessagesQuery.Type
 export type ExportQuery = typeof ExportQuery.Type
@@ -221,7 +231,7 @@ export const StreamsApi = group("streams", {
   endpoint(HttpApiEndpoint.get("chart", "/:name/chart", { params, query: ChartQuery.fields, success: Chart, error }), {
     summary: "Reduce a field for a chart",
     description:
-      `Divides the range into intervals, and responds with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. ${aboutRange}`,
+      `Divides the range into intervals, and responds with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. For a field of booleans or short texts, states has the labels of each interval. ${aboutRange}`,
     showsPayloads: true,
     combining: gathered
   }),

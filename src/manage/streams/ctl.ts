@@ -148,13 +148,16 @@ const exportRange = Command.make("export", {
     Command.withExamples([{ command: "emqttd ctl streams export home --since 7d --format csv > week.csv" }])
   )
 
-const chartLines = ({ points, skipped }: Chart): ReadonlyArray<string> => [
-  ...aligned([
-    ["FROM", "MIN", "MEAN", "MAX", "VALUES"],
-    ...points.map(({ count, max, mean, min, time }) => [timeText(time), ...[min, mean, max, count].map(String)])
-  ]),
-  ...(skipped === 0 ? [] : [`messages without a number in this field: ${skipped}`])
-]
+const chartLines = ({ points, skipped, states = [] }: Chart): ReadonlyArray<string> =>
+  points.length === 0 && states.length > 0
+    ? aligned([["FROM", "STATES"], ...states.map(({ seen, time }) => [timeText(time), plain(seen.join(", "))])])
+    : [
+      ...aligned([
+        ["FROM", "MIN", "MEAN", "MAX", "VALUES"],
+        ...points.map(({ count, max, mean, min, time }) => [timeText(time), ...[min, mean, max, count].map(String)])
+      ]),
+      ...(skipped === 0 ? [] : [`messages without a number in this field: ${skipped}`])
+    ]
 
 const chart = Command.make("chart", {
   name,

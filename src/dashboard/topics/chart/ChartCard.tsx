@@ -1,21 +1,31 @@
 // The chart of the fields that the address names, with its ranges and its legend.
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks"
-import type { ListedStream } from "../../../manage/streams/api.ts"
+import type { ChartState, ListedStream } from "../../../manage/streams/api.ts"
 import { valueText } from "../../format/numbers.ts"
 import { texts } from "../../texts.ts"
 import { Card } from "../../widgets/Card.tsx"
 import { Alert } from "../../widgets/notices.tsx"
 import { MissingNodes } from "../../widgets/Table.tsx"
 import { Name, Text, Time } from "../../widgets/Text.tsx"
-import { chart, type ChartedField, chooseRange, chosenRange, keyOf, openTopic, removeFromChart } from "../address.ts"
+import {
+  chart,
+  type ChartedField,
+  chartedFields,
+  chooseRange,
+  chosenRange,
+  keyOf,
+  openTopic,
+  removeFromChart
+} from "../address.ts"
 import { nameOf } from "../fields.ts"
 import { KeepHistory, streamOf } from "../KeepHistory.tsx"
-import { axesOf, type Axis, type Curve, nearestPoint, type Point } from "./Curve.ts"
+import { axesOf, type Axis, type Curve, type Point, valueAtTime } from "./Curve.ts"
 import { LiveCurve, StreamCurve } from "./CurveSource.tsx"
 import { Plot, useUPlot } from "./Plot.tsx"
 import { defaultRange, isRange, offeredRanges, rangeOfSpan, type Span, spanOf } from "./ranges.ts"
+import { chartTexts } from "./texts.ts"
 
-const t = texts.chart
+const t = { ...texts.chart, ...chartTexts }
 
 interface Props {
   readonly fields: ReadonlyArray<ChartedField>
@@ -23,7 +33,7 @@ interface Props {
 }
 
 const coveredBy = (curves: ReadonlyArray<Curve>): Span => {
-  const times = curves.flatMap(({ points, until }) => [points[0]?.time, points.at(-1)?.time, until])
+  const times = curves.flatMap(({ points, states = points, until }) => [states[0]?.time, states.at(-1)?.time, until])
     .filter((time) => time !== undefined)
   return times.length === 0 ? [Date.now(), Date.now()] : [Math.min(...times), Math.max(...times)]
 }
@@ -38,6 +48,7 @@ export const ChartCard = ({ fields, streams }: Props) => {
   const used = fields.flatMap(({ topic }) => streamOf(streams, topic) ?? [])
   const chosen = chosenRange() ?? ""
   const range = isRange(chosen) ? chosen : defaultRange(used)
+  const span = spanOf(range, coveredBy(curves))
   const unkept = new Set(fields.map(({ topic }) => topic).filter((topic) => streamOf(streams, topic) === undefined))
 
   // The chart appears above the field that was clicked.
@@ -48,7 +59,12 @@ export const ChartCard = ({ fields, streams }: Props) => {
     const key = keyOf(field)
     const stream = streamOf(streams, field.topic)?.name
     const report = (curve: Curve) =>
-      setReported((before) => new Map([...before].filter(([one]) => keys.includes(one))).set(key, curve))
+      setReported((before) =>
+        new Map([...before].filter(([one]) => chartedFields().some((charted) => keyOf(charted) === one))).set(
+          key,
+          curve
+        )
+      )
     return stream === undefined
       ? <LiveCurve key={key} {...field} report={report} />
       : <StreamCurve key={key} {...field} report={report} stream={stream} range={range} />
@@ -65,14 +81,16 @@ export const ChartCard = ({ fields, streams }: Props) => {
             library={library.value}
             curves={curves}
             axes={axes}
-            span={spanOf(range, coveredBy(curves))}
+            names={fields.map((field) => nameOf(field) || field.topic)}
+            span={span}
             onPoint={setPointed}
-            onZoom={(span) => chooseRange(rangeOfSpan(span))}
+            onZoom={(zoomed) => chooseRange(rangeOfSpan(zoomed))}
           />
         )}
         <Legend
           of={fields.map((field, at) => ({ field, curve: reported.get(keyOf(field)), axis: axes[at] }))}
           pointed={pointed}
+          leeway={(span[1] - span[0]) / 100}
         />
         {[...unkept].map((topic) => (
           <footer key={topic}>
@@ -110,13 +128,18 @@ interface LegendEntry {
   readonly axis: Axis | undefined
 }
 
+interface LegendProps {
+  readonly of: ReadonlyArray<LegendEntry>
+  readonly pointed: number | undefined
+  /** The pointer may miss a value by this many ms. */
+  readonly leeway: number
+}
+
 /**
  * Names the curves of the chart, and shows the value of each under the pointer. Without a pointer it shows the last
  * one.
  */
-const Legend = (
-  { of, pointed }: { readonly of: ReadonlyArray<LegendEntry>; readonly pointed: number | undefined }
-) => (
+const Legend = ({ leeway, of, pointed }: LegendProps) => (
   <ul class="legend">
     {of.map(({ axis, curve, field }) => (
       <li key={keyOf(field)}>
@@ -132,19 +155,30 @@ const Legend = (
         </button>
         {curve === undefined
           ? <p class="quiet" aria-busy>{texts.page.loading}</p>
-          : <Reading of={pointed === undefined ? curve.points.at(-1) : nearestPoint(curve, pointed)} />}
+          : pointed === undefined
+          ? <Reading of={(curve.states ?? curve.points).at(-1)} none={t.noValues} />
+          : <Reading of={valueAtTime(curve, pointed, leeway)} none={t.noValueThen} />}
       </li>
     ))}
   </ul>
 )
 
-const Reading = ({ of }: { readonly of: Point | undefined }) =>
-  of === undefined ? <p class="quiet">{t.noValues}</p> : (
+/** The other values of an interval. */
+const othersText = (of: Point | ChartState): string | false =>
+  "seen" in of
+    ? of.seen.length > 1 && t.alsoSeen(of.seen.slice(0, -1))
+    : of.min < of.max && t.between(valueText(of.min), valueText(of.max))
+
+const Reading = ({ none, of }: { readonly of: Point | ChartState | undefined; readonly none: string }) => {
+  if (of === undefined) return <p class="quiet">{none}</p>
+  const others = othersText(of)
+  return (
     <p>
-      <strong>{meanText(of)}</strong>{" "}
+      <strong>{"seen" in of ? <Name of={of.seen.at(-1) ?? ""} /> : meanText(of)}</strong>{" "}
       <span class="quiet">
-        {of.min < of.max && `${t.between(valueText(of.min), valueText(of.max))} · `}
+        {others && <Text of={`${others} · `} />}
         <Time at={of.time} />
       </span>
     </p>
   )
+}

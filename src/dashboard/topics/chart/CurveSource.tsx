@@ -2,13 +2,14 @@
 // components show nothing themselves. They report each new curve to the chart.
 import { useEffect, useRef } from "preact/hooks"
 import type { Chart } from "../../../manage/streams/api.ts"
+import { chartedNumber, chartedState } from "../../../manage/topicTree/chartedNumber.ts"
 import { evictOldest } from "../../../std/BoundedMap.ts"
 import { ask, messageOf, withQuery } from "../../state/api.ts"
 import { texts } from "../../texts.ts"
 import type { ChartedField } from "../address.ts"
-import { numberIn } from "../fields.ts"
+import { valueIn } from "../fields.ts"
 import { useValues } from "../useValues.ts"
-import type { Curve, Point } from "./Curve.ts"
+import type { Curve } from "./Curve.ts"
 import { fixedSpan, rangeQuery } from "./ranges.ts"
 
 interface Props extends ChartedField {
@@ -18,18 +19,51 @@ interface Props extends ChartedField {
 /** At ten values a second, these last for more than half an hour. */
 const maxLivePoints = 20_000
 
+/** A live chart moves on at this pace while its topic is silent. */
+const tickMillis = 2_000
+
+interface LiveValue {
+  readonly time: number
+  readonly number: number | undefined
+  readonly state: string | undefined
+}
+
+const curveOf = (values: ReadonlyArray<LiveValue>): Curve =>
+  values.length > 0 && values.every(({ state }) => state !== undefined)
+    ? { points: [], states: values.map(({ state = "", time }) => ({ time, seen: [state] })) }
+    : {
+      points: values.flatMap(({ number, time }) =>
+        number === undefined ? [] : { time, min: number, mean: number, max: number }
+      )
+    }
+
 export const LiveCurve = ({ field, report, topic }: Props) => {
   const { response: { error, value }, values } = useValues(topic, true)
-  const points = useRef(new Map<string, Point>()).current
+  const kept = useRef(new Map<string, LiveValue>()).current
+  /** How far the broker's clock is ahead of the browser's. Only a value that has just arrived shows it. */
+  const clock = useRef<{ ahead: number; latest?: number }>({ ahead: 0 }).current
   useEffect(() => {
-    if (value === undefined && error === undefined) return
-    for (const { at, content, id } of values.toReversed()) {
-      const number = points.has(id) ? undefined : numberIn(content, field)
-      if (number !== undefined) points.set(id, { time: at, min: number, mean: number, max: number })
+    if (value === undefined && error === undefined) return undefined
+    const latest = values[0]?.at ?? 0
+    if (latest > (clock.latest ?? Infinity)) clock.ahead = latest - Date.now()
+    clock.latest = latest
+    for (const { at, content, id } of values.toReversed().filter(({ id }) => !kept.has(id))) {
+      const found = valueIn(content, field)
+      const [number, state] = [chartedNumber(found), chartedState(found)]
+      if ((number ?? state) !== undefined) kept.set(id, { time: at, number, state })
     }
-    evictOldest(points, maxLivePoints)
-    const sorted = [...points.values()].sort((one, other) => one.time - other.time)
-    report({ points: sorted, missing: value?.missing ?? [], ...(error !== undefined && { error }) })
+    evictOldest(kept, maxLivePoints)
+    const curve = curveOf([...kept.values()].sort((one, other) => one.time - other.time))
+    const show = () =>
+      report({
+        ...curve,
+        until: Date.now() + clock.ahead,
+        missing: value?.missing ?? [],
+        ...(error !== undefined && { error })
+      })
+    show()
+    const timer = setInterval(() => document.hidden || show(), tickMillis)
+    return () => clearInterval(timer)
   }, [values, error])
   return null
 }
@@ -47,10 +81,14 @@ let queue: Promise<unknown> = Promise.resolve()
 const readCurve = async (path: string, report: Props["report"]): Promise<number> => {
   const begun = performance.now()
   try {
-    const { interval_millis: width, lost, missing, points, until } = await ask<Chart>(path)
-    const centred = points.map((point) => ({ ...point, time: Math.min(until, point.time + width / 2) }))
+    const { interval_millis: width, lost, missing, points, states, until } = await ask<Chart>(path)
+    const centred = <One extends { readonly time: number }>(one: One): One => ({
+      ...one,
+      time: Math.min(until, one.time + width / 2)
+    })
+    const values = states === undefined ? { points: points.map(centred) } : { points: [], states: states.map(centred) }
     const damaged = [...new Set(lost.map(({ node }) => node))]
-    report({ points: centred, until, missing, ...(damaged.length > 0 && { error: texts.chart.damaged(damaged) }) })
+    report({ ...values, until, missing, ...(damaged.length > 0 && { error: texts.chart.damaged(damaged) }) })
     return Math.max(Math.min(width, longestPauseMillis), (performance.now() - begun) * pauseFactor)
   } catch (error) {
     report({ points: [], error: messageOf(error) })

@@ -1,5 +1,5 @@
 // Draws curves with uPlot. The pointer and the arrow keys choose a time, and dragging chooses a range.
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks"
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks"
 import type uPlot from "uplot"
 import { valueText } from "../../format/numbers.ts"
 import { messageOf } from "../../state/api.ts"
@@ -7,7 +7,8 @@ import type { Fetched } from "../../state/live.ts"
 import { useShared } from "../../state/Shared.ts"
 import { isDark } from "../../state/theme.ts"
 import { texts } from "../../texts.ts"
-import { type Axis, type Curve, isSwitch } from "./Curve.ts"
+import { type Axis, type Curve, runsOf } from "./Curve.ts"
+import { drawLanes, heightOfLanes, type Lane, lanesOf, levelText } from "./lanes.ts"
 import type { Span } from "./ranges.ts"
 
 type UPlot = typeof uPlot
@@ -29,6 +30,8 @@ interface Props {
   /** The plot takes new data whenever this is another list. */
   readonly curves: ReadonlyArray<Curve>
   readonly axes: ReadonlyArray<Axis>
+  /** The titles of the lanes, by the positions of their curves. */
+  readonly names?: ReadonlyArray<string>
   readonly span: Span
   /** Gets undefined when the pointer has left. */
   readonly onPoint: (time: number | undefined) => void
@@ -51,13 +54,19 @@ export const Plot = (props: Props) => {
   const { axes, curves, library, span } = props
   const container = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot>(undefined)
-  const latest = useRef(props)
-  latest.current = props
+  const lanes = useMemo(() => lanesOf(curves), [curves])
+  const latest = useRef({ ...props, lanes })
+  latest.current = { ...props, lanes }
 
   useLayoutEffect(() => {
     const element = container.current
     if (element === null) return undefined
+    element.style.setProperty("--lanes", `${heightOfLanes(lanes)}px`)
     const hooks: uPlot.Hooks.Arrays = {
+      draw: [
+        (own) =>
+          drawLanes(own, latest.current.lanes, { names: latest.current.names ?? [], style: getComputedStyle(element) })
+      ],
       setCursor: [(own) => {
         const { left = -1 } = own.cursor
         latest.current.onPoint(left < 0 ? undefined : own.posToVal(left, "x"))
@@ -68,7 +77,7 @@ export const Plot = (props: Props) => {
         if (width > 0) latest.current.onZoom([own.posToVal(left, "x"), own.posToVal(left + width, "x")])
       }]
     }
-    const options = plotOptions({ library, element, curves, axes, span: () => latest.current.span })
+    const options = plotOptions({ element, curves, axes, lanes, span: () => latest.current.span })
     const made = plot.current = new library({ ...options, hooks }, plotData(library, curves), element)
     const resizing = new ResizeObserver(() =>
       made.setSize({ width: element.clientWidth, height: element.clientHeight })
@@ -78,14 +87,14 @@ export const Plot = (props: Props) => {
       resizing.disconnect()
       made.destroy()
     }
-  }, [useShared(isDark), axes.join(), curves.map(isSwitch).join()])
+  }, [useShared(isDark), axes.join(), JSON.stringify(lanes.map(({ at, levels }) => [at, levels]))])
 
   useLayoutEffect(() => plot.current?.setData(plotData(library, curves)), [curves, ...span])
 
   return (
     <div
       ref={container}
-      class="plot"
+      class={lanes.length > 0 && lanes.length === curves.length ? "plot only-lanes" : "plot"}
       role="img"
       aria-label={texts.chart.description}
       tabIndex={0}
@@ -97,7 +106,7 @@ export const Plot = (props: Props) => {
 
 // --- the options of uPlot --------------------------------------------------------------------------------------------
 // A line for the mean, a band from minimum to maximum, and axes in the page's colours. uPlot gets no text of clients.
-// It draws only numbers and times, on a canvas.
+// It draws only numbers and times, on a canvas. An outage is a null, at which it breaks the line.
 
 const dates = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat(undefined, options)
 const [seconds, minutes] = [dates({ timeStyle: "medium" }), dates({ timeStyle: "short" })]
@@ -108,89 +117,104 @@ const timeLabel = (millis: number, step: number): string => {
   return (isMidnight ? days : step < 60_000 ? seconds : minutes).format(millis)
 }
 
+const topPadding = 8
+const timeAxisHeight = 30
+
 /** uPlot finds no labels for larger numbers. A curve that has them leaves the chart. */
 const largest = 1e30
 
-/** Switches beside other curves get this part of the height, at the bottom. */
-const switchShare = 0.16
+/** The part of the height that the lanes take, below the curves. */
+const shareOf = (plot: uPlot, lanesHeight: number): number =>
+  Math.min(0.99, lanesHeight / (plot.height - topPadding - timeAxisHeight))
 
-/** `free` is the part of the height that stays empty below the curves. */
-const withMargin = (free: number): uPlot.Range.Function => (_, lowest: number | null, highest: number | null) => {
-  if (lowest === null || highest === null) return [0, 1]
-  const [min = 0, max = 0] = [lowest, highest].map((value) => Math.max(-largest, Math.min(largest, value)))
-  const margin = Math.max((max - min) / 12, Math.abs(max) * (min === max ? 0.02 : 1e-9)) || 1
-  return [max + margin - (max - min + 2 * margin) / (1 - free), max + margin]
-}
+const withMargin =
+  (lanesHeight: number): uPlot.Range.Function => (plot, lowest: number | null, highest: number | null) => {
+    if (lowest === null || highest === null) return [0, 1]
+    const [min = 0, max = 0] = [lowest, highest].map((value) => Math.max(-largest, Math.min(largest, value)))
+    const margin = Math.max((max - min) / 12, Math.abs(max) * (min === max ? 0.02 : 1e-9)) || 1
+    return [max + margin - (max - min + 2 * margin) / (1 - shareOf(plot, lanesHeight)), max + margin]
+  }
+
+/** With this mode of `join`, a null also covers the times of other curves beside it. */
+const expandNulls = 2
 
 /** Each curve has three series: mean, maximum and minimum. The first list has the times. */
 const plotData = (library: UPlot, curves: ReadonlyArray<Curve>): uPlot.AlignedData =>
-  library.join(curves.map(({ points }) => [
-    points.map(({ time }) => time),
-    ...(["mean", "max", "min"] as const).map((name) => points.map((point) => point[name]))
-  ]))
+  library.join(
+    curves.map(({ points, states = [] }) => {
+      const broken = runsOf(points).flatMap(({ until, values }) => [...values, { time: until + 0.5 }]).slice(0, -1)
+      // uPlot draws nothing without times.
+      const all = [...broken, ...states.slice(0, 1)]
+      return [
+        all.map(({ time }) => time),
+        ...(["mean", "max", "min"] as const).map((name) => all.map((point) => "mean" in point ? point[name] : null))
+      ]
+    }),
+    curves.map(() => [expandNulls, expandNulls, expandNulls, expandNulls])
+  )
+
+/** The values at both ends of each line get a dot, so that a lone value is visible. */
+const endsOfLines: uPlot.Series.Points.Filter = (plot, series, showsAll) => {
+  if (showsAll) return null
+  const own = Array.from(plot.data[series] ?? [], (value, index) => ({ value, index })).filter(({ value }) =>
+    value !== undefined
+  )
+  const has = (at: number) => typeof own[at]?.value === "number"
+  return own.filter((_, at) => has(at) && !(has(at - 1) && has(at + 1))).map(({ index }) => index)
+}
 
 interface PlotSettings {
-  readonly library: UPlot
   /** The colours and the font come from the style of this element. */
   readonly element: HTMLElement
   readonly curves: ReadonlyArray<Curve>
   readonly axes: ReadonlyArray<Axis>
+  readonly lanes: ReadonlyArray<Lane>
   readonly span: () => Span
 }
 
-const plotOptions = ({ axes, curves, element, library, span }: PlotSettings): uPlot.Options => {
+const plotOptions = ({ axes, curves, element, lanes, span }: PlotSettings): uPlot.Options => {
   const style = getComputedStyle(element)
   const colour = (name: string) => style.getPropertyValue(`--${name}`)
   const grid = { stroke: colour("line"), width: 1 }
   const labels = { stroke: colour("quiet"), font: `12px ${style.fontFamily}`, ticks: { show: false }, gap: 8 }
-  const onlySwitches = !axes.includes("switch") && curves.some(isSwitch)
-  const free = axes.includes("switch") ? switchShare : 0
+  const lanesHeight = heightOfLanes(lanes)
+  const levels = lanes.flatMap((lane) => lane.levels.map(levelText))
 
   const numberAxis = (scale: Axis): uPlot.Axis => {
-    const [only, ...others] = axes.flatMap((axis, at) => axis === scale ? [at] : [])
+    const [only, ...others] = axes.flatMap((axis, at) => axis === scale && curves[at]?.states === undefined ? [at] : [])
     const hasOwnColour = axes.includes("right") && others.length === 0
+    const filter: uPlot.Axis.Filter = (plot, values) => {
+      const { max = 0, min = 0 } = plot.scales[scale] ?? {}
+      const lowest = only === undefined ? Infinity : min + (max - min) * shareOf(plot, lanesHeight)
+      return values.map((value) => value < lowest ? null : value)
+    }
     return {
       ...labels,
       ...(hasOwnColour && { stroke: colour(`curve-${only}`) }),
-      ...(onlySwitches && { splits: [0, 1] }),
       scale,
       side: scale === "left" ? 3 : 1,
-      grid: { ...grid, show: scale === "left" },
+      grid: { ...grid, show: scale === "left", filter },
       space: 30,
-      filter: (plot, values) => {
-        const { max = 0, min = 0 } = plot.scales[scale] ?? {}
-        return values.map((value) => value < min + (max - min) * free ? null : value)
-      },
+      filter,
       values: (_, values: ReadonlyArray<number | null>) =>
         values.map((value) => value === null ? "" : valueText(value)),
       size: (_, texts: ReadonlyArray<string> | null) =>
-        14 + 7 * Math.max(1, ...texts?.map(({ length }) => length) ?? [])
+        14 + 7 * Math.max(1, ...[...texts ?? [], ...scale === "left" ? levels : []].map(({ length }) => length))
     }
   }
 
-  const seriesOf = (curve: Curve, at: number): Array<uPlot.Series> => {
+  const seriesOf = (_: Curve, at: number): Array<uPlot.Series> => {
     const stroke = colour(`curve-${at}`)
-    const paths = isSwitch(curve) ? library.paths.stepped?.({ align: 1 }) : undefined
-    const shared = { scale: axes[at] ?? "left", ...(paths && { paths }) }
-    const edge = { ...shared, width: 0, points: { show: false } }
-    return [
-      {
-        ...shared,
-        ...(paths && { fill: `${stroke}30`, fillTo: 0 }),
-        stroke,
-        width: 1.75,
-        points: { size: 5, fill: stroke }
-      },
-      edge,
-      edge
-    ]
+    const scale = axes[at] ?? "left"
+    const edge = { scale, width: 0, points: { show: false } }
+    return [{ scale, stroke, width: 1.75, points: { size: 5, fill: stroke, filter: endsOfLines } }, edge, edge]
   }
 
   return {
     width: element.clientWidth,
     height: element.clientHeight,
     ms: 1,
-    padding: [8, axes.includes("right") ? 0 : 20, 0, 0],
+    padding: [topPadding, axes.includes("right") ? 0 : 20, 0, 0],
     legend: { show: false },
     cursor: {
       y: false,
@@ -200,15 +224,14 @@ const plotOptions = ({ axes, curves, element, library, span }: PlotSettings): uP
     },
     scales: {
       x: { range: () => [...span()] },
-      left: { range: withMargin(free) },
-      right: { range: withMargin(free) },
-      switch: { range: [-0.1, 1.3 / switchShare] }
+      left: { range: withMargin(lanesHeight) },
+      right: { range: withMargin(lanesHeight) }
     },
     axes: [
       {
         ...labels,
         grid,
-        size: 30,
+        size: timeAxisHeight,
         space: 88,
         values: (_plot, times, _axis, _space, step) => times.map((time) => timeLabel(time, step))
       },

@@ -1,0 +1,119 @@
+// Reads one field in the messages of a topic, for charts and exports: a part of JSON, a metric of Sparkplug B, or the
+// whole payload.
+import { Effect } from "effect"
+import { isUtf8 } from "node:buffer"
+import { decodeSparkplug, valueAt, valuesByName } from "../../mqtt/sparkplug/decodeSparkplug.ts"
+import { MetricNames, noNames } from "../../mqtt/sparkplug/MetricNames.ts"
+import { ProtobufError, ValueCount } from "../../mqtt/sparkplug/readProtobuf.ts"
+import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
+import { Decimal, type Json } from "../../platform/json/Json.ts"
+import { lazyOf } from "../../platform/json/LazyJson.ts"
+import { JsonError, readJson, readLazily } from "../../platform/json/readJson.ts"
+import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
+import { Position } from "../../stream/reading/Position.ts"
+import type { StreamCursor } from "../../stream/reading/StreamCursor.ts"
+import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
+import { Invalid } from "../errors.ts"
+import { CurrentPrincipal } from "../Principal.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import type { ChartQuery } from "./api.ts"
+import { openCursor } from "./openRange.ts"
+
+/** A payload is read in one step, which must stay short. A larger one is skipped. */
+export const maxPayloadBytes = 1024 * 1024
+
+/** The cost of reading a payload of this size, in steps (otp/inSlices.ts). */
+export const costOfReading = (bytes: number): number => 3 + bytes / 30
+
+/** Returns a function that gives the reader for the messages from a time on. */
+export const valueReaders = Effect.fnUntraced(
+  function* (node: ManagedNode, name: string, query: ChartQuery, until: number) {
+    const { alias, datatype, field = "", topic } = query
+    const filter = sparkplugTopic(topic)?.birthTopic
+    if (filter === undefined) {
+      return () => Effect.succeed<ValueReader>({ valueOf: fieldValue(field), validBefore: Infinity })
+    }
+    if (field === "") return yield* new Invalid({ message: "field: a topic of Sparkplug B needs the name of a metric" })
+    const keepers = node.services.streams.covering(filter).map((stream) => stream.name)
+    const stream = keepers.includes(name) ? name : keepers[0] ?? name
+    const principal = (yield* CurrentPrincipal).name
+    const births = yield* openCursor(node, { subject: { stream, filter }, position: new Position(0), until, principal })
+    const known = node.services.publish.hooks.births?.of(topic)?.names ?? noNames
+    // A member needs the aliases of its templates too, which the query cannot give.
+    const names = alias === undefined && (datatype === undefined || known.withName(field)?.parent !== undefined)
+      ? known
+      : MetricNames.ofList([{ name: field, alias, datatype }])
+    return sparkplugMetric(field, names, births)
+  }
+)
+
+export interface ValueReader {
+  /** Returns undefined if the payload has no such value. `onUnpacked` gets the real size of a compressed one. */
+  readonly valueOf: (payload: Buffer, onUnpacked?: (bytes: number) => void) => unknown
+  /** Messages from this time on need another reader. */
+  readonly validBefore: number
+}
+
+/** Above this length, it is faster to read only the parts on the path. */
+const shortText = 4_096
+
+/** `field` is a JSON pointer [RFC6901] if it begins with a slash. Otherwise dots separate its keys. */
+const keysOf = (field: string): ReadonlyArray<string> =>
+  field.startsWith("/")
+    ? field.slice(1).split("/").map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"))
+    : field.split(".")
+
+const partOf = (value: Json | undefined, key: string): Json | undefined => {
+  if (typeof value !== "object" || value === null || value instanceof Decimal) return undefined
+  const name = !Array.isArray(value) ? key : /^\d+$/.test(key) ? Number(key) : -1
+  const lazy = lazyOf(value)
+  if (lazy !== undefined) return lazy.part(name)
+  return Object.hasOwn(value, name) ? Reflect.get(value, name) : undefined
+}
+
+/** Returns a function that reads the field of a payload. An empty `field` stands for the whole payload. */
+const fieldValue = (field: string): ValueReader["valueOf"] => {
+  const keys = field === "" ? [] : keysOf(field)
+  return (payload) => {
+    const text = payload.toString()
+    const json = text.length > shortText ? readLazily(text) : readJson(text)
+    if (json instanceof JsonError) return keys.length > 0 ? undefined : isUtf8(payload) ? text : payload
+    const value = keys.reduce(partOf, json)
+    return value instanceof Decimal ? value.text : value
+  }
+}
+
+/** Decoding this many values takes some 10 ms. A larger payload is skipped. */
+const maxValues = 50_000
+const birthsAtOnce = 100
+
+const metricValue = (field: string, names: MetricNames): ValueReader["valueOf"] => (payload, onUnpacked) => {
+  const decoded = decodeSparkplug(unpackSparkplug(payload, onUnpacked), names, new ValueCount(maxValues))
+  return decoded instanceof ProtobufError ? undefined : valueAt(valuesByName(decoded.metrics), field)
+}
+
+/**
+ * Reads one metric of Sparkplug B in the messages of a topic. A message is read with the last birth before
+ * it, because each birth may give the aliases other meanings. Returns a function that gives the reader for a time. The
+ * times must ascend. `first` counts until the first birth.
+ */
+const sparkplugMetric = (field: string, first: MetricNames, births: StreamCursor) => {
+  let names = first
+  /** The births that were read and are not in force yet, the oldest last. */
+  let coming: Array<StreamMessage> = []
+  let hasAllBirths = false
+  const nextBirthAt = () => coming.at(-1)?.time ?? (hasAllBirths ? Infinity : 0)
+  return Effect.fnUntraced(function* (time: number): Effect.fn.Return<ValueReader> {
+    let birth: StreamMessage | undefined
+    while (nextBirthAt() <= time) {
+      birth = coming.pop() ?? birth
+      if (coming.length > 0 || hasAllBirths) continue
+      const { isAtEnd, messages } = yield* births.next(birthsAtOnce)
+      coming = messages.toReversed()
+      hasAllBirths = isAtEnd
+    }
+    const read = birth === undefined ? names : MetricNames.ofBirth(unpackSparkplug(birth.payload))
+    names = read instanceof ProtobufError ? noNames : read
+    return { valueOf: metricValue(field, names), validBefore: nextBirthAt() }
+  })
+}

@@ -1,0 +1,92 @@
+// Outages and states in a chart, in Chromium. With PICTURES=FOLDER it saves the page in both widths.
+import { afterAll, afterEach, assert, beforeAll, beforeEach, describe, it } from "@effect/vitest"
+import { recordedDay } from "../../scripts/dashboard/recordedDay.ts"
+import { startBroker } from "../../scripts/dashboard/startBroker.ts"
+import { eventually } from "../support/eventually.ts"
+import { openPage, patient } from "./openPage.ts"
+import { chromiumMissing, startBrowser } from "./startBrowser.ts"
+
+const doorChanges = new Map([[60, "closed"], [360, "open"], [361, "closed"], [900, "open"], [1_200, "closed"]])
+
+/** The kitchen is silent from 40 % to 70 % of the day, except for one message in the middle. */
+const readingsAt = (minute: number) => ({
+  ...((minute < 576 || minute === 792 || minute > 1_008) &&
+    { "zigbee2mqtt/Küche": { temperature: 20 + minute % 200 / 100, pump: minute % 300 < 100 ? "ON" : "OFF" } }),
+  ...(minute % 120 === 0 && { "zigbee2mqtt/slow": { level: 18 + minute / 480 } }),
+  ...(doorChanges.has(minute) && { "zigbee2mqtt/door": { contact: doorChanges.get(minute) } })
+})
+
+describe("charts and streams in the page", patient, () => {
+  let browser, broker, device, ui, range: string
+  beforeAll(async () => {
+    if (chromiumMissing !== undefined) return
+    const { end, files, settings } = await recordedDay("emqttd@home", readingsAt)
+    range = `${end - 86_400_000}..${end}`
+    browser = await startBrowser()
+    broker = await startBroker(settings, files)
+    device = await broker.connect("device")
+    ui = await openPage(browser, broker.url, await broker.loginLink(), { timezoneId: "Asia/Kolkata" })
+    await ui.open("Topics")
+  }, patient.timeout)
+  beforeEach((context) => context.skip(chromiumMissing !== undefined, chromiumMissing))
+  afterEach(() => ui?.checkErrors())
+  afterAll(() => Promise.resolve(ui?.close()).finally(() => Promise.all([browser?.close(), broker?.stop()])))
+
+  const chart = (fields: ReadonlyArray<string>, shown = range) =>
+    ui.show(`topics?${new URLSearchParams([...fields.map((field) => ["chart", field]), ["range", shown]])}`)
+  const legend = (at: number) => ui.region("Chart").getByRole("listitem").nth(at)
+  const pointAt = async (share: number) => {
+    const { height, width, x, y } = await ui.page.locator(".u-over").boundingBox()
+    await ui.page.mouse.move(x + width * share, y + height / 2)
+  }
+  /** Returns the rows of the canvas that have the colour of a curve, around this share of the range. */
+  const rowsAt = (curve: number, share: number): Promise<Array<number>> =>
+    ui.page.locator(".plot canvas").evaluate((canvas, [curve, share]) => {
+      const colour = getComputedStyle(canvas).getPropertyValue(`--curve-${curve}`).match(/\w\w/g)
+      const { offsetLeft, offsetWidth } = canvas.parentElement.querySelector(".u-over")
+      const { data } = canvas.getContext("2d").getImageData(offsetLeft + offsetWidth * share - 3, 0, 7, canvas.height)
+      return Array.from({ length: data.length / 4 }, (_, at) => at).filter((at) =>
+        data[4 * at + 3] > 128 &&
+        colour.every((part, index) => Math.abs(data[4 * at + index] - parseInt(part, 16)) < 12)
+      ).map((at) => Math.floor(at / 7))
+    }, [curve, share])
+  const savePictures = async (name: string) => {
+    for (const width of process.env.PICTURES === undefined ? [] : [360, 1440]) {
+      await ui.page.setViewportSize({ width, height: 900 })
+      await ui.page.screenshot({ path: `${process.env.PICTURES}/${name}-${width}.png`, fullPage: true })
+    }
+  }
+
+  it("draws an outage as a gap, a lone value as a dot, a slow sensor as a line, and states in lanes", async () => {
+    await chart(
+      ["Küche#/temperature", "slow#/level", "door#/contact", "Küche#/pump"].map((one) => `zigbee2mqtt/${one}`)
+    )
+    await legend(3).locator("strong").waitFor()
+    const drawn = (curve: number) =>
+      Promise.all([0.3, 0.46, 0.55, 0.63, 0.8].map(async (share) => (await rowsAt(curve, share)).length > 0))
+    await eventually("the last curve is drawn", async () => (await drawn(3)).includes(true))
+    assert.deepEqual(await drawn(0), [true, false, true, false, true])
+    assert.notInclude(await drawn(1), false)
+    assert.notInclude(await drawn(2), false, "a state that is only sent when it changes holds")
+    assert.deepEqual(await drawn(3), [true, false, true, false, true])
+
+    const [[closed = 0], [open = 0], [spike = 0], [pump = 0]] = await Promise.all(
+      [rowsAt(2, 0.46), rowsAt(2, 0.7), rowsAt(2, 0.252), rowsAt(3, 0.3)]
+    )
+    assert.isTrue(open < closed - 10 && spike < closed - 10 && closed < pump, String([open, spike, closed, pump]))
+    await pointAt(0.66)
+    await legend(2).getByText("open", { exact: true }).waitFor()
+    await ui.sees("No value at this time.", legend(0))
+    await savePictures("chart")
+  })
+
+  it("charts live states with their labels", async () => {
+    await device.publishAsync("gate", '"<b>open"', { qos: 1, retain: true })
+    await chart(["gate"], "5m")
+    await legend(0).getByText("<b>open", { exact: true }).waitFor()
+    await device.publishAsync("gate", "locked", { qos: 1 })
+    await legend(0).getByText("locked", { exact: true }).waitFor()
+    await eventually("the step is drawn", async () => (await rowsAt(0, 1)).length > 0)
+    await savePictures("live")
+  })
+})
