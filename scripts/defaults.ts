@@ -42,9 +42,9 @@ const webSocketListener: ShownTable = {
   header: "[listeners.ws]",
   explanation: "MQTT over WebSocket, for web pages. All keys of [listeners.tcp] are allowed here too.",
   settings: [
-    setting("type", choice(listenerTypes), "ws")`
+    setting("type", "Type", choice(listenerTypes), "ws")`
       "ws", or "wss" with TLS.`,
-    setting("port", integer(0, 65_535), usualPorts.ws)`
+    setting("port", "Port", integer(0, 65_535), usualPorts.ws)`
       If this port is in use, the broker exits with code 69. But if the settings mention no listener, it logs a warning
       and starts without WebSocket.`,
     ...Object.values(webSocketFields)

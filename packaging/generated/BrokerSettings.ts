@@ -11,13 +11,13 @@ export interface BrokerSettings {
     readonly name?: string | undefined
     /** The directory of all stored data. The broker creates it if it is missing, readable only for its own user. If it is full or not writable, the broker does not start (exit 74). Packages set this to /var/lib/emqttd. */
     readonly data_dir?: string | undefined
-    /** After SIGTERM or SIGINT the broker disconnects its clients (MQTT 5: DISCONNECT 0x8B Server shutting down) and writes its state to disk. After this time the process ends anyway. "0s" to "10m". It must be shorter than the time limit of your service manager (systemd: TimeoutStopSec, 90 s; Docker: 10 s). */
+    /** The time that the broker has for stopping. After SIGTERM or SIGINT the broker disconnects its clients (MQTT 5: DISCONNECT 0x8B Server shutting down) and writes its state to disk. After this time the process ends anyway. "0s" to "10m". It must be shorter than the time limit of your service manager (systemd: TimeoutStopSec, 90 s; Docker: 10 s). */
     readonly shutdown_timeout?: string | number | undefined
     /** Time between SIGTERM and the end of the listeners. During this time /readyz already fails, but clients can still connect. So a load balancer can notice that this node stops. "0s" to "10m"; it comes before shutdown_timeout. */
     readonly shutdown_delay?: string | number | undefined
     /** If the event loop hangs for this time, the broker logs which actor was running and kills itself, so that its service manager starts it again. "1s" to "1h", or "never" for use with a debugger. */
     readonly watchdog?: string | number | undefined
-    /** A share of the memory that this process may use: the container's limit, or the machine's memory. Above it new clients get CONNACK 0x89 Server busy (3.x: 3), and connected clients stay. 0 to 1; 0 = off. Lower it if other programs need memory on the same machine. */
+    /** The share of memory above which the broker takes no new clients. It is a share of the memory that this process may use: the container's limit, or the machine's memory. Above it new clients get CONNACK 0x89 Server busy (3.x: 3), and connected clients stay. 0 to 1; 0 = off. Lower it if other programs need memory on the same machine. */
     readonly memory_high_watermark?: number | undefined
     /** Number of processes that share the same ports, 1 to 256: one for each core that may serve clients. They are nodes of one cluster. They communicate over sockets in data_dir, or, if the cluster uses the network, over cluster.listen and the ports above it. The first uses data_dir itself, the others data_dir/worker-2 and so on. If one ends, it is started again. Each listener needs a fixed port, not 0. */
     readonly workers?: number | undefined
@@ -25,9 +25,9 @@ export interface BrokerSettings {
     readonly worker?: number | undefined
   } | undefined
   readonly admin?: {
-    /** The socket file through which `emqttd ctl` reaches this node. A relative path starts in data_dir. Only root and the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. On Windows the file names a pipe. */
+    /** The socket file through which emqttd ctl reaches this node. A relative path starts in data_dir. Only root and the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. On Windows the file names a pipe. */
     readonly socket?: string | undefined
-    /** Settings that the dashboard, the API and `emqttd ctl config` keep in the store. This file, the environment and flags always take precedence. "off": the node neither applies them nor takes changes. "ignore": it does not apply them, but takes changes, so that you can repair them. */
+    /** Settings that the dashboard, the API and the command line keep in the store. This file, the environment and flags always take precedence. "off": the node neither applies them nor takes changes. "ignore": it does not apply them, but takes changes, so that you can repair them. */
     readonly stored_settings?: "on" | "off" | "ignore" | undefined
   } | undefined
   readonly http?: {
@@ -35,7 +35,7 @@ export interface BrokerSettings {
     readonly enabled?: boolean | undefined
     /** By default only programs on this machine reach the API. "0.0.0.0" is every address. Every request needs a key or a password, except health checks and, from this machine, metrics. "unix:/run/emqttd-http.sock" is a Unix socket. */
     readonly address?: string | undefined
-    /** 0 to 65,535; 0 = the system chooses. */
+    /** The port of the HTTP API and the dashboard, 0 to 65,535; 0 = the system chooses. */
     readonly port?: number | undefined
     /** A prefix of all paths, for a proxy that passes it on, as in "/emqttd". "" = none. */
     readonly path?: string | undefined
@@ -43,17 +43,17 @@ export interface BrokerSettings {
     readonly allow?: ReadonlyArray<string> | undefined
     /** Networks whose clients are disconnected at once. Takes precedence over `allow`. */
     readonly deny?: ReadonlyArray<string> | undefined
-    /** True if each connection begins with a PROXY header, version 1 or 2. */
+    /** Whether each connection begins with a PROXY header, version 1 or 2. */
     readonly proxy_protocol?: boolean | undefined
-    /** True if only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has the address 0.0.0.0, so it does not count as local. */
+    /** Whether only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has the address 0.0.0.0, so it does not count as local. */
     readonly trust_forwarded_for?: boolean | undefined
     /** With a certificate the API uses HTTPS. A PEM file, which is read again when it changes. */
     readonly certificate?: string | undefined
     /** The key of the certificate, a PEM file. */
     readonly key?: string | undefined
-    /** "1.2" and "1.3". */
+    /** The accepted TLS versions: "1.2" and "1.3". */
     readonly tls_versions?: ReadonlyArray<string> | undefined
-    /** As a list for OpenSSL; "" = the runtime's default. */
+    /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
     readonly ciphers?: string | undefined
     /** Origins of web pages that may use the API, such as "https://example.com". "*" = all. */
     readonly origins?: ReadonlyArray<string> | undefined
@@ -63,17 +63,17 @@ export interface BrokerSettings {
     readonly keys_file?: string | undefined
     /** MQTT users may publish and receive over HTTP as if they were clients of this listener: with its authenticators, access rules and mount point. "" = they may not. */
     readonly users_of?: string | undefined
-    /** True if programs for older brokers may publish with /mqtt/publish, /api/v2/mqtt/publish and /api/v4/mqtt/publish. */
+    /** Whether programs for older brokers may publish: they use /mqtt/publish, /api/v2/mqtt/publish and /api/v4/mqtt/publish. */
     readonly legacy_publish?: boolean | undefined
     /** The HTTP clients that may read /metrics without a key: "loopback" (this machine), "all" or "none". */
     readonly open_metrics?: "loopback" | "all" | "none" | undefined
-    /** True if keys with the role viewer may read payloads: values of topics, retained messages, traces and refused results of message rules. */
+    /** Whether keys with the role viewer may read payloads: values of topics, retained messages, traces and refused results of message rules. */
     readonly viewer_payloads?: boolean | undefined
     /** Origins of pages that may show the dashboard in a frame, such as "https://example.com". "self" is the origin of the dashboard, which Home Assistant needs. Empty = no page may. */
     readonly frame_ancestors?: ReadonlyArray<string> | undefined
     /** Memory for the dashboard's topic tree and rates of clients, "64KiB" to "4GiB". The broker uses it only after the tree was opened. Above it new topics are left out, and the page says so. */
     readonly topic_tree_memory?: string | number | undefined
-    /** This limit and the following ones apply to each HTTP listener. One principal may take nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
+    /** The limit of connections of each HTTP listener. The following limits also apply to each. One principal may take nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
     readonly max_connections?: number | undefined
     /** Requests that are served at the same time, 1 to 100,000. Others get status 503. */
     readonly max_requests?: number | undefined
@@ -102,7 +102,7 @@ export interface BrokerSettings {
     readonly enabled?: boolean | undefined
     /** By default only programs on this machine reach the API. "0.0.0.0" is every address. Every request needs a key or a password, except health checks and, from this machine, metrics. "unix:/run/emqttd-http.sock" is a Unix socket. */
     readonly address?: string | undefined
-    /** 0 to 65,535; 0 = the system chooses. */
+    /** The port of the HTTP API and the dashboard, 0 to 65,535; 0 = the system chooses. */
     readonly port?: number | undefined
     /** A prefix of all paths, for a proxy that passes it on, as in "/emqttd". "" = none. */
     readonly path?: string | undefined
@@ -110,23 +110,23 @@ export interface BrokerSettings {
     readonly allow?: ReadonlyArray<string> | undefined
     /** Networks whose clients are disconnected at once. Takes precedence over `allow`. */
     readonly deny?: ReadonlyArray<string> | undefined
-    /** True if each connection begins with a PROXY header, version 1 or 2. */
+    /** Whether each connection begins with a PROXY header, version 1 or 2. */
     readonly proxy_protocol?: boolean | undefined
-    /** True if only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has the address 0.0.0.0, so it does not count as local. */
+    /** Whether only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has the address 0.0.0.0, so it does not count as local. */
     readonly trust_forwarded_for?: boolean | undefined
     /** With a certificate the API uses HTTPS. A PEM file, which is read again when it changes. */
     readonly certificate?: string | undefined
     /** The key of the certificate, a PEM file. */
     readonly key?: string | undefined
-    /** "1.2" and "1.3". */
+    /** The accepted TLS versions: "1.2" and "1.3". */
     readonly tls_versions?: ReadonlyArray<string> | undefined
-    /** As a list for OpenSSL; "" = the runtime's default. */
+    /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
     readonly ciphers?: string | undefined
   }> | undefined
   readonly log?: {
-    /** trace, debug, info, warning or error. Less important messages are not logged. "debug" includes a line for every connection. A reload changes this setting. */
+    /** The least important messages that are logged: trace, debug, info, warning or error. Less important messages are not logged. "debug" includes a line for every connection. A reload changes this setting. */
     readonly level?: "trace" | "debug" | "info" | "warning" | "error" | undefined
-    /** auto, pretty, logfmt or json. The log always goes to stderr. "auto" is pretty on a terminal and logfmt otherwise. Use json for Loki, Vector or jq. */
+    /** The format of the lines of the log: auto, pretty, logfmt or json. The log always goes to stderr. "auto" is pretty on a terminal and logfmt otherwise. Use json for Loki, Vector or jq. */
     readonly format?: "auto" | "pretty" | "logfmt" | "json" | undefined
     /** The log has at most one line about the same limit in this time, with the number of events since the last line. "0s" to "1h". "0s" logs every event, and then a client in a loop can fill the disk. */
     readonly repeat_interval?: string | number | undefined
@@ -135,18 +135,18 @@ export interface BrokerSettings {
   readonly history?: {
     /** Clients whose events are kept, and as many addresses that have sent no client id. 0 to 10,000,000. 0 keeps no events. */
     readonly clients?: number | undefined
-    /** Events of one client, 1 to 1,000. */
+    /** Events that are kept for one client, 1 to 1,000. */
     readonly events?: number | undefined
     /** Memory for all events, "64KiB" to "64GiB". */
     readonly max_memory?: string | number | undefined
   } | undefined
   /** Each table [listeners.<name>] opens one address. The listener `tcp` exists by default. The listener `ws` exists as long as neither this file nor the environment nor a flag mentions a listener. Tables with the name or type tls, ws or wss use the default port of that type. To close a listener, set enabled = false. Names have lower-case letters, digits, - and _. After SIGHUP the broker reads this file and the certificates again. It starts, stops and changes the listeners that differ. Other listeners and their clients are not affected. Clients of a removed listener get 0x98 Administrative action. */
   readonly listeners?: Named<{
-    /** The protocol: "tcp" (MQTT over TCP), "tls" (over TLS), "ws" (over WebSocket) or "wss" (over WebSocket and TLS). Default: the name of the listener if it is one of these, otherwise "tcp". */
+    /** The protocol that clients use: "tcp" (MQTT over TCP), "tls" (over TLS), "ws" (over WebSocket) or "wss" (over WebSocket and TLS). Default: the name of the listener if it is one of these, otherwise "tcp". */
     readonly type?: "tcp" | "tls" | "ws" | "wss" | undefined
-    /** "0.0.0.0" means all IPv4 interfaces, and also ::1 if the machine has IPv6, because "localhost" often means that address. "::" means all IPv6 and IPv4 interfaces, "127.0.0.1" only this machine, and "unix:/run/emqttd/mqtt.sock" a Unix socket. The broker replaces a socket file that no process uses. Clients of a Unix socket count as local. */
+    /** The address on which the broker accepts clients. "0.0.0.0" means all IPv4 interfaces, and also ::1 if the machine has IPv6, because "localhost" often means that address. "::" means all IPv6 and IPv4 interfaces, "127.0.0.1" only this machine, and "unix:/run/emqttd/mqtt.sock" a Unix socket. The broker replaces a socket file that no process uses. Clients of a Unix socket count as local. */
     readonly address?: string | undefined
-    /** 0 to 65,535; 0 = the system chooses a port, and the log shows it. If the port is in use, or needs a privilege (below 1024), the broker exits with code 69. Default: 1883 for tcp, 8883 for tls, 8083 for ws, 8084 for wss. */
+    /** The port to which clients connect, 0 to 65,535; 0 = the system chooses a port, and the log shows it. If the port is in use, or needs a privilege (below 1024), the broker exits with code 69. Default: 1883 for tcp, 8883 for tls, 8083 for ws, 8084 for wss. */
     readonly port?: number | undefined
     /** Permissions of a Unix socket's file, in octal. "0666" allows every user of the machine to connect. */
     readonly unix_mode?: string | undefined
@@ -158,9 +158,9 @@ export interface BrokerSettings {
     readonly max_connection_burst?: number | undefined
     /** Connections that the kernel holds until the broker accepts them, 1 to 65,535, but at most net.core.somaxconn. Further clients have to wait. */
     readonly backlog?: number | undefined
-    /** TCP keep alive. After this time without traffic the kernel checks whether the client's host still responds. If there is no response for the same time again, the connection is closed. "10s" to "2h"; "0s" = never. This finds clients that have vanished and use a long MQTT keep alive or none. Raise it for devices that sleep longer and keep their connection. */
+    /** The idle time after which the kernel probes a connection. It checks whether the client's host still responds. If there is no response for the same time again, the connection is closed. "10s" to "2h"; "0s" = never. This finds clients that have vanished and use a long MQTT keep alive or none. Raise it for devices that sleep longer and keep their connection. */
     readonly tcp_keep_alive?: string | number | undefined
-    /** false: this listener stays closed. */
+    /** Whether this listener accepts clients. */
     readonly enabled?: boolean | undefined
     /** Time limit from the accepted socket to a complete CONNECT, "100ms" to "10m". After it the socket is closed. "0s" = connection.connect_timeout. */
     readonly connect_timeout?: string | number | undefined
@@ -170,19 +170,19 @@ export interface BrokerSettings {
     readonly deny?: ReadonlyArray<string> | undefined
     /** A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those that they receive. So several groups of clients can share a broker without seeing each other's messages. %c is the client id, %u the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #. The same holds if the name begins with $ and the mount point begins with the name. */
     readonly mountpoint?: string | undefined
-    /** The zone whose limits apply to these clients, see [zones]. */
+    /** The zone whose limits apply to these clients; see [zones]. */
     readonly zone?: string | undefined
     /** How these clients authenticate: a list as in authentication.links. ["password_file"] requires a password on this listener, whatever other listeners do. Empty = authentication.links. SCRAM is offered if the list has "users" or is empty. */
     readonly authentication?: ReadonlyArray<"client_id_file" | "password_file" | "dynamic_security" | "users" | "jwt" | "http" | "postgres" | "mysql" | "redis" | "ldap" | "certificate" | "anonymous"> | undefined
-    /** true: a proxy in front of this listener sends a PROXY header, version 1 or 2, before all other bytes, also before TLS. The broker then uses the client address in that header. A connection with a missing or invalid header is closed. */
+    /** Whether each connection begins with a PROXY header. true: a proxy in front of this listener sends a PROXY header, version 1 or 2, before all other bytes, also before TLS. The broker then uses the client address in that header. A connection with a missing or invalid header is closed. */
     readonly proxy_protocol?: boolean | undefined
     /** Time limit for the PROXY header, "100ms" to "10m". After it the connection is closed. */
     readonly proxy_protocol_timeout?: string | number | undefined
-    /** For tls and wss: a PEM file with the certificate, followed by its chain. The broker reads it and the files below again after SIGHUP and whenever they change. If the new pair is invalid, the old one stays in force, and the log says why. If it is unreadable or invalid at the start, the broker exits with code 78. */
+    /** A PEM file with the certificate, followed by its chain. The broker reads it and the files below again after SIGHUP and whenever they change. If the new pair is invalid, the old one stays in force, and the log says why. If it is unreadable or invalid at the start, the broker exits with code 78. */
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the certificate. */
     readonly key?: string | undefined
-    /** Other certificates for clients that request another server name (SNI), as "name=certificate:key": ["*.example.org=/etc/emqttd/org.pem:/etc/emqttd/org.key"]. */
+    /** Other certificates for clients that request another server name (SNI): each as "name=certificate:key": ["*.example.org=/etc/emqttd/org.pem:/etc/emqttd/org.key"]. */
     readonly sni_certificates?: ReadonlyArray<string> | undefined
     /** A PEM file with the CAs that sign client certificates. */
     readonly ca?: string | undefined
@@ -190,9 +190,9 @@ export interface BrokerSettings {
     readonly crl?: string | undefined
     /** Whether clients need a certificate: "off", "optional" (a client may have none, but an invalid one is rejected) or "required". */
     readonly client_certificate?: "off" | "optional" | "required" | undefined
-    /** Uses the certificate's name as "user_name_cn", "user_name_dn", "client_id_cn" or "client_id_dn"; CN is the common name, DN the whole name. It takes precedence over the name in CONNECT. "none" = the name is not used. */
+    /** Takes the user name or the client id from the certificate: "user_name_cn", "user_name_dn", "client_id_cn" or "client_id_dn"; CN is the common name, DN the whole name. It takes precedence over the name in CONNECT. "none" = the name is not used. */
     readonly certificate_as?: "none" | "user_name_cn" | "user_name_dn" | "client_id_cn" | "client_id_dn" | undefined
-    /** The accepted TLS versions, "1.2" and "1.3". */
+    /** The accepted TLS versions: "1.2" and "1.3". */
     readonly tls_versions?: ReadonlyArray<string> | undefined
     /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
     readonly ciphers?: string | undefined
@@ -202,7 +202,7 @@ export interface BrokerSettings {
     readonly max_handshakes?: number | undefined
     /** The path of the URL, as in ws://host:8083/mqtt, or a list of paths. MQTT.js asks for "/" if its URL has no path. A request for another path gets HTTP 404, and a request without WebSocket gets 426. Both responses explain what this port is. */
     readonly path?: string | ReadonlyArray<string> | undefined
-    /** true: clients must offer the subprotocol "mqtt" ("mqttv3.1.1" and "mqttv3.1" also count), as MQTT requires. Others get HTTP 400. false: a client may offer none, but one that offers only unknown ones still gets HTTP 400. */
+    /** Whether clients must name MQTT as their subprotocol. true: clients must offer the subprotocol "mqtt" ("mqttv3.1.1" and "mqttv3.1" also count), as MQTT requires. Others get HTTP 400. false: a client may offer none, but one that offers only unknown ones still gets HTTP 400. */
     readonly ws_require_subprotocol?: boolean | undefined
     /** Only web pages of these origins may connect, such as ["https://example.com"]. Others get HTTP 403. "null" is the origin of local files. Empty = all pages may connect, with two exceptions, because any web page can make a browser connect. First, with a client certificate, only pages of the same origin may connect (https, same host and port). Second, on the broker's own machine only pages of http://localhost and similar origins may connect, as long as access.anonymous = "loopback" admits local clients without a user name. Clients other than browsers send no origin and are not affected. */
     readonly ws_allowed_origins?: ReadonlyArray<string> | undefined
@@ -212,7 +212,7 @@ export interface BrokerSettings {
     readonly ws_max_header_size?: string | number | undefined
     /** The broker sends a WebSocket ping after this time without sending anything, "1s" to "1h"; "0s" = never. Proxies close silent connections, nginx after 60 s. */
     readonly ws_ping_interval?: string | number | undefined
-    /** true: a proxy in front of this listener writes the client's address at the end of X-Forwarded-For. The broker uses it for access.anonymous, access rules and the log; allow and deny still apply to the proxy. A request without such an address gets HTTP 400. false: the client counts as having the proxy's address. If the proxy runs on this machine and names a remote client (X-Forwarded-For, X-Real-IP or Forwarded), the client's address is 0.0.0.0, so it does not count as local. */
+    /** Whether a proxy tells the broker the address of each client. true: a proxy in front of this listener writes the client's address at the end of X-Forwarded-For. The broker uses it for access.anonymous, access rules and the log; allow and deny still apply to the proxy. A request without such an address gets HTTP 400. false: the client counts as having the proxy's address. If the proxy runs on this machine and names a remote client (X-Forwarded-For, X-Real-IP or Forwarded), the client's address is 0.0.0.0, so it does not count as local. */
     readonly trust_forwarded_for?: boolean | undefined
   }> | undefined
   /** Zones have other limits for the clients of some listeners: those with zone = "<name>". The tables [zones.<name>.connection], [zones.<name>.session], [zones.<name>.queue] and [zones.<name>.limits] have the keys of [connection], [session] (except max_sessions), [queue] (except max_memory) and [limits] (except those of addresses). A session keeps the limits under which it was created. For example: [zones.field.connection] max_packet_size = "4KiB" */
@@ -226,7 +226,7 @@ export interface BrokerSettings {
       readonly byte_rate?: string | number | undefined
       /** Bytes that a client may send at once after a pause, "0B" to "1GiB". "0B" = those of one second. */
       readonly byte_burst?: string | number | undefined
-      /** "slow": the broker stops reading from the client until the client is within its rate again. TCP slows the client down, no message is lost, and its keep alive does not expire. "refuse": the broker drops messages above the rate: it neither delivers nor retains them. MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x clients cannot be told, so with QoS 1 and 2 they are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed). */
+      /** What happens to a client that sends faster than its rate. "slow": the broker stops reading from the client until the client is within its rate again. TCP slows the client down, no message is lost, and its keep alive does not expire. "refuse": the broker drops messages above the rate: it neither delivers nor retains them. MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x clients cannot be told, so with QoS 1 and 2 they are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed). */
       readonly when_exceeded?: "slow" | "refuse" | "disconnect" | undefined
     } | undefined
     readonly connection?: {
@@ -246,7 +246,7 @@ export interface BrokerSettings {
       readonly max_topic_levels?: number | undefined
       /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same responses as with max_topic_levels. */
       readonly max_topic_length?: number | undefined
-      /** true: refuse control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
+      /** Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
       readonly refuse_control_characters?: boolean | undefined
       /** Topic aliases that an MQTT 5 client may set, 0 to 65,535. The client is told this value. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
       readonly topic_alias_maximum?: number | undefined
@@ -258,17 +258,17 @@ export interface BrokerSettings {
       readonly write_high_watermark?: string | number | undefined
       /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. One read may bring 512 KiB at once. */
       readonly mailbox_size?: string | number | undefined
-      /** Another server, "host:port", for MQTT 5 clients. They get it when this node shuts down (Server Reference of DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none. */
+      /** Another server for MQTT 5 clients: "host:port". They get it when this node shuts down (Server Reference of DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none. */
       readonly server_reference?: string | undefined
       /** The start of the reply topics for MQTT 5 clients that request Response Information. "" = none. */
       readonly response_information?: string | undefined
-      /** false: no retained messages. MQTT 5 clients are told. A retained PUBLISH or will gets 0x9A Retain not supported (3.x: closed). */
+      /** Whether clients may retain messages. MQTT 5 clients are told. With false, a retained PUBLISH or will gets 0x9A Retain not supported (3.x: closed). */
       readonly retain_available?: boolean | undefined
-      /** false: no "+" and "#" in subscriptions. MQTT 5 clients are told. Such a filter gets SUBACK 0xA2 Wildcard Subscriptions not supported (3.1.1: 0x80). */
+      /** Whether subscriptions may have the wildcards + and #. MQTT 5 clients are told. With false, such a filter gets SUBACK 0xA2 Wildcard Subscriptions not supported (3.1.1: 0x80). */
       readonly wildcard_available?: boolean | undefined
-      /** false: no "$share/group/filter". MQTT 5 clients are told. Such a filter gets SUBACK 0x9E Shared Subscriptions not supported (3.1.1: 0x80). */
+      /** Whether clients may share subscriptions, as in "$share/group/filter". MQTT 5 clients are told. With false, such a filter gets SUBACK 0x9E Shared Subscriptions not supported (3.1.1: 0x80). */
       readonly shared_available?: boolean | undefined
-      /** The highest QoS: 0, 1 or 2. MQTT 5 clients are told. A PUBLISH or will above it gets 0x9B QoS not supported (3.x: closed). Subscriptions are granted at most this QoS. */
+      /** The highest QoS that clients may use: 0, 1 or 2. MQTT 5 clients are told. A PUBLISH or will above it gets 0x9B QoS not supported (3.x: closed). Subscriptions are granted at most this QoS. */
       readonly maximum_qos?: 0 | 1 | 2 | undefined
     } | undefined
     readonly session?: {
@@ -282,7 +282,7 @@ export interface BrokerSettings {
       readonly max_awaiting_pubrel?: number | undefined
       /** When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that reconnect late. */
       readonly await_pubrel_timeout?: string | number | undefined
-      /** "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
+      /** The time after which an unacknowledged message is sent again. "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
       readonly retry_interval?: string | number | undefined
       /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
       readonly max_subscriptions?: number | undefined
@@ -294,9 +294,9 @@ export interface BrokerSettings {
       readonly capacity?: number | undefined
       /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
       readonly max_bytes?: string | number | undefined
-      /** "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest": drops the oldest message of any QoS. "drop_newest": drops the new message, for clients that need the start of a history. */
+      /** Which message is dropped when a queue is full. "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest": drops the oldest message of any QoS. "drop_newest": drops the new message, for clients that need the start of a history. */
       readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
-      /** false: the broker drops QoS 0 messages for offline clients. MQTT allows both. */
+      /** Whether QoS 0 messages wait for offline clients. MQTT allows both. */
       readonly store_qos0?: boolean | undefined
     } | undefined
   }> | undefined
@@ -313,25 +313,25 @@ export interface BrokerSettings {
   }> | undefined
   /** A message rule picks messages and events with SQL, and writes the results to a sink or publishes them again (docs/rules.md). Each table [message_rules.NAME] is one rule. NAME has letters, digits, - and _. A reload applies changes. */
   readonly message_rules?: Named<{
-    /** false: the rule does nothing. Results that wait for its sink stay. */
+    /** Whether the message rule runs. If not, results that wait for its sink stay. */
     readonly enabled?: boolean | undefined
-    /** The rule, as in 'SELECT payload.temp AS temp FROM "sensors/#" WHERE payload.temp > 30'. Required. */
+    /** The SQL that picks messages and their fields: for example 'SELECT payload.temp AS temp FROM "sensors/#" WHERE payload.temp > 30'. Required. */
     readonly sql?: string | undefined
-    /** The name of a table [sinks.NAME], which gets the results. "" = they are published again. */
+    /** The sink that gets the results: the name of a table [sinks.NAME]. "" = they are published again. */
     readonly sink?: string | undefined
     /** The text for the sink, with placeholders such as ${temp}: a database statement, a command of Redis, a line of InfluxDB, the body of a request, or the payload of a new message. "" = JSON. */
     readonly template?: string | undefined
-    /** Bytes that are not UTF-8: "raw" keeps them where the target can hold bytes, "base64" encodes them. "auto": a new message keeps them, a sink gets base64, and the rule logs once when it encodes. */
+    /** What happens to bytes that are not UTF-8: "raw" keeps them where the target can hold bytes, "base64" encodes them. "auto": a new message keeps them, a sink gets base64, and the rule logs once when it encodes. */
     readonly bytes?: "auto" | "raw" | "base64" | undefined
-    /** Without a sink: the topic of the new message. It may have placeholders. */
+    /** The topic of the new message, if there is no sink. It may have placeholders. */
     readonly publish_topic?: string | undefined
-    /** Without a sink: the QoS of the new message, 0, 1, 2 or a placeholder such as "${qos}". A result without that field gets QoS 0. */
+    /** The QoS of the new message, if there is no sink: 0, 1, 2 or a placeholder such as "${qos}". A result without that field gets QoS 0. */
     readonly publish_qos?: 0 | 1 | 2 | string | undefined
-    /** Without a sink: true = the new message is retained. It may be a placeholder such as "${flags.retain}"; a result without that field is not retained. */
+    /** Whether the new message is retained, if there is no sink. It may be a placeholder such as "${flags.retain}"; a result without that field is not retained. */
     readonly publish_retain?: boolean | string | undefined
-    /** true: messages with QoS 1 and 2 that match are stored before their publisher gets the acknowledgement, and stay until the sink has them. false: they may be lost when the broker stops. */
+    /** Whether waiting messages survive a restart. true: messages with QoS 1 and 2 that match are stored before their publisher gets the acknowledgement, and stay until the sink has them. false: they may be lost when the broker stops. */
     readonly keep?: boolean | undefined
-    /** true: only results that differ from the last one of the same topic. */
+    /** Passes on only results that differ from the last one of the same topic. */
     readonly on_change?: boolean | undefined
     /** At most one result for each topic in this time, "10ms" to "30d". "0s" = all results. */
     readonly every?: string | number | undefined
@@ -339,7 +339,7 @@ export interface BrokerSettings {
     readonly queue_messages?: number | undefined
     /** The size of the messages that may wait, "64KiB" to "16TiB". Then when_full applies. */
     readonly queue_bytes?: string | number | undefined
-    /** "drop_oldest", "drop_newest", or "drop_oldest_qos0_first". Dropped messages are counted. */
+    /** Which message is dropped when the queue is full: "drop_oldest", "drop_newest", or "drop_oldest_qos0_first". Dropped messages are counted. */
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
     /** A message that has waited longer is dropped, "1s" to "3650d". "never" = it is kept. */
     readonly max_age?: string | number | undefined
@@ -349,26 +349,26 @@ export interface BrokerSettings {
     readonly max_result_bytes?: string | number | undefined
     /** Results that the sink has refused and that the rule keeps, 1 to 100,000. Then it drops the oldest and counts it as discarded. */
     readonly set_aside_messages?: number | undefined
-    /** The same limit for their size, "1KiB" to "1GiB". They are in memory and on disk. */
+    /** The size of the refused results that the rule keeps, "1KiB" to "1GiB". They are in memory and on disk. */
     readonly set_aside_bytes?: string | number | undefined
   }> | undefined
   /** Message rules write to sinks. Each table [sinks.NAME] is one database, web service or file, and several rules can use it. */
   readonly sinks?: Named<{
-    /** "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol), "redis", "http" or "file". Required. */
+    /** Where the results go: "postgres" (also Timescale), "mysql" (also MariaDB), "influx" (also other databases that read its line protocol), "redis", "http" or "file". Required. */
     readonly type?: "postgres" | "mysql" | "influx" | "redis" | "http" | "file" | undefined
     /** The address, without a password: "postgres://user@host/database", "mysql://user@host/database", "redis://host", "http://host:8086/api/v2/write?org=o&bucket=b" for InfluxDB, or the address of a web service. */
     readonly url?: string | undefined
     /** The password of a database, or the token of InfluxDB. "file://PATH" = a file with it. */
     readonly password?: string | undefined
-    /** For "http" and "influx": headers, as in ["X-Key: secret"]. Logs and dumps do not show the values. */
+    /** The headers of each request; for "http" and "influx", as in ["X-Key: secret"]. Logs and dumps do not show the values. */
     readonly headers?: ReadonlyArray<string> | undefined
-    /** For "http": "post" or "put". */
+    /** The method of each request; for "http": "post" or "put". */
     readonly method?: "post" | "put" | undefined
-    /** For "http": "single" = a request for each result. "list" = one request with a list of results in JSON. "lines" = one request with a line for each result. */
+    /** How results are packed into requests. For "http": "single" = a request for each result. "list" = one request with a list of results in JSON. "lines" = one request with a line for each result. */
     readonly body?: "single" | "list" | "lines" | undefined
-    /** For databases: true = connect with TLS. https:// addresses always use it. */
+    /** Whether the broker connects to the database with TLS. An https:// address always uses it. */
     readonly tls?: boolean | undefined
-    /** false: any certificate of the server is accepted. Deno always checks those of https:// addresses. */
+    /** Whether the broker checks the certificate of the server. false: any certificate of the server is accepted. Deno always checks those of https:// addresses. */
     readonly tls_verify?: boolean | undefined
     /** A PEM file with the CAs that may sign the server's certificate. "" = those of the system. */
     readonly ca?: string | undefined
@@ -376,13 +376,13 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the certificate. */
     readonly key?: string | undefined
-    /** For "file": the path, relative to the data directory. Each result is one line of JSON. */
+    /** The path of the file, relative to the data directory. Each result is one line of JSON. */
     readonly path?: string | undefined
-    /** For "file": "csv" = values are escaped as cells, and a rule without a template writes its fields as columns. "text" = lines of JSON or of the template. "auto" = a template is CSV if the path ends with .csv or .tsv, or if the template looks like "${a},${b}". */
+    /** How results are written into the file. For "file": "csv" = values are escaped as cells, and a rule without a template writes its fields as columns. "text" = lines of JSON or of the template. "auto" = a template is CSV if the path ends with .csv or .tsv, or if the template looks like "${a},${b}". */
     readonly format?: "auto" | "text" | "csv" | undefined
-    /** For "file": a new file begins at this size, "64KiB" to "1TiB", and each day. The old file gets the date in its name. */
+    /** A new file begins at this size, "64KiB" to "1TiB", and each day. The old file gets the date in its name. */
     readonly max_file_size?: string | number | undefined
-    /** For "file": how many files stay, 1 to 10,000. The oldest one is deleted. */
+    /** How many files stay on the disk, 1 to 10,000. The oldest one is deleted. */
     readonly max_files?: number | undefined
     /** Results in one request, 1 to 10,000. */
     readonly batch_size?: number | undefined
@@ -409,7 +409,7 @@ export interface BrokerSettings {
     readonly batch_size?: number | undefined
     /** The policy if a call takes longer. "pass": the message goes on as it is. "drop": nobody gets it, but it is acknowledged. "refuse": its publisher gets an error. "pass" lets clients and subscriptions in, and the other two refuse them. */
     readonly on_timeout?: "pass" | "drop" | "refuse" | undefined
-    /** The same for a plugin that throws, ends, returns an invalid value, or is switched off. With "pass" the log warns of each plugin that checks clients or subscriptions. */
+    /** What happens when a plugin fails. The policy, as in on_timeout, for a plugin that throws, ends, returns an invalid value, or is switched off. With "pass" the log warns of each plugin that checks clients or subscriptions. */
     readonly on_failure?: "pass" | "drop" | "refuse" | undefined
     /** A hook that fails or is late for this many different users or addresses in a row (at least two) is switched off, 1 to 1,000,000. The log has an error then. The hook comes on again by itself, after a second at first and a minute at most. */
     readonly max_failures?: number | undefined
@@ -418,21 +418,21 @@ export interface BrokerSettings {
   } | undefined
   /** Settings of one plugin. NAME in [plugin_settings.NAME] is the name of its file without the ending. All further keys are for the plugin, which reads them as context.settings. */
   readonly plugin_settings?: Named<{
-    /** true: the plugin runs in the broker itself. It is faster, but an endless loop stops the broker. */
+    /** Whether the plugin runs in the broker itself. It is faster, but an endless loop stops the broker. */
     readonly in_process?: boolean | undefined
     readonly [key: string]: unknown
   }> | undefined
   /** Bridges connect this broker to others and carry messages between them (docs/bridges.md). Each table [bridges.NAME] is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the remote broker are on disk before their publisher gets its acknowledgement. They wait there while the remote broker cannot be reached. A reload starts, stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before these two headers too. */
   readonly bridges?: Named<{
-    /** "automatic": always connected. "lazy": connected only while messages wait for the remote broker, so it receives nothing in between. "manual": connected after `emqttd ctl bridges start`. */
+    /** When the bridge connects to the remote broker. "automatic": always connected. "lazy": connected only while messages wait for the remote broker, so it receives nothing in between. "manual": connected after `emqttd ctl bridges start`. */
     readonly start?: "automatic" | "lazy" | "manual" | undefined
     /** Where the remote broker is, as in ["mqtts://broker.example"]: mqtt:// (port 1883), mqtts:// (with TLS, port 8883), ws:// or wss:// (WebSocket, ports 80 and 443, path /mqtt), a host, and a port if it is another one. Required. If there are several, the bridge prefers the first one and uses the next when it does not respond. */
     readonly addresses?: ReadonlyArray<string> | undefined
-    /** false: while the bridge uses another address, it returns to the first one as soon as that responds. true: it stays where it is until the connection ends. */
+    /** Whether the bridge stays at another address when the first one is back. false: while the bridge uses another address, it returns to the first one as soon as that responds. true: it stays where it is until the connection ends. */
     readonly round_robin?: boolean | undefined
-    /** A cloud service: "aws" (AWS IoT Core), "azure-iot-hub", "event-grid" (Azure Event Grid) or "hivemq-cloud". The bridge then respects its limits, and the broker refuses settings that cannot work there. "" = any broker. Default: the service whose host name is in addresses. */
+    /** The cloud service at the other end: "aws" (AWS IoT Core), "azure-iot-hub", "event-grid" (Azure Event Grid) or "hivemq-cloud". The bridge then respects its limits, and the broker refuses settings that cannot work there. "" = any broker. Default: the service whose host name is in addresses. */
     readonly peer?: "" | "aws" | "azure-iot-hub" | "event-grid" | "hivemq-cloud" | undefined
-    /** "5" and "3.1.1" are versions of MQTT. "auto" = 5, or 3.1.1 if the remote broker refuses 5. */
+    /** The version of MQTT that the bridge uses: "5" or "3.1.1". "auto" = 5, or 3.1.1 if the remote broker refuses 5. */
     readonly protocol?: "auto" | "5" | "3.1.1" | undefined
     /** With MQTT 3.1.1, the bridge tells the remote broker that it is a bridge. false: it connects as an ordinary client. That broker then also sends the bridge its own messages, and RETAIN only with stored ones. */
     readonly bridge_bit?: boolean | undefined
@@ -440,11 +440,11 @@ export interface BrokerSettings {
     readonly client_id?: string | undefined
     /** The user name at the remote broker. */
     readonly username?: string | undefined
-    /** The password at the remote broker, or "file://PATH" for a file with it. Logs and dumps do not show it. */
+    /** The password at the remote broker: a text, or "file://PATH" for a file with it. Logs and dumps do not show it. */
     readonly password?: string | undefined
-    /** A program and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each connection and uses its output as the password, for tokens that expire. */
+    /** A program that prints the password: its path and its arguments, as in ["/usr/local/bin/sas-token", "plant-1"]. The bridge runs it before each connection and uses its output as the password, for tokens that expire. */
     readonly password_command?: ReadonlyArray<string> | undefined
-    /** For mqtts and wss: a PEM file with the CAs that may sign the remote broker's certificate. "" = those of the system. */
+    /** A PEM file with the CAs that may sign the remote broker's certificate. "" = those of the system. */
     readonly ca?: string | undefined
     /** A PEM file with the certificate of this bridge, followed by its chain. "" = none. */
     readonly certificate?: string | undefined
@@ -454,7 +454,7 @@ export interface BrokerSettings {
     readonly server_name?: string | undefined
     /** Protocol names for ALPN. Some services need one on port 443. */
     readonly alpn?: ReadonlyArray<string> | undefined
-    /** false: accepts a certificate for another name. Its CA is still checked. */
+    /** Whether the certificate must have the name of the remote broker. false: accepts a certificate for another name. Its CA is still checked. */
     readonly verify_name?: boolean | undefined
     /** The bridge sends something at least this often, "5s" to "18h". If the remote broker does not respond, the bridge connects again. */
     readonly keep_alive?: string | number | undefined
@@ -466,13 +466,13 @@ export interface BrokerSettings {
     readonly retry_min?: string | number | undefined
     /** The longest pause between two attempts, "100ms" to "1d". */
     readonly retry_max?: string | number | undefined
-    /** true: the remote broker keeps no messages for the bridge while it is not connected. Outgoing messages wait here in any case. */
+    /** Whether each connection begins a new session at the remote broker. true: the remote broker keeps no messages for the bridge while it is not connected. Outgoing messages wait here in any case. */
     readonly clean_start?: boolean | undefined
     /** How long a remote MQTT 5 broker keeps messages for the disconnected bridge, "0s" to "3650d" or "never" (for ever). Some services keep them for a shorter time. */
     readonly session_expiry?: string | number | undefined
-    /** With start = "lazy": connects when this many messages wait, 1 to 10,000,000. */
+    /** A lazy bridge connects when this many messages wait, 1 to 10,000,000. */
     readonly lazy_messages?: number | undefined
-    /** With start = "lazy": disconnects after this time without a message, "1s" to "1d". */
+    /** A lazy bridge disconnects after this time without a message, "1s" to "1d". */
     readonly lazy_idle?: string | number | undefined
     /** The local user whose access rules apply to the messages that the bridge publishes and receives here. "" = it may use all topics of its table. */
     readonly user?: string | undefined
@@ -480,23 +480,23 @@ export interface BrokerSettings {
     readonly connections?: number | undefined
     /** Bridges that a message may cross, 1 to 100. It ends loops of three and more brokers. MQTT 5 only. */
     readonly max_hops?: number | undefined
-    /** false: messages and the status go to the remote broker without RETAIN, for brokers that refuse it. */
+    /** Whether messages keep their retain flag on the way out. false: messages and the status go to the remote broker without RETAIN, for brokers that refuse it. */
     readonly outgoing_retain?: boolean | undefined
     /** A topic here that shows whether this bridge is connected: "1" or "0", retained. "" = none. */
     readonly local_status_topic?: string | undefined
-    /** A status topic at the remote broker, where "0" is the will of the bridge. "" = none. */
+    /** A status topic at the remote broker: "0" is the will of the bridge. "" = none. */
     readonly remote_status_topic?: string | undefined
     /** Messages that may wait for each connection, 1 to 100,000,000. At this limit, when_full decides which message is dropped. Every drop is counted, and the log warns before. */
     readonly queue_messages?: number | undefined
-    /** Bytes of these messages on disk, "64KiB" to "16TiB". */
+    /** The size of the waiting messages on disk, "64KiB" to "16TiB". */
     readonly queue_bytes?: string | number | undefined
-    /** "drop_oldest", "drop_newest" or "drop_oldest_qos0_first", as in [queue]. */
+    /** Which message is dropped when the queue is full: "drop_oldest", "drop_newest" or "drop_oldest_qos0_first", as in [queue]. */
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
     /** The topics of the bridge, one table for each entry, at most 1,000. The part that the filter matches follows local_prefix here, and remote_prefix at the remote broker. */
     readonly topics?: ReadonlyArray<{
       /** The topics, as in "sensors/#". Required. With "" both prefixes are whole topics, and the bridge maps one to the other. */
       readonly filter?: string | undefined
-      /** "out": from here to the remote broker. "in": from there to here. "both": each way. */
+      /** The way that the messages go. "out": from here to the remote broker. "in": from there to here. "both": each way. */
       readonly direction?: "out" | "in" | "both" | undefined
       /** The highest QoS of these messages: 0, 1 or 2. With 0, messages are lost when the connection ends. */
       readonly qos?: 0 | 1 | 2 | undefined
@@ -514,15 +514,15 @@ export interface BrokerSettings {
     readonly allow?: ReadonlyArray<string> | undefined
     /** Networks to which it may not connect, such as ["127.0.0.0/8", "::1"]. It takes precedence over allow. */
     readonly deny?: ReadonlyArray<string> | undefined
-    /** true: it may connect to link-local addresses (169.254.0.0/16 and fe80::/10), and to the other addresses at which clouds give out the credentials of a machine. */
+    /** Whether the broker may connect to link-local addresses (169.254.0.0/16 and fe80::/10), and to the other addresses at which clouds give out the credentials of a machine. */
     readonly link_local?: boolean | undefined
-    /** true: it may connect to Unix sockets. Databases often trust their clients there without a password. */
+    /** Whether the broker may connect to Unix sockets. Databases often trust their clients there without a password. */
     readonly unix_sockets?: boolean | undefined
-    /** true: it may connect to its own ports for the HTTP API and for the cluster. */
+    /** Whether the broker may connect to its own ports for the HTTP API and for the cluster. */
     readonly management_ports?: boolean | undefined
   } | undefined
   readonly access?: {
-    /** Which clients may connect without a user name, if authentication.links has "anonymous": "loopback" (clients on this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If this node does not check user names at all, it accepts any name that a client sends (docs/authentication.md). On a network that you do not control, "anywhere" lets everybody use the broker. */
+    /** Which clients may connect without a user name. It applies if authentication.links has "anonymous": "loopback" (clients on this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If this node does not check user names at all, it accepts any name that a client sends (docs/authentication.md). On a network that you do not control, "anywhere" lets everybody use the broker. */
     readonly anonymous?: "loopback" | "anywhere" | "nowhere" | undefined
     /** Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The response is SUBACK 0x80 in all versions. */
     readonly refused_subscriptions?: ReadonlyArray<string> | undefined
@@ -533,20 +533,20 @@ export interface BrokerSettings {
     readonly max_connections?: number | undefined
     /** Connections whose CONNECT has no response yet, 1 to 1,000,000, including TLS handshakes. A further client gets CONNACK 0x97 Quota exceeded (3.x: 3), or is disconnected if its TLS handshake has not begun. Raise it if many distant clients reconnect at once. */
     readonly max_handshakes?: number | undefined
-    /** The same limit for one address (IPv6: for one /64 network), 0 to 1,000,000; 0 = no limit. Keep it below max_handshakes, so that one address cannot keep out all others. A load balancer without PROXY protocol counts as one address. */
+    /** The limit of handshakes for one address (IPv6: for one /64 network), 0 to 1,000,000; 0 = no limit. Keep it below max_handshakes, so that one address cannot keep out all others. A load balancer without PROXY protocol counts as one address. */
     readonly max_handshakes_per_address?: number | undefined
     /** Delay of the event loop, averaged over about 400 ms: "10ms" to "1m"; "0s" = off. Above it: CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_event_loop_lag?: string | number | undefined
-    /** The code that MQTT 5 clients get instead of 0x97 and 0x89 if connection.server_reference names another node: "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not redirected. */
+    /** Whether an overloaded broker sends MQTT 5 clients to another server. The code that MQTT 5 clients get instead of 0x97 and 0x89 if connection.server_reference names another node: "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not redirected. */
     readonly redirect?: "use_another_server" | "server_moved" | "none" | undefined
   } | undefined
   /** How clients prove their identity. The authenticators are asked in their order until one allows or denies. If no authenticator knows the client, it is rejected: CONNACK 0x86 with a user name, otherwise 0x87 (3.x: 4 and 5). See docs/authentication.md. */
   readonly authentication?: {
-    /** "client_id_file", "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis", "ldap", "certificate", "anonymous", each at most once. Each authenticator has its own table of settings. "anonymous" follows access.anonymous; together with other authenticators it admits only clients without a user name. */
+    /** The ways in which clients log in, in the order in which the broker tries them: "client_id_file", "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis", "ldap", "certificate", "anonymous", each at most once. Each authenticator has its own table of settings. "anonymous" follows access.anonymous; together with other authenticators it admits only clients without a user name. */
     readonly links?: ReadonlyArray<"client_id_file" | "password_file" | "dynamic_security" | "users" | "jwt" | "http" | "postgres" | "mysql" | "redis" | "ldap" | "certificate" | "anonymous"> | undefined
-    /** If an authenticator fails or does not respond in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore" (the next authenticator is asked; if none allows the client, it is rejected). */
+    /** What happens if an authenticator fails or does not respond in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore" (the next authenticator is asked; if none allows the client, it is rejected). */
     readonly on_failure?: "deny" | "ignore" | undefined
-    /** For connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address their listener no longer allows. */
+    /** What happens to connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address their listener no longer allows. */
     readonly when_revoked?: "disconnect" | "keep" | undefined
     /** Time limit for the response of one authenticator, "100ms" to "5m". listeners.*.connect_timeout limits all authenticators together. */
     readonly timeout?: string | number | undefined
@@ -556,7 +556,7 @@ export interface BrokerSettings {
     readonly hashes_at_a_time?: number | undefined
     /** Passwords that may wait for a check, 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly hashes_waiting?: number | undefined
-    /** The same limit for one address (IPv6: for one /64 network), 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When hashes_waiting is reached, the address with the most waiting passwords loses one to another address. */
+    /** The limit of waiting passwords for one address (IPv6: for one /64 network), 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When hashes_waiting is reached, the address with the most waiting passwords loses one to another address. */
     readonly hashes_waiting_per_address?: number | undefined
     /** Clients whose correct password is remembered, 0 to 1,000,000 (0 = none), about 300 bytes each. If such a client reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores only a keyed hash of the password, and forgets it at a reload. */
     readonly cache_size?: number | undefined
@@ -564,9 +564,9 @@ export interface BrokerSettings {
     readonly cache_ttl?: string | number | undefined
     /** How long the broker rejects the same wrong password without checking it again, "1s" to "1m", or "0s" (not at all). A password that was corrected in a database works after this time. */
     readonly refusal_ttl?: string | number | undefined
-    /** Protection against guessing. This number of different wrong passwords is allowed within failure_window from one address (IPv6: one /64 network), 0 to 10,000; 0 = any number. After that, its clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
+    /** The number of wrong passwords after which an address has to pause. This number of different wrong passwords is allowed within failure_window from one address (IPv6: one /64 network), 0 to 10,000; 0 = any number. After that, its clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
     readonly failures_per_address?: number | undefined
-    /** The same for one client id, from any address, 0 to 10,000. */
+    /** The limit of wrong passwords for one client id, from any address, 0 to 10,000. */
     readonly failures_per_client_id?: number | undefined
     /** The time in which wrong passwords are counted, "1s" to "1d". */
     readonly failure_window?: string | number | undefined
@@ -585,17 +585,17 @@ export interface BrokerSettings {
     readonly secret?: string | undefined
     /** A file with the secret. It takes precedence over secret. */
     readonly secret_file?: string | undefined
-    /** true: the secret is written in base64. */
+    /** Whether the secret is written in base64. */
     readonly secret_base64?: boolean | undefined
-    /** For all other algorithms, set one of these three. This one is a PEM file with a public key or a certificate. */
+    /** A PEM file with a public key or a certificate. For all other algorithms, set this, jwks_file or jwks_url. */
     readonly public_key_file?: string | undefined
-    /** A file with a JWKS, which has several keys with a "kid" each. */
+    /** A file with a JWKS: it has several keys with a "kid" each. */
     readonly jwks_file?: string | undefined
-    /** The URL of a JWKS. If a token has an unknown key, the broker downloads the JWKS again at once. */
+    /** The URL from which the broker downloads a JWKS. If a token has an unknown key, the broker downloads the JWKS again at once. */
     readonly jwks_url?: string | undefined
-    /** A PEM file with the CAs for jwks_url. "" = those of the system. */
+    /** A PEM file with the CAs for the URL of the JWKS. "" = those of the system. */
     readonly jwks_ca?: string | undefined
-    /** Time between two downloads of jwks_url, "1s" to "1d". The old keys are used in the meantime. */
+    /** Time between two downloads of the JWKS, "1s" to "1d". The old keys are used in the meantime. */
     readonly jwks_refresh?: string | number | undefined
     /** The shortest time between two downloads, whatever tokens arrive, "1s" to "1h". */
     readonly jwks_cooldown?: string | number | undefined
@@ -605,17 +605,17 @@ export interface BrokerSettings {
     readonly jwks_timeout?: string | number | undefined
     /** The accepted algorithms: HS256, HS384, HS512, RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA, Ed25519. Empty = all for which there is a secret or a key. "none" is never accepted. */
     readonly algorithms?: ReadonlyArray<string> | undefined
-    /** The token's "iss" must be one of these. Empty = any. */
+    /** The accepted issuers: the token's "iss" must be one of these. Empty = any. */
     readonly issuer?: ReadonlyArray<string> | undefined
-    /** The token's "aud" must have one of these. Empty = any. */
+    /** The accepted audiences: the token's "aud" must have one of these. Empty = any. */
     readonly audience?: ReadonlyArray<string> | undefined
-    /** Tolerance for "exp" and "nbf", because clocks differ: "0s" to "10m". */
+    /** Tolerance for the times in a token, because clocks differ: "exp" and "nbf" may be off by "0s" to "10m". */
     readonly leeway?: string | number | undefined
-    /** true: a token needs "exp". The connection ends when the token expires (MQTT 5: DISCONNECT 0xA0). */
+    /** Whether a token needs an expiry time: the claim "exp". The connection ends when the token expires (MQTT 5: DISCONNECT 0xA0). */
     readonly require_exp?: boolean | undefined
     /** Limit of a token's length in bytes, 256 to 65,535. A longer one is rejected without being read. */
     readonly max_token_length?: number | undefined
-    /** The claim with the client id, as a name or a path such as "/realm/acl"; "" = none. The client must use this id, or gets it if it sends none. */
+    /** The claim with the client id: a name or a path such as "/realm/acl"; "" = none. The client must use this id, or gets it if it sends none. */
     readonly claim_client_id?: string | undefined
     /** The claim with the user name. It replaces the name that the client sends. "" = the client has no user name, because nothing has checked the one that it sends. */
     readonly claim_user_name?: string | undefined
@@ -628,27 +628,27 @@ export interface BrokerSettings {
   readonly auth_http?: {
     /** The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. */
     readonly auth_req?: string | undefined
-    /** "post" (as a form), "get" (in the URL) or "json" (as a JSON body). */
+    /** How the login request is sent: "post" (as a form), "get" (in the URL) or "json" (as a JSON body). */
     readonly auth_req_method?: "post" | "get" | "json" | undefined
     /** The names and values of the parameters. */
     readonly auth_req_params?: string | undefined
-    /** Sent after an "allow". 200 = the client is a superuser, 4xx = it is not. "" = no request. */
+    /** The URL that tells whether a client is a superuser. Sent after an "allow". 200 = the client is a superuser, 4xx = it is not. "" = no request. */
     readonly super_req?: string | undefined
-    /** As above. */
+    /** How the superuser request is sent: as in auth_req_method. */
     readonly super_req_method?: "post" | "get" | "json" | undefined
-    /** As above. */
+    /** The parameters of the superuser request. */
     readonly super_req_params?: string | undefined
-    /** For { type = "http" } in authorization.sources. 200 allows, 4xx denies, and "ignore" asks the next source. */
+    /** The URL that decides whether a client may publish or subscribe. For { type = "http" } in authorization.sources. 200 allows, 4xx denies, and "ignore" asks the next source. */
     readonly acl_req?: string | undefined
-    /** As above. */
+    /** How the access request is sent: as in auth_req_method. */
     readonly acl_req_method?: "post" | "get" | "json" | undefined
-    /** As above. */
+    /** The parameters of the access request. */
     readonly acl_req_params?: string | undefined
-    /** Headers for every request, each as "name: value". The values are secret. */
+    /** Headers for every request: each as "name: value". The values are secret. */
     readonly headers?: ReadonlyArray<string> | undefined
     /** A PEM file with the CAs that signed the service's certificate. "" = those of the system. */
     readonly ca?: string | undefined
-    /** false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service. */
+    /** Whether requests to a nearby service use the proxy. false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service. */
     readonly proxy_nearby?: boolean | undefined
     /** Time limit for one response, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
@@ -656,18 +656,18 @@ export interface BrokerSettings {
     readonly pool_size?: number | undefined
     /** Requests that may wait, 0 to 1,000,000. A further request fails. */
     readonly max_waiting?: number | undefined
-    /** Largest response, "1KiB" to "1MiB". */
+    /** The largest response that the broker reads, "1KiB" to "1MiB". */
     readonly max_answer?: string | number | undefined
-    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of that pause, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". */
     readonly breaker_rest?: string | number | undefined
-    /** If the rule source gets no response: "deny" or "ignore" (the next source is asked). */
+    /** What happens if the rule source gets no response: "deny" or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
   } | undefined
   /** The authenticator "certificate": a client may connect from any address with a certificate that the listener has verified (listeners.*.ca, client_certificate). Its user name is the common name, or the subject if the listener has certificate_as = "user_name_dn". */
   readonly auth_certificate?: {
-    /** Names of listeners. Empty = all that verify client certificates. */
+    /** The names of the listeners on which a certificate is a login. Empty = all that verify client certificates. */
     readonly listeners?: ReadonlyArray<string> | undefined
     /** The whole common name must match this expression. "" = any. */
     readonly common_name_regex?: string | undefined
@@ -676,12 +676,12 @@ export interface BrokerSettings {
   readonly auth_users?: {
     /** The field that identifies a user: "user_name" or "client_id". */
     readonly key?: "user_name" | "client_id" | undefined
-    /** Limit for `emqttd ctl users add`, 0 to 10,000,000. Each user needs about 1 KB of memory. */
+    /** The number of users that the store may have: the limit for `emqttd ctl users add`, 0 to 10,000,000. Each user needs about 1 KB of memory. */
     readonly max_users?: number | undefined
   } | undefined
   /** Enhanced authentication of MQTT 5 (RFC 5802, RFC 7677). A client proves that it knows the password of a user of [auth_users] without sending it. It can do so again while it is connected. */
   readonly auth_scram?: {
-    /** "SCRAM-SHA-1", "SCRAM-SHA-256" and "SCRAM-SHA-512". Empty = a CONNECT with an authentication method gets 0x8C Bad authentication method. A user can only use the methods that were in this list when the password was set. In the environment: "SCRAM-SHA-256, SCRAM-SHA-512". */
+    /** The methods that the broker offers: "SCRAM-SHA-1", "SCRAM-SHA-256" and "SCRAM-SHA-512". Empty = a CONNECT with an authentication method gets 0x8C Bad authentication method. A user can only use the methods that were in this list when the password was set. In the environment: "SCRAM-SHA-256, SCRAM-SHA-512". */
     readonly mechanisms?: ReadonlyArray<"SCRAM-SHA-1" | "SCRAM-SHA-256" | "SCRAM-SHA-512"> | undefined
     /** Rounds of the hash for new passwords, 4,096 to 1,000,000. Each client must compute them. So must an attacker with a copy of the store, for each guess. */
     readonly iterations?: number | undefined
@@ -690,7 +690,7 @@ export interface BrokerSettings {
   readonly auth_client_id_file?: {
     /** The path of the file; "" = none. */
     readonly path?: string | undefined
-    /** For a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in the original. */
+    /** What happens to a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in the original. */
     readonly unknown?: "ignore" | "deny" | undefined
   } | undefined
   /** Users and password hashes, one a line, as `emqttd passwd` and mosquitto_passwd write them: "user:hash". ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512), scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$. A wrong password gets CONNACK 0x86 (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an error, the old users stay. */
@@ -705,19 +705,19 @@ export interface BrokerSettings {
   } | undefined
   /** The authenticator and the rule source "postgres": users and rules in a PostgreSQL database, in the original's tables mqtt_user and mqtt_acl. The queries may have these placeholders, with or without quotes: %u user name, %c client id, %a address, %P password, %C common name and %d subject of the certificate. acl_query does not have %P and %d. Each is a parameter of the statement. %% is a percent sign. */
   readonly auth_postgres?: {
-    /** "postgres://user@host:5432/database", or "…?host=/run/postgresql" for a socket file. */
+    /** The address of the PostgreSQL database. "postgres://user@host:5432/database", or "…?host=/run/postgresql" for a socket file. */
     readonly url?: string | undefined
-    /** The password of the user in url, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
+    /** The password of the user in the URL: a text, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
     readonly password?: string | undefined
-    /** true: the connection must use TLS. */
+    /** Whether the connection must use TLS. */
     readonly tls?: boolean | undefined
-    /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
+    /** Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for each connection. */
     readonly ca?: string | undefined
-    /** As above. */
+    /** A PEM file with a client certificate, if the server requires one. */
     readonly certificate?: string | undefined
-    /** As above. */
+    /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
     /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
@@ -725,40 +725,40 @@ export interface BrokerSettings {
     readonly pool_size?: number | undefined
     /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
-    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of that pause, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". */
     readonly breaker_rest?: string | number | undefined
-    /** Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
+    /** The query for the password of a user. Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
     readonly auth_query?: string | undefined
     /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (as `emqttd passwd` writes it) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
     readonly password_hash?: string | undefined
-    /** Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
+    /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
-    /** For { type = "postgres" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
+    /** The query for the access rules of a client. For { type = "postgres" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
     readonly acl_query?: string | undefined
-    /** Rules of one client, 1 to 100,000. If a client has more, acl_on_failure applies. */
+    /** Access rules that one client may have, 1 to 100,000. If a client has more, acl_on_failure applies. */
     readonly max_rules?: number | undefined
-    /** If a client's rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
+    /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
     /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
     readonly acl_refresh?: string | number | undefined
   } | undefined
   /** The authenticator and the rule source "mysql": the same as [auth_postgres], for MySQL and MariaDB. */
   readonly auth_mysql?: {
-    /** "mysql://user@host:3306/database", or "…?socket=/run/mysqld/mysqld.sock" for a socket file. */
+    /** The address of the MySQL database. "mysql://user@host:3306/database", or "…?socket=/run/mysqld/mysqld.sock" for a socket file. */
     readonly url?: string | undefined
-    /** The password of the user in url, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
+    /** The password of the user in the URL: a text, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
     readonly password?: string | undefined
-    /** true: the connection must use TLS. */
+    /** Whether the connection must use TLS. */
     readonly tls?: boolean | undefined
-    /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
+    /** Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for each connection. */
     readonly ca?: string | undefined
-    /** As above. */
+    /** A PEM file with a client certificate, if the server requires one. */
     readonly certificate?: string | undefined
-    /** As above. */
+    /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
     /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
@@ -766,40 +766,40 @@ export interface BrokerSettings {
     readonly pool_size?: number | undefined
     /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
-    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of that pause, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". */
     readonly breaker_rest?: string | number | undefined
-    /** Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
+    /** The query for the password of a user. Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
     readonly auth_query?: string | undefined
     /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (as `emqttd passwd` writes it) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
     readonly password_hash?: string | undefined
-    /** Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
+    /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
-    /** For { type = "mysql" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
+    /** The query for the access rules of a client. For { type = "mysql" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
     readonly acl_query?: string | undefined
-    /** Rules of one client, 1 to 100,000. If a client has more, acl_on_failure applies. */
+    /** Access rules that one client may have, 1 to 100,000. If a client has more, acl_on_failure applies. */
     readonly max_rules?: number | undefined
-    /** If a client's rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
+    /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
     /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
     readonly acl_refresh?: string | number | undefined
   } | undefined
   /** The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the original's keys. The commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument. */
   readonly auth_redis?: {
-    /** "redis://user@host:6379/0", "rediss://…" with TLS, or "…?socket=/run/redis.sock" for a socket file. */
+    /** The address of the Redis server. "redis://user@host:6379/0", "rediss://…" with TLS, or "…?socket=/run/redis.sock" for a socket file. */
     readonly url?: string | undefined
-    /** The password of the user in url, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
+    /** The password of the user in the URL: a text, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
     readonly password?: string | undefined
-    /** true: the connection must use TLS. */
+    /** Whether the connection must use TLS. */
     readonly tls?: boolean | undefined
-    /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
+    /** Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for each connection. */
     readonly ca?: string | undefined
-    /** As above. */
+    /** A PEM file with a client certificate, if the server requires one. */
     readonly certificate?: string | undefined
-    /** As above. */
+    /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
     /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
@@ -807,40 +807,40 @@ export interface BrokerSettings {
     readonly pool_size?: number | undefined
     /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
-    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of that pause, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". */
     readonly breaker_rest?: string | number | undefined
     /** Returns the password, or a list with password and salt. If the response is empty, the next authenticator is asked. */
     readonly auth_cmd?: string | undefined
-    /** As in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt". */
+    /** The format of the stored password: as in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt". */
     readonly password_hash?: string | undefined
-    /** Sent after the correct password. 1 = the client is a superuser. "" = no request. */
+    /** The command that tells whether a client is a superuser. Sent after the correct password. 1 = the client is a superuser. "" = no request. */
     readonly super_cmd?: string | undefined
-    /** For { type = "redis" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns a hash of topics, each with 1 (subscribe), 2 (publish) or 3 (both). */
+    /** The command for the access rules of a client. For { type = "redis" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns a hash of topics, each with 1 (subscribe), 2 (publish) or 3 (both). */
     readonly acl_cmd?: string | undefined
-    /** Rules of one client, 1 to 100,000. If a client has more, acl_on_failure applies. */
+    /** Access rules that one client may have, 1 to 100,000. If a client has more, acl_on_failure applies. */
     readonly max_rules?: number | undefined
-    /** If a client's rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
+    /** What happens if a client's access rules cannot be read: "deny" (everything is denied until they can be read) or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
     /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
     readonly acl_refresh?: string | number | undefined
   } | undefined
   /** The authenticator "ldap": the broker checks a password by logging in to the directory with it. dn and search_filter may have %u, %c, %a, %C and %d. Each is escaped, so it can only be a value. */
   readonly auth_ldap?: {
-    /** "ldap://host:389", "ldaps://host:636", or "ldapi://%2Frun%2Fslapd%2Fldapi" for a socket file. */
+    /** The address of the LDAP server. "ldap://host:389", "ldaps://host:636", or "ldapi://%2Frun%2Fslapd%2Fldapi" for a socket file. */
     readonly url?: string | undefined
-    /** The password of bind_dn, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
+    /** The password of the entry for searches: that of bind_dn, or "file://PATH" for a file with it. It does not appear in logs or dumps. */
     readonly password?: string | undefined
-    /** true: the connection must use TLS (StartTLS) on ldap:// and ldapi://. */
+    /** Whether the connection must use TLS (StartTLS) on ldap:// and ldapi://. */
     readonly start_tls?: boolean | undefined
-    /** false: the broker accepts any certificate of the server, so it cannot detect a false server. */
+    /** Whether the broker checks the certificate of the server. false: the broker accepts any certificate of the server, so it cannot detect a false server. */
     readonly tls_verify?: boolean | undefined
-    /** PEM files: the CAs that signed the server's certificate ("" = the system's), and a client certificate with its key if the server requires one. They are read again for each connection. */
+    /** A PEM file with the CAs that signed the server's certificate; "" = the system's. The PEM files are read again for each connection. */
     readonly ca?: string | undefined
-    /** As above. */
+    /** A PEM file with a client certificate, if the server requires one. */
     readonly certificate?: string | undefined
-    /** As above. */
+    /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
     /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
@@ -848,9 +848,9 @@ export interface BrokerSettings {
     readonly pool_size?: number | undefined
     /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
-    /** After this number of failures in a row, the broker sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
+    /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of that pause, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". */
     readonly breaker_rest?: string | number | undefined
     /** The entry whose password is checked, such as "uid=%u,ou=people,dc=example,dc=org". "" = the broker searches for the entry. If dn is set, the broker cannot distinguish an unknown name from a wrong password, so it asks no further authenticator. */
     readonly dn?: string | undefined
@@ -874,13 +874,13 @@ export interface BrokerSettings {
     readonly deny_action?: "ignore" | "disconnect" | undefined
     /** When rules change, the broker checks the subscriptions of connected clients again. "unsubscribe": the client loses the denied subscriptions without a notification, because MQTT has none. "disconnect": it is also disconnected (MQTT 5: DISCONNECT 0x87 Not authorized). The log has a line for each. */
     readonly when_revoked?: "unsubscribe" | "disconnect" | undefined
-    /** true: if a client may not read a topic, it may not subscribe to any filter that matches it. If "a/b" is denied, "a/+" and "#" are denied too. false: only the filters that the original denies, so a client can still read the topic through a wider filter. */
+    /** Whether a client that may not read a topic is also denied each filter that matches it. If "a/b" is denied, "a/+" and "#" are denied too. false: only the filters that the original denies, so a client can still read the topic through a wider filter. */
     readonly deny_covers?: boolean | undefined
-    /** Limit of rules for `emqttd ctl acl add`, 0 to 1,000,000. */
+    /** The number of access rules that the store may have: the limit for `emqttd ctl acl add`, 0 to 1,000,000. */
     readonly max_built_in_rules?: number | undefined
     /** Topics for which a connection remembers the decision, 0 to 65,536. About 100 bytes each. */
     readonly cache_size?: number | undefined
-    /** How long a connection keeps a response of the source "http", "0s" to "1d". A reload deletes these responses. */
+    /** How long a connection keeps a response of the HTTP source, "0s" to "1d". A reload deletes these responses. */
     readonly cache_ttl?: string | number | undefined
   } | undefined
   /** How fast clients may connect and publish. SIGHUP also changes these limits for connected clients. */
@@ -893,7 +893,7 @@ export interface BrokerSettings {
     readonly byte_rate?: string | number | undefined
     /** Bytes that a client may send at once after a pause, "0B" to "1GiB". "0B" = those of one second. */
     readonly byte_burst?: string | number | undefined
-    /** "slow": the broker stops reading from the client until the client is within its rate again. TCP slows the client down, no message is lost, and its keep alive does not expire. "refuse": the broker drops messages above the rate: it neither delivers nor retains them. MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x clients cannot be told, so with QoS 1 and 2 they are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed). */
+    /** What happens to a client that sends faster than its rate. "slow": the broker stops reading from the client until the client is within its rate again. TCP slows the client down, no message is lost, and its keep alive does not expire. "refuse": the broker drops messages above the rate: it neither delivers nor retains them. MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x clients cannot be told, so with QoS 1 and 2 they are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed). */
     readonly when_exceeded?: "slow" | "refuse" | "disconnect" | undefined
     /** New connections per second from one address (IPv6: from one /64 network) on all listeners together, 0 to 1,000,000; 0 = no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3). With TLS the connection is closed before the handshake. A load balancer without PROXY protocol counts as one address. */
     readonly connection_rate_per_address?: number | undefined
@@ -922,39 +922,39 @@ export interface BrokerSettings {
     readonly message_rate?: number | undefined
     /** One table for each user with other quotas. */
     readonly users?: ReadonlyArray<{
-      /** The user name. Required. The table applies only to clients whose name an authenticator has verified. */
+      /** The name of the user. Required. The table applies only to clients whose name an authenticator has verified. */
       readonly name?: string | undefined
-      /** true: the defaults of [quotas] do not apply to this user. The values in this table still do. */
+      /** Whether this user is exempt from the default quotas. The values in this table still do. */
       readonly exempt?: boolean | undefined
-      /** Replaces quotas.connections for this user. 0 = no quota. */
+      /** The quota of this user: it replaces quotas.connections. 0 = no quota. */
       readonly connections?: string | number | undefined
-      /** Replaces quotas.sessions for this user. 0 = no quota. */
+      /** The quota of this user: it replaces quotas.sessions. 0 = no quota. */
       readonly sessions?: string | number | undefined
-      /** Replaces quotas.subscriptions for this user. 0 = no quota. */
+      /** The quota of this user: it replaces quotas.subscriptions. 0 = no quota. */
       readonly subscriptions?: string | number | undefined
-      /** Replaces quotas.queued_bytes for this user. 0 = no quota. */
+      /** The quota of this user: it replaces quotas.queued_bytes. 0 = no quota. */
       readonly queued_bytes?: string | number | undefined
-      /** Replaces quotas.retained_messages for this user. 0 = no quota. */
+      /** The quota of this user: it replaces quotas.retained_messages. 0 = no quota. */
       readonly retained_messages?: string | number | undefined
-      /** Replaces quotas.retained_bytes for this user. 0 = no quota. */
+      /** The quota of this user: it replaces quotas.retained_bytes. 0 = no quota. */
       readonly retained_bytes?: string | number | undefined
-      /** Replaces quotas.delayed_messages for this user. 0 = no quota. */
+      /** The quota of this user: it replaces quotas.delayed_messages. 0 = no quota. */
       readonly delayed_messages?: string | number | undefined
-      /** Replaces quotas.message_rate for this user. 0 = no quota. */
+      /** The quota of this user: it replaces quotas.message_rate. 0 = no quota. */
       readonly message_rate?: string | number | undefined
     }> | undefined
   } | undefined
   /** Banned clients: `emqttd ctl bans add|remove|list`. Bans are kept in the store. */
   readonly bans?: {
-    /** Limit of bans, 0 to 10,000,000, about 500 bytes each. Above it a new ban is rejected. */
+    /** The number of bans that the broker keeps, 0 to 10,000,000, about 500 bytes each. Above it a new ban is rejected. */
     readonly max_bans?: number | undefined
-    /** true: a new ban also disconnects connected clients (MQTT 5: DISCONNECT 0x98 Administrative action). false: it applies from their next CONNECT, which gets 0x8A Banned (3.x: 5). */
+    /** Whether a new ban also disconnects connected clients (MQTT 5: DISCONNECT 0x98 Administrative action). false: it applies from their next CONNECT, which gets 0x8A Banned (3.x: 5). */
     readonly drop_connected?: boolean | undefined
-    /** A client id is banned for flapping_ban after this number of disconnects within flapping_window, 0 to 100,000; 0 = off. 15 is a good value unless many clients reconnect all the time. The ban applies to every client that uses the same client id. */
+    /** The number of disconnects after which a client id is banned. A client id is banned for flapping_ban after this number of disconnects within flapping_window, 0 to 100,000; 0 = off. 15 is a good value unless many clients reconnect all the time. The ban applies to every client that uses the same client id. */
     readonly flapping_disconnects?: number | undefined
     /** The time in which disconnects are counted, "1s" to "1d". */
     readonly flapping_window?: string | number | undefined
-    /** Length of the ban, "1s" to "3650d". */
+    /** How long a flapping client stays banned, "1s" to "3650d". */
     readonly flapping_ban?: string | number | undefined
     /** Client ids whose disconnects are counted, 16 to 10,000,000, about 200 bytes each. Above it the one with the oldest disconnect is forgotten. */
     readonly flapping_tracked?: number | undefined
@@ -976,7 +976,7 @@ export interface BrokerSettings {
     readonly max_topic_levels?: number | undefined
     /** Length of a topic name or filter in bytes, 1 to 65,535 (MQTT's own limit). A longer one gets the same responses as with max_topic_levels. */
     readonly max_topic_length?: number | undefined
-    /** true: refuse control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
+    /** Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
     readonly refuse_control_characters?: boolean | undefined
     /** Topic aliases that an MQTT 5 client may set, 0 to 65,535. The client is told this value. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
     readonly topic_alias_maximum?: number | undefined
@@ -988,17 +988,17 @@ export interface BrokerSettings {
     readonly write_high_watermark?: string | number | undefined
     /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. One read may bring 512 KiB at once. */
     readonly mailbox_size?: string | number | undefined
-    /** Another server, "host:port", for MQTT 5 clients. They get it when this node shuts down (Server Reference of DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none. */
+    /** Another server for MQTT 5 clients: "host:port". They get it when this node shuts down (Server Reference of DISCONNECT) or is overloaded (of CONNACK, see overload.redirect). "" = none. */
     readonly server_reference?: string | undefined
     /** The start of the reply topics for MQTT 5 clients that request Response Information. "" = none. */
     readonly response_information?: string | undefined
-    /** false: no retained messages. MQTT 5 clients are told. A retained PUBLISH or will gets 0x9A Retain not supported (3.x: closed). */
+    /** Whether clients may retain messages. MQTT 5 clients are told. With false, a retained PUBLISH or will gets 0x9A Retain not supported (3.x: closed). */
     readonly retain_available?: boolean | undefined
-    /** false: no "+" and "#" in subscriptions. MQTT 5 clients are told. Such a filter gets SUBACK 0xA2 Wildcard Subscriptions not supported (3.1.1: 0x80). */
+    /** Whether subscriptions may have the wildcards + and #. MQTT 5 clients are told. With false, such a filter gets SUBACK 0xA2 Wildcard Subscriptions not supported (3.1.1: 0x80). */
     readonly wildcard_available?: boolean | undefined
-    /** false: no "$share/group/filter". MQTT 5 clients are told. Such a filter gets SUBACK 0x9E Shared Subscriptions not supported (3.1.1: 0x80). */
+    /** Whether clients may share subscriptions, as in "$share/group/filter". MQTT 5 clients are told. With false, such a filter gets SUBACK 0x9E Shared Subscriptions not supported (3.1.1: 0x80). */
     readonly shared_available?: boolean | undefined
-    /** The highest QoS: 0, 1 or 2. MQTT 5 clients are told. A PUBLISH or will above it gets 0x9B QoS not supported (3.x: closed). Subscriptions are granted at most this QoS. */
+    /** The highest QoS that clients may use: 0, 1 or 2. MQTT 5 clients are told. A PUBLISH or will above it gets 0x9B QoS not supported (3.x: closed). Subscriptions are granted at most this QoS. */
     readonly maximum_qos?: 0 | 1 | 2 | undefined
   } | undefined
   readonly session?: {
@@ -1012,7 +1012,7 @@ export interface BrokerSettings {
     readonly max_awaiting_pubrel?: number | undefined
     /** When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that reconnect late. */
     readonly await_pubrel_timeout?: string | number | undefined
-    /** "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
+    /** The time after which an unacknowledged message is sent again. "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
     readonly retry_interval?: string | number | undefined
     /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
     readonly max_subscriptions?: number | undefined
@@ -1026,9 +1026,9 @@ export interface BrokerSettings {
     readonly capacity?: number | undefined
     /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
     readonly max_bytes?: string | number | undefined
-    /** "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest": drops the oldest message of any QoS. "drop_newest": drops the new message, for clients that need the start of a history. */
+    /** Which message is dropped when a queue is full. "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest": drops the oldest message of any QoS. "drop_newest": drops the new message, for clients that need the start of a history. */
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
-    /** false: the broker drops QoS 0 messages for offline clients. MQTT allows both. */
+    /** Whether QoS 0 messages wait for offline clients. MQTT allows both. */
     readonly store_qos0?: boolean | undefined
     /** Memory for the waiting messages of all sessions together, "0B" to "1TiB". "0B" = a third of the memory that node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for each of them. At this limit, the largest sessions of the largest owners leave their messages on disk and pause. If that is not enough, they drop messages according to when_full, and every drop is counted. There are two more limits, each half as high: one for packets that clients have not read yet, and one for packets that have not arrived completely (docs/limits.md). */
     readonly max_memory?: string | number | undefined
@@ -1065,7 +1065,7 @@ export interface BrokerSettings {
   } | undefined
   /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/topics.md). The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. Publishers that hold little may exceed max_messages and max_bytes by up to 15 % together (docs/quotas.md). */
   readonly delayed?: {
-    /** false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published. */
+    /** Whether clients may delay messages. false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published. */
     readonly enabled?: boolean | undefined
     /** Messages that may wait, 1 to 10,000,000. Each takes about 0.5 KiB of memory beside its topic. */
     readonly max_messages?: number | undefined
@@ -1080,7 +1080,7 @@ export interface BrokerSettings {
   readonly rewrite?: {
     /** One table for each rewrite rule. The first filter that matches a topic decides. The rules with this filter are tried in their order, and the first one whose pattern matches gives the new topic. */
     readonly rules?: ReadonlyArray<{
-      /** "publish" rewrites messages, "subscribe" the filters of SUBSCRIBE and UNSUBSCRIBE, and "all" both. */
+      /** What the rewrite rule changes: "publish" rewrites messages, "subscribe" the filters of SUBSCRIBE and UNSUBSCRIBE, and "all" both. */
       readonly action?: "all" | "publish" | "subscribe" | undefined
       /** A topic filter, as in "old/#". Required. */
       readonly filter?: string | undefined
@@ -1098,9 +1098,9 @@ export interface BrokerSettings {
       readonly filter?: string | undefined
       /** The highest QoS with which the client gets the messages: 0, 1 or 2. */
       readonly qos?: 0 | 1 | 2 | undefined
-      /** true: the client does not get its own messages. */
+      /** Whether the broker leaves out the client's own messages. */
       readonly no_local?: boolean | undefined
-      /** true: messages keep the RETAIN flag of their publisher. */
+      /** Whether messages keep the RETAIN flag of their publisher. */
       readonly retain_as_published?: boolean | undefined
       /** The client gets the retained messages at each connect (0), only if its session lacks the subscription (1), or never (2). */
       readonly retain_handling?: 0 | 1 | 2 | undefined
@@ -1112,17 +1112,17 @@ export interface BrokerSettings {
   } | undefined
   /** A birth of Sparkplug B gives the metrics of a node or device their names and types. The broker remembers the last birth of each, for the dashboard and for message rules (docs/sparkplug.md). */
   readonly sparkplug?: {
-    /** Memory for births, "64KiB" to "4GiB". Above it the largest publisher of the largest owner loses the birth that was not used for the longest time (sparkplug_births_forgotten_total). Its metrics then have only aliases. */
+    /** Memory for the births of Sparkplug nodes and devices, "64KiB" to "4GiB". Above it the largest publisher of the largest owner loses the birth that was not used for the longest time (sparkplug_births_forgotten_total). Its metrics then have only aliases. */
     readonly births_memory?: string | number | undefined
-    /** true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart. Access rules check the copy by its own topic. */
+    /** Whether the broker retains a copy of each birth. It is under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart. Access rules check the copy by its own topic. */
     readonly retain_births?: boolean | undefined
   } | undefined
   readonly store?: {
     /** The store for durable state: "sqlite" (a file in node.data_dir), "postgres" (see url), or "memory" (nothing survives the process). */
     readonly engine?: "sqlite" | "postgres" | "memory" | undefined
-    /** Acknowledged data survives a power failure with "fsync", and a kill -9 of the broker with "process". With "memory" the broker writes nothing to disk. */
+    /** Which failures acknowledged data survives. Acknowledged data survives a power failure with "fsync", and a kill -9 of the broker with "process". With "memory" the broker writes nothing to disk. */
     readonly durability?: "fsync" | "process" | "memory" | undefined
-    /** For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary. With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps. */
+    /** The address of the PostgreSQL database: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary. With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps. */
     readonly url?: string | undefined
     /** A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted. "" = sslmode and sslrootcert in url decide (docs/databases.md). */
     readonly ca?: string | undefined
@@ -1130,9 +1130,9 @@ export interface BrokerSettings {
     readonly refuse_after?: string | number | undefined
     /** If the store cannot save changes (full disk, unreachable database), the broker tries again after this time, "100ms" to "10m". Until it succeeds, QoS 1 and 2 messages that must be stored are rejected. */
     readonly retry_interval?: string | number | undefined
-    /** For sqlite: the largest size of the database of each worker, "0B" to "1TiB"; "0B" = no limit but the disk. Near the limit, streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones (docs/disk-space.md). */
+    /** The largest size of the SQLite database of each worker, "0B" to "1TiB"; "0B" = no limit but the disk. Near the limit, streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones (docs/disk-space.md). */
     readonly max_size?: string | number | undefined
-    /** Spares a memory card: retained messages with QoS 0 gather for this time, "0s" to "10m", and only the last value of each topic is written. Other changes that nobody waits for gather too, for 10 s at most. A power cut or a crash loses the gathered changes, but no acknowledged message (docs/durability.md). */
+    /** The time for which writes gather, to spare a memory card. Retained messages with QoS 0 gather for this time, "0s" to "10m", and only the last value of each topic is written. Other changes that nobody waits for gather too, for 10 s at most. A power cut or a crash loses the gathered changes, but no acknowledged message (docs/durability.md). */
     readonly gather?: string | number | undefined
     /** Changes that wait in memory while the previous batch is written, "1MiB" to "1GiB". That batch may need the same amount again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that publish retained messages, or QoS 1 and 2 messages for durable sessions, until the next commit. If the store fails, retained messages with QoS 0 are delivered but not retained (retained_rejected_total). */
     readonly max_pending?: string | number | undefined
@@ -1157,11 +1157,11 @@ export interface BrokerSettings {
     readonly secret?: string | undefined
     /** A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another accepted secret, to change the secret node by node (docs/cluster-security.md). SIGHUP reads the file again. */
     readonly secret_file?: string | undefined
-    /** The token of "emqttd ctl cluster invite". At its first start, the node gets the secret for it from one of its peers, and keeps that in its data directory. Later starts ignore the token. secret and secret_file win. */
+    /** The token that lets this node join: that of "emqttd ctl cluster invite". At its first start, the node gets the secret for it from one of its peers, and keeps that in its data directory. Later starts ignore the token. secret and secret_file win. */
     readonly token?: string | undefined
     /** A file with the token, instead of token. Later starts do not need the file. */
     readonly token_file?: string | undefined
-    /** For a rolling upgrade from release 0.1.0: accepts nodes of that release. An attacker on the network path to such a node can change its messages, so remove this setting when all nodes are upgraded. */
+    /** Whether nodes of release 0.1.0 are accepted, for a rolling upgrade. An attacker on the network path to such a node can change its messages, so remove this setting when all nodes are upgraded. */
     readonly allow_protocol_1?: boolean | undefined
     /** TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one checks it with ca. SIGHUP reads the files again, for new links. */
     readonly tls?: boolean | undefined
@@ -1171,13 +1171,13 @@ export interface BrokerSettings {
     readonly key?: string | undefined
     /** A PEM file with the CAs that sign the certificates of nodes. */
     readonly ca?: string | undefined
-    /** While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). */
+    /** What happens while this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). */
     readonly minority?: "serve" | "refuse" | undefined
     /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". */
     readonly forget_after?: string | number | undefined
     /** Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides, so a client keeps its session when its node is lost. All nodes then use the same store.url (docs/failures.md). */
     readonly ownership?: "gossip" | "database" | undefined
-    /** With store.engine = "postgres": when a member has been dead for this time, another member takes over its sessions and messages. The stores must be schemas of one database (docs/failures.md). "0s" to "3650d", or "never". Keep it below forget_after. With ownership = "database", the lease decides instead of this time, and only "never" has an effect. */
+    /** When a member has been dead for this time, another member takes over its sessions and messages. Only with store.engine = "postgres". The stores must be schemas of one database (docs/failures.md). "0s" to "3650d", or "never". Keep it below forget_after. With ownership = "database", the lease decides instead of this time, and only "never" has an effect. */
     readonly adopt_after?: string | number | undefined
     /** Limit of members, dead ones included, 2 to 10,000. A further node is rejected. */
     readonly max_members?: number | undefined
@@ -1201,9 +1201,9 @@ export interface BrokerSettings {
     readonly takeover_timeout?: string | number | undefined
     /** After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions can move to the nodes to which their clients reconnect. It ends earlier if all have moved. "0s" to "5m". */
     readonly drain_timeout?: string | number | undefined
-    /** While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only with ownership = "gossip". */
+    /** How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only with ownership = "gossip". */
     readonly restart_timeout?: string | number | undefined
-    /** Clients also wait for a node that has crashed or is cut off, up to restart_timeout. Nobody knows the sessions of such a node, so new clients without a clean start wait too. false = a new session at once. */
+    /** Whether clients also wait for a node that has crashed or is cut off; up to restart_timeout. Nobody knows the sessions of such a node, so new clients without a clean start wait too. false = a new session at once. */
     readonly wait_after_crash?: boolean | undefined
     /** The largest frame accepted from another node, "256KiB" to "512MiB". A larger one closes the link. It must be larger than connection.max_packet_size. */
     readonly max_frame?: string | number | undefined
@@ -1217,22 +1217,22 @@ export interface BrokerSettings {
     readonly max_receipt_blocks?: number | undefined
     /** Messages stored for one node that does not respond, 1 to 10,000,000. They also need memory. */
     readonly outbox_messages?: number | undefined
-    /** Bytes of these messages, "1MiB" to "64GiB". */
+    /** The size of the messages stored for one node, "1MiB" to "64GiB". */
     readonly outbox_size?: string | number | undefined
-    /** The message to drop when one of these limits is reached: "drop_oldest" or "drop_newest". It is taken from the subscription that has the most. Drops are counted and logged. */
+    /** The message to drop when the outbox is full: "drop_oldest" or "drop_newest". It is taken from the subscription that has the most. Drops are counted and logged. */
     readonly outbox_when_full?: "drop_oldest" | "drop_newest" | undefined
   } | undefined
   /** The broker publishes information about itself under "$SYS/brokers" (docs/sys.md). No client can publish there. Access rules decide who may read it. Without a rule file, these are clients on this machine and the user "dashboard". */
   readonly sys?: {
     /** Time between two reports of statistics and counters, "1s" to "1d". "0s" = only the messages about clients. */
     readonly interval?: string | number | undefined
-    /** Time between two messages with "uptime" and "datetime", "1s" to "1h". They are sent only while a client subscribes to "$SYS". */
+    /** Time between two messages with the uptime and the date, "1s" to "1h". They are sent only while a client subscribes to "$SYS". */
     readonly heartbeat?: string | number | undefined
-    /** true: a message tells when a client has connected or disconnected (clients/ID/connected and clients/ID/disconnected). Without subscribers no such message is created. */
+    /** Whether a message tells when a client has connected or disconnected (clients/ID/connected and clients/ID/disconnected). Without subscribers no such message is created. */
     readonly presence?: boolean | undefined
-    /** The QoS of those messages: 0, 1 or 2. */
+    /** The QoS of presence messages: 0, 1 or 2. */
     readonly presence_qos?: 0 | 1 | 2 | undefined
-    /** true: the topics of Mosquitto, "$SYS/broker/…", are published too, for this node only. */
+    /** Whether the broker also publishes the topics of Mosquitto: "$SYS/broker/…", for this node only. */
     readonly mosquitto?: boolean | undefined
   } | undefined
 }

@@ -13,8 +13,8 @@ import { hidden, shownAddress } from "./shownAddress.ts"
 export type ValueShape =
   | { readonly kind: "boolean" | "text" | "path" | "other" }
   | { readonly kind: "choice"; readonly choices: ReadonlyArray<string | number> }
-  /** A list of texts. Without `choices` they are free. */
-  | { readonly kind: "list"; readonly choices?: ReadonlyArray<string> }
+  /** A list of texts. Without `choices` they are free. In a form, a line end or `separator` ends an item. */
+  | { readonly kind: "list"; readonly choices?: ReadonlyArray<string>; readonly separator?: "," | ", " }
   /** A list of tables. The setting has their `fields`. */
   | { readonly kind: "tables" }
   | NumberShape
@@ -211,7 +211,7 @@ export const textList = (
   shown?: (value: ReadonlyArray<string>) => ReadonlyArray<string>
 ): ValueCodec<ReadonlyArray<string>> =>
   codec(`a list of ${expected}`, {
-    shape: { kind: "list" },
+    shape: { kind: "list", separator: ", " },
     read: (input) => {
       const list = listOf(input)
       return list?.every(Predicate.isString) && list.every(accepts) ? list : undefined
@@ -219,6 +219,9 @@ export const textList = (
     write: shown ?? ((value) => value),
     isSecret: shown !== undefined
   })
+
+/** A list whose items never have a comma. */
+export const wordList: typeof textList = (...all) => ({ ...textList(...all), shape: { kind: "list", separator: "," } })
 
 /** A list in which each of the values may stand once. `acceptsEmpty` gets an input without items. */
 export const choiceList = <const A extends string>(
@@ -242,7 +245,7 @@ export const isMqttText = (value: string): boolean => Buffer.byteLength(value) <
 export const isTopicFilter = (value: string): boolean => value !== "" && isMqttText(value)
 export const mqttText = text("a text of at most 65,535 bytes", isMqttText)
 
-export const cidrList = textList(
+export const cidrList = wordList(
   "networks, as in 10.0.0.0/8, fd00::/8 or one address",
   (value) => networkOf(value) !== undefined
 )
@@ -284,13 +287,14 @@ export const addressWithoutPassword = (example: string, accepts = (_url: URL) =>
 }
 
 export const addressList = (expected: string): ValueCodec<ReadonlyArray<string>> => ({
-  ...textList(expected, undefined, (list) => list.map(shownAddress)),
+  ...wordList(expected, undefined, (list) => list.map(shownAddress)),
   use: { kind: "dial" }
 })
 
 /** A program and its arguments. The arguments count as secrets. */
 export const command: ValueCodec<ReadonlyArray<string>> = {
   ...textList("texts", undefined, shownCommand),
+  shape: { kind: "list" },
   use: { kind: "command" }
 }
 

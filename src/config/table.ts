@@ -20,10 +20,12 @@ export type Mark = "live" | "restart" | "uniform" | "required" | "fileOnly" | "t
 export interface Setting<A = unknown> {
   /** The key in the file. */
   readonly key: string
+  /** The name in a form. */
+  readonly label: string
   readonly codec: SettingCodec<A>
   readonly default: A
   readonly marks: ReadonlyArray<Mark>
-  /** The text as it stands in the source. Read it with `paragraphsOf`. */
+  /** The text as it stands in the source. Read it with `paragraphsOf` or `summaryOf`. */
   readonly explanation: string
   /** For a list of tables: the settings of each table. */
   readonly fields?: Fields
@@ -42,24 +44,25 @@ const explained =
 
 /**
  * Declares a setting. The default is written as in the file. The explanation follows as a template, in which `{range}`
- * stands for the limits of the codec:
+ * stands for the limits of the codec. Forms show its beginning (`summaryOf`):
  *
- *     heartbeatMillis: setting("heartbeat", duration("1s", "1h"), "1s")`
- *       Time between two messages with "uptime", {range}.`
+ *     heartbeatMillis: setting("heartbeat", "Heartbeat interval", duration("1s", "1h"), "1s")`
+ *       Time between two messages with the uptime, {range}.`
  */
 export const setting = <A, Written>(
   key: string,
+  label: string,
   codec: ValueCodec<A, Written>,
   written: NoInfer<Written>,
   ...marks: ReadonlyArray<Mark>
 ) => {
   const value = codec.read(written)
   if (value === undefined) throw new Error(`The codec of the setting ${key} refuses its default.`)
-  return explained<A>({ key, codec, default: value, marks })
+  return explained<A>({ key, label, codec, default: value, marks })
 }
 
 /** Declares a list of tables with the same keys, as `[[bridges.cloud.topics]]`. `expected` is the text for errors. */
-export const tableList = <F extends Fields>(key: string, expected: string, fields: F) => {
+export const tableList = <F extends Fields>(key: string, label: string, expected: string, fields: F) => {
   const schema = () =>
     Schema.Unknown.pipe(Schema.decodeTo(
       Schema.Array(tableSchema(fields, defaultsOf(fields))),
@@ -72,14 +75,28 @@ export const tableList = <F extends Fields>(key: string, expected: string, field
       })
     ))
   const codec = { schema, shape: { kind: "tables" }, isSecret: false } as const
-  return explained<ReadonlyArray<ValuesOf<F>>>({ key, codec, default: [], marks: [], fields })
+  return explained<ReadonlyArray<ValuesOf<F>>>({ key, label, codec, default: [], marks: [], fields })
 }
+
+/** The `settings` of a table matter only while its setting `on` has one of the `values`. Otherwise forms hide them. */
+interface Condition {
+  readonly on: Setting
+  readonly values: ReadonlyArray<string>
+  readonly settings: ReadonlyArray<Setting>
+}
+
+export const onlyIf = <A extends string>(
+  on: Setting<A>,
+  values: ReadonlyArray<NoInfer<A>>,
+  ...settings: ReadonlyArray<Setting>
+): Condition => ({ on, values, settings })
 
 interface Table<F extends Fields> {
   /** True if a reload applies the table. Otherwise a change needs a restart. */
   readonly isLive?: true
   readonly isFileOnly?: true
   readonly explanation?: string
+  readonly conditions?: ReadonlyArray<Condition>
   readonly fields: F
 }
 
@@ -177,4 +194,14 @@ export const paragraphsOf = (explanation: string, shape?: ValueShape): ReadonlyA
     .replace(/(?<=^\S.*)\n(?=\S)/gm, " ")
     .replace("{range}", () => rangeOf(shape))
     .split("\n")
+}
+
+/**
+ * Returns the sentence for a form: the explanation up to its first full stop, colon, semicolon or {range}. Examples lose
+ * the quotes and brackets of TOML. test/config/forms.test.ts checks that the result is a plain sentence.
+ */
+export const summaryOf = (explanation: string): string => {
+  const [start = ""] =
+    /^(?:"[^"]*"|\([^)]*\)|(?![.:;](?: |$)|, \{range\}).)*/.exec(explanation.trim().replace(/\s+/g, " ")) ?? []
+  return `${start.replace(/(?<=, (?:as in|such as) ).*/, (example) => example.replace(/["[\]]/g, ""))}.`
 }

@@ -15,7 +15,7 @@ const errorsOf = (text: string) => Result.getOrThrow(Result.flip(decoded(text)))
 
 describe("a declaration", () => {
   it("is data for a form", () => {
-    const pause = setting("pause", duration("1s", "1h", "never"), "1m30s")`
+    const pause = setting("pause", "Pause", duration("1s", "1h", "never"), "1m30s")`
       The pause between two
       attempts, {range}:
         pause = "5s"
@@ -35,7 +35,7 @@ describe("a declaration", () => {
   })
 
   it("needs a default within its range", () => {
-    assert.throws(() => setting("pause", duration("1s", "1h"), "2h"), /pause refuses its default/)
+    assert.throws(() => setting("pause", "Pause", duration("1s", "1h"), "2h"), /pause refuses its default/)
   })
 })
 

@@ -40,9 +40,9 @@ describe("the forms of the dashboard", patient, () => {
     await ui.show("listeners?open=tcp")
     await ui.sees("Set by --port", form)
     await form.getByText("More settings").click()
-    await ui.enter({ "Max connections": "many" })
+    await ui.enter({ "Maximum connections": "many" })
     await form.getByText("More settings").click()
-    await ui.sees("expected a whole number from 1 to 10,000,000", errorAt("Max connections"))
+    await ui.sees("expected a whole number from 1 to 10,000,000", errorAt("Maximum connections"))
     await ui.checkAccessibility("a listener with all fields")
     await ui.press("Save")
     await form.locator("input:focus[aria-invalid=true]").waitFor()
@@ -50,7 +50,7 @@ describe("the forms of the dashboard", patient, () => {
 
     await ui.show("settings?open=queue.when_full")
     await ui.confirm("Cancel")
-    assert.strictEqual(await form.getByLabel("Max connections").inputValue(), "many")
+    assert.strictEqual(await form.getByLabel("Maximum connections").inputValue(), "many")
     assert.include(ui.page.url(), "#listeners?open=tcp")
     await ui.show("settings?open=queue.when_full")
     await ui.confirm("Discard")
@@ -77,7 +77,7 @@ describe("the forms of the dashboard", patient, () => {
 
   it("keeps the entries if somebody else was faster, and shows that change", async () => {
     await ui.show("streams?form=new&filter=plant/%2B/state")
-    await ui.enter({ "Max age": "2h" })
+    await ui.enter({ "Maximum age": "2h" })
     await ui.sees(/mosquitto_sub -h 127\.0\.0\.1 -p \d+ .*stream\/plant_state@1h/)
     await store({ "connection.receive_maximum": 9 })
     await ui.press("Save")
@@ -99,8 +99,8 @@ describe("the forms of the dashboard", patient, () => {
     assert.strictEqual(await field("Port").getAttribute("placeholder"), "8883")
     for (const { certificate, key } of made) {
       await field("Certificate").selectOption(certificate)
-      await eventually("the key follows", async () => await field("Key").inputValue() === key)
-      const offered = await field("Key").locator("option").allTextContents()
+      await eventually("the key follows", async () => await field("Private key").inputValue() === key)
+      const offered = await field("Private key").locator("option").allTextContents()
       assert.deepStrictEqual(offered, ["none", ...made.map((one) => one.key).toSorted()])
     }
     await ui.press("Cancel")

@@ -32,48 +32,57 @@ export const authHttp = section({
     certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent
     sign. Values are escaped as their context requires.`,
   fields: {
-    authReq: setting("auth_req", url, "")`
+    authReq: setting("auth_req", "Login URL", url, "")`
       The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next
       authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore",
       "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}.`,
-    authReqMethod: setting("auth_req_method", method, "post")`
-      "post" (as a form), "get" (in the URL) or "json" (as a JSON body).`,
-    authReqParams: setting("auth_req_params", params, "clientid=%c,username=%u,password=%P")`
+    authReqMethod: setting("auth_req_method", "Login method", method, "post")`
+      How the login request is sent: "post" (as a form), "get" (in the URL) or "json" (as a JSON body).`,
+    authReqParams: setting("auth_req_params", "Login parameters", params, "clientid=%c,username=%u,password=%P")`
       The names and values of the parameters.`,
-    superReq: setting("super_req", url, "")`
-      Sent after an "allow". 200 = the client is a superuser, 4xx = it is not. "" = no request.`,
-    superReqMethod: setting("super_req_method", method, "post")`
-      As above.`,
-    superReqParams: setting("super_req_params", params, "clientid=%c,username=%u")`
-      As above.`,
-    aclReq: setting("acl_req", url, "")`
-      For { type = "http" } in authorization.sources. 200 allows, 4xx denies, and "ignore" asks the next source.`,
-    aclReqMethod: setting("acl_req_method", method, "get")`
-      As above.`,
-    aclReqParams: setting("acl_req_params", params, "access=%A,username=%u,clientid=%c,ipaddr=%a,topic=%t")`
-      As above.`,
-    headers: setting("headers", secretHeaders, [])`
-      Headers for every request, each as "name: value". The values are secret.`,
-    ca: setting("ca", pemFile, "")`
+    superReq: setting("super_req", "Superuser URL", url, "")`
+      The URL that tells whether a client is a superuser. Sent after an "allow". 200 = the client is a superuser, 4xx
+      = it is not. "" = no request.`,
+    superReqMethod: setting("super_req_method", "Superuser method", method, "post")`
+      How the superuser request is sent: as in auth_req_method.`,
+    superReqParams: setting("super_req_params", "Superuser parameters", params, "clientid=%c,username=%u")`
+      The parameters of the superuser request.`,
+    aclReq: setting("acl_req", "Access URL", url, "")`
+      The URL that decides whether a client may publish or subscribe. For { type = "http" } in authorization.sources.
+      200 allows, 4xx denies, and "ignore" asks the next source.`,
+    aclReqMethod: setting("acl_req_method", "Access method", method, "get")`
+      How the access request is sent: as in auth_req_method.`,
+    aclReqParams: setting(
+      "acl_req_params",
+      "Access parameters",
+      params,
+      "access=%A,username=%u,clientid=%c,ipaddr=%a,topic=%t"
+    )`
+      The parameters of the access request.`,
+    headers: setting("headers", "Headers", secretHeaders, [])`
+      Headers for every request: each as "name: value". The values are secret.`,
+    ca: setting("ca", "CA certificates", pemFile, "")`
       A PEM file with the CAs that signed the service's certificate. "" = those of the system.`,
-    proxyNearby: setting("proxy_nearby", trueOrFalse, false)`
-      false: requests to a service on this machine or in the local network never use the proxy in HTTP_PROXY, because
-      they contain passwords. Such a service has a loopback or private address, a name without a dot, or a name that
-      ends in .local, .lan or .internal. true: they use the proxy, unless NO_PROXY names the service.`,
-    timeoutMillis: setting("timeout", duration("100ms", "1m"), "3s")`
+    proxyNearby: setting("proxy_nearby", "Use the proxy for nearby services", trueOrFalse, false)`
+      Whether requests to a nearby service use the proxy. false: requests to a service on this machine or in the local
+      network never use the proxy in HTTP_PROXY, because they contain passwords. Such a service has a loopback or
+      private address, a name without a dot, or a name that ends in .local, .lan or .internal. true: they use the
+      proxy, unless NO_PROXY names the service.`,
+    timeoutMillis: setting("timeout", "Time limit", duration("100ms", "1m"), "3s")`
       Time limit for one response, {range}.`,
-    poolSize: setting("pool_size", integer(1, 1_000), 32)`
+    poolSize: setting("pool_size", "Concurrent requests", integer(1, 1_000), 32)`
       Requests at the same time, {range}. The authenticator and the rule source have this number each.`,
-    maxWaiting: setting("max_waiting", integer(0, 1_000_000), 10_000)`
+    maxWaiting: setting("max_waiting", "Maximum waiting requests", integer(0, 1_000_000), 10_000)`
       Requests that may wait, {range}. A further request fails.`,
-    maxAnswerBytes: setting("max_answer", size("1KiB", "1MiB"), "64KiB")`
-      Largest response, {range}.`,
-    breakerFailures: setting("breaker_failures", integer(0, 1_000), 5)`
-      After this number of failures in a row, the broker sends no requests for breaker_rest. {range}; 0 = never.`,
-    breakerRestMillis: setting("breaker_rest", duration("100ms", "10m"), "10s")`
-      Length of that pause, {range}.`,
-    aclOnFailure: setting("acl_on_failure", choice(["deny", "ignore"]), "deny")`
-      If the rule source gets no response: "deny" or "ignore" (the next source is asked).`
+    maxAnswerBytes: setting("max_answer", "Maximum response size", size("1KiB", "1MiB"), "64KiB")`
+      The largest response that the broker reads, {range}.`,
+    breakerFailures: setting("breaker_failures", "Failures until a pause", integer(0, 1_000), 5)`
+      After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. {range}; 0 =
+      never.`,
+    breakerRestMillis: setting("breaker_rest", "Pause after failures", duration("100ms", "10m"), "10s")`
+      Length of the pause after failures, {range}.`,
+    aclOnFailure: setting("acl_on_failure", "When the service does not respond", choice(["deny", "ignore"]), "deny")`
+      What happens if the rule source gets no response: "deny" or "ignore" (the next source is asked).`
   }
 })
 

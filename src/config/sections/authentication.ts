@@ -1,6 +1,16 @@
 // `[access]` and `[authentication]`: which clients may connect, which authenticators check them, and in which order.
 // The tables of the authenticators that need no server follow: certificates, files, the node's own users and SCRAM.
-import { choice, choiceList, duration, filePath, integer, isTopicFilter, text, textList } from "../settingCodecs.ts"
+import {
+  choice,
+  choiceList,
+  duration,
+  filePath,
+  integer,
+  isTopicFilter,
+  text,
+  textList,
+  wordList
+} from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 import { databaseTypes } from "./databases.ts"
 import { scramMechanisms } from "./scramMechanisms.ts"
@@ -8,12 +18,24 @@ import { scramMechanisms } from "./scramMechanisms.ts"
 export const access = section({
   isLive: true,
   fields: {
-    anonymous: setting("anonymous", choice(["loopback", "anywhere", "nowhere"]), "loopback", "uniform")`
-      Which clients may connect without a user name, if authentication.links has "anonymous": "loopback" (clients on
-      this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log says so. If
-      this node does not check user names at all, it accepts any name that a client sends (docs/authentication.md).
-      On a network that you do not control, "anywhere" lets everybody use the broker.`,
-    refusedSubscriptions: setting("refused_subscriptions", textList("topic filters", isTopicFilter), [], "uniform")`
+    anonymous: setting(
+      "anonymous",
+      "Anonymous clients",
+      choice(["loopback", "anywhere", "nowhere"]),
+      "loopback",
+      "uniform"
+    )`
+      Which clients may connect without a user name. It applies if authentication.links has "anonymous": "loopback"
+      (clients on this machine), "anywhere" or "nowhere". Others get CONNACK 0x87 Not authorized (3.x: 5), and the log
+      says so. If this node does not check user names at all, it accepts any name that a client sends
+      (docs/authentication.md). On a network that you do not control, "anywhere" lets everybody use the broker.`,
+    refusedSubscriptions: setting(
+      "refused_subscriptions",
+      "Refused subscriptions",
+      textList("topic filters", isTopicFilter),
+      [],
+      "uniform"
+    )`
       Topic filters to which no client may subscribe. They are compared as text: ["#"] rejects "#" but not "a/#". The
       response is SUBACK 0x80 in all versions.`
   }
@@ -44,59 +66,65 @@ export const authentication = section({
     authenticator knows the client, it is rejected: CONNACK 0x86 with a user name, otherwise 0x87 (3.x: 4 and 5). See
     docs/authentication.md.`,
   fields: {
-    links: setting("links", choiceList(authenticatorTypes, () => false), ["anonymous"], "uniform")`
-      "client_id_file", "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis",
-      "ldap", "certificate", "anonymous", each at most once. Each authenticator has its own table of settings.
-      "anonymous" follows access.anonymous; together with other authenticators it admits only clients without a user
-      name.`,
-    onFailure: setting("on_failure", choice(["deny", "ignore"]), "deny", "uniform")`
-      If an authenticator fails or does not respond in time: "deny" (CONNACK 0x88 Server unavailable, 3.x: 3) or "ignore"
-      (the next authenticator is asked; if none allows the client, it is rejected).`,
-    whenRevoked: setting("when_revoked", choice(["disconnect", "keep"]), "disconnect")`
-      For connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not
-      authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or
-      no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address
-      their listener no longer allows.`,
-    timeoutMillis: setting("timeout", duration("100ms", "5m"), "5s")`
+    links: setting("links", "Authenticators", choiceList(authenticatorTypes, () => false), ["anonymous"], "uniform")`
+      The ways in which clients log in, in the order in which the broker tries them: "client_id_file",
+      "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis", "ldap",
+      "certificate", "anonymous", each at most once. Each authenticator has its own table of settings. "anonymous"
+      follows access.anonymous; together with other authenticators it admits only clients without a user name.`,
+    onFailure: setting("on_failure", "When an authenticator fails", choice(["deny", "ignore"]), "deny", "uniform")`
+      What happens if an authenticator fails or does not respond in time: "deny" (CONNACK 0x88 Server unavailable,
+      3.x: 3) or "ignore" (the next authenticator is asked; if none allows the client, it is rejected).`,
+    whenRevoked: setting("when_revoked", "When a login is revoked", choice(["disconnect", "keep"]), "disconnect")`
+      What happens to connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT
+      0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was
+      removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients
+      whose address their listener no longer allows.`,
+    timeoutMillis: setting("timeout", "Time limit", duration("100ms", "5m"), "5s")`
       Time limit for the response of one authenticator, {range}. listeners.*.connect_timeout limits all authenticators
       together.`,
-    maxWaiting: setting("max_waiting", integer(1, 1_000_000), 10_000)`
+    maxWaiting: setting("max_waiting", "Maximum waiting clients", integer(1, 1_000_000), 10_000)`
       Clients that may wait for a response at the same time, {range}. A further client gets CONNACK 0x89 Server busy
       (3.x: 3).`,
-    hashesAtATime: setting("hashes_at_a_time", integer(1, 64), 2)`
+    hashesAtATime: setting("hashes_at_a_time", "Concurrent password checks", integer(1, 64), 2)`
       Passwords checked at the same time, {range}, each on its own thread. Password hashes are slow by design, so this
       limits how much of the machine they use.`,
-    hashesWaiting: setting("hashes_waiting", integer(0, 100_000), 256)`
+    hashesWaiting: setting("hashes_waiting", "Maximum waiting passwords", integer(0, 100_000), 256)`
       Passwords that may wait for a check, {range}. A further client gets CONNACK 0x89 Server busy (3.x: 3).`,
-    hashesWaitingPerAddress: setting("hashes_waiting_per_address", integer(0, 100_000), 128)`
-      The same limit for one address (IPv6: for one /64 network), {range}. A further client gets CONNACK 0x89 Server
-      busy (3.x: 3). Addresses take turns. When hashes_waiting is reached, the address with the most waiting passwords
-      loses one to another address.`,
-    cacheSize: setting("cache_size", integer(0, 1_000_000), 10_000)`
+    hashesWaitingPerAddress: setting(
+      "hashes_waiting_per_address",
+      "Maximum waiting passwords per address",
+      integer(0, 100_000),
+      128
+    )`
+      The limit of waiting passwords for one address (IPv6: for one /64 network), {range}. A further client gets
+      CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When hashes_waiting is reached, the address with the
+      most waiting passwords loses one to another address.`,
+    cacheSize: setting("cache_size", "Remembered logins", integer(0, 1_000_000), 10_000)`
       Clients whose correct password is remembered, {range} (0 = none), about 300 bytes each. If such a client
       reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores
       only a keyed hash of the password, and forgets it at a reload.`,
-    cacheTtlMillis: setting("cache_ttl", duration("1s", "1d", "0s"), "1m")`
+    cacheTtlMillis: setting("cache_ttl", "Time to remember a login", duration("1s", "1d", "0s"), "1m")`
       How long a correct password is remembered, {range}, or "0s" (not at all). For this time a user that was removed in
       a database can still connect.`,
-    refusalTtlMillis: setting("refusal_ttl", duration("1s", "1m", "0s"), "5s")`
+    refusalTtlMillis: setting("refusal_ttl", "Time to remember a refusal", duration("1s", "1m", "0s"), "5s")`
       How long the broker rejects the same wrong password without checking it again, {range}, or "0s" (not at all). A
       password that was corrected in a database works after this time.`,
-    failuresPerAddress: setting("failures_per_address", integer(0, 10_000), 20)`
-      Protection against guessing. This number of different wrong passwords is allowed within failure_window from one
-      address (IPv6: one /64 network), {range}; 0 = any number. After that, its clients get CONNACK 0x89 Server busy
-      (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still
-      connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol.`,
-    failuresPerClientId: setting("failures_per_client_id", integer(0, 10_000), 20)`
-      The same for one client id, from any address, {range}.`,
-    failureWindowMillis: setting("failure_window", duration("1s", "1d"), "1m")`
+    failuresPerAddress: setting("failures_per_address", "Wrong passwords per address", integer(0, 10_000), 20)`
+      The number of wrong passwords after which an address has to pause. This number of different wrong passwords is
+      allowed within failure_window from one address (IPv6: one /64 network), {range}; 0 = any number. After that, its
+      clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct
+      password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without
+      proxy_protocol.`,
+    failuresPerClientId: setting("failures_per_client_id", "Wrong passwords per client id", integer(0, 10_000), 20)`
+      The limit of wrong passwords for one client id, from any address, {range}.`,
+    failureWindowMillis: setting("failure_window", "Window for wrong passwords", duration("1s", "1d"), "1m")`
       The time in which wrong passwords are counted, {range}.`,
-    failurePauseMillis: setting("failure_pause", duration("1s", "1d"), "1m")`
+    failurePauseMillis: setting("failure_pause", "Pause after wrong passwords", duration("1s", "1d"), "1m")`
       How long further attempts are rejected, {range}.`,
-    failuresRemembered: setting("failures_remembered", integer(100, 1_000_000), 10_000)`
+    failuresRemembered: setting("failures_remembered", "Tracked addresses", integer(100, 1_000_000), 10_000)`
       Addresses with wrong passwords to remember, and the same number of client ids, {range}. Above it the oldest are
       forgotten.`,
-    takeover: setting("takeover", choice(["anyone", "same_user"]), "anyone", "uniform")`
+    takeover: setting("takeover", "Who may take over a session", choice(["anyone", "same_user"]), "anyone", "uniform")`
       The clients that may take over an existing session, with or without a connected client. "anyone": every client
       that may connect with this client id, as the standard says. "same_user": only clients with the same user name as
       the session's client (or without one, if it had none). Others get CONNACK 0x85 Client Identifier not valid (3.x:
@@ -113,9 +141,9 @@ export const authCertificate = section({
     verified (listeners.*.ca, client_certificate). Its user name is the common name, or the subject if the listener has
     certificate_as = "user_name_dn".`,
   fields: {
-    listeners: setting("listeners", textList("names of listeners"), [])`
-      Names of listeners. Empty = all that verify client certificates.`,
-    commonNameRegex: setting("common_name_regex", text("a regular expression"), "")`
+    listeners: setting("listeners", "Listeners", wordList("names of listeners"), [])`
+      The names of the listeners on which a certificate is a login. Empty = all that verify client certificates.`,
+    commonNameRegex: setting("common_name_regex", "Pattern of the common name", text("a regular expression"), "")`
       The whole common name must match this expression. "" = any.`
   }
 })
@@ -131,11 +159,11 @@ export const authClientIdFile = section({
     client must connect: "sensor1", "sensor2 10.0.0.0/8". From another address it gets CONNACK 0x87 Not authorized (3.x:
     5). SIGHUP reads the file again.`,
   fields: {
-    path: setting("path", path, "")`
+    path: setting("path", "Client id file", path, "")`
       The path of the file; "" = none.`,
-    unknown: setting("unknown", choice(["ignore", "deny"]), "ignore")`
-      For a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in the
-      original.`
+    unknown: setting("unknown", "Unknown client ids", choice(["ignore", "deny"]), "ignore")`
+      What happens to a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in
+      the original.`
   }
 })
 
@@ -150,7 +178,7 @@ export const authPasswordFile = section({
     (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an
     error, the old users stay.`,
   fields: {
-    path: setting("path", path, "")`
+    path: setting("path", "Password file", path, "")`
       The path of the file; "" = none.`
   }
 })
@@ -162,7 +190,7 @@ export const authDynamicSecurity = section({
     (3.x: 5), and so does one that is bound to another client id. The roles in the file apply if authorization.sources
     names it too. SIGHUP reads the file again; if it has an error, the old users stay.`,
   fields: {
-    path: setting("path", path, "")`
+    path: setting("path", "Dynamic security file", path, "")`
       The path of the file; "" = none.`
   }
 })
@@ -173,10 +201,11 @@ export const authUsers = section({
     The users in the node's own store, which \`emqttd ctl users\` manages. They are used if authentication.links has
     "users", and for enhanced authentication.`,
   fields: {
-    key: setting("key", choice(["user_name", "client_id"]), "user_name")`
+    key: setting("key", "Identify users by", choice(["user_name", "client_id"]), "user_name")`
       The field that identifies a user: "user_name" or "client_id".`,
-    maxUsers: setting("max_users", integer(0, 10_000_000), 100_000)`
-      Limit for \`emqttd ctl users add\`, {range}. Each user needs about 1 KB of memory.`
+    maxUsers: setting("max_users", "Maximum users", integer(0, 10_000_000), 100_000)`
+      The number of users that the store may have: the limit for \`emqttd ctl users add\`, {range}. Each user needs
+      about 1 KB of memory.`
   }
 })
 
@@ -188,12 +217,12 @@ export const authScram = section({
     Enhanced authentication of MQTT 5 (RFC 5802, RFC 7677). A client proves that it knows the password of a user of
     [auth_users] without sending it. It can do so again while it is connected.`,
   fields: {
-    mechanisms: setting("mechanisms", choiceList(scramMechanisms, () => true), [])`
-      "SCRAM-SHA-1", "SCRAM-SHA-256" and "SCRAM-SHA-512". Empty = a CONNECT with an authentication method gets 0x8C Bad
-      authentication method. A user can only use the methods that were in this list when the password was set. In the
-      environment: "SCRAM-SHA-256, SCRAM-SHA-512".`,
+    mechanisms: setting("mechanisms", "SCRAM mechanisms", choiceList(scramMechanisms, () => true), [])`
+      The methods that the broker offers: "SCRAM-SHA-1", "SCRAM-SHA-256" and "SCRAM-SHA-512". Empty = a CONNECT with
+      an authentication method gets 0x8C Bad authentication method. A user can only use the methods that were in this
+      list when the password was set. In the environment: "SCRAM-SHA-256, SCRAM-SHA-512".`,
     // RFC 7677, section 4: at least 4,096.
-    iterations: setting("iterations", integer(4_096, 1_000_000), 15_000)`
+    iterations: setting("iterations", "Hash iterations", integer(4_096, 1_000_000), 15_000)`
       Rounds of the hash for new passwords, {range}. Each client must compute them. So must an attacker with a copy of
       the store, for each guess.`
   }

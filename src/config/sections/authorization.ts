@@ -71,7 +71,7 @@ const ruleSources = codec<ReadonlyArray<RuleSource>, ReadonlyArray<Partial<RuleS
 export const authorization = section({
   isLive: true,
   fields: {
-    sources: setting("sources", ruleSources, [{ type: "default" }])`
+    sources: setting("sources", "Sources of access rules", ruleSources, [{ type: "default" }])`
       Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the
       rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed),
       "acl_config" (the original's acl.config), "inline" (lines of such a file, in the list "rules"),
@@ -85,27 +85,38 @@ export const authorization = section({
       their lines and exits with code 78. SIGHUP reads the files again. New rules apply from the next packet on, also
       for connected clients. If the new file has errors, the old rules stay in force. Topics in rules do not include the
       mount point of a listener.`,
-    noMatch: setting("no_match", choice(["allow", "deny"]), "allow", "uniform")`
+    noMatch: setting("no_match", "When no access rule matches", choice(["allow", "deny"]), "allow", "uniform")`
       The decision if no rule matches: "allow" or "deny".`,
-    denyAction: setting("deny_action", choice(["ignore", "disconnect"]), "ignore", "uniform")`
+    denyAction: setting(
+      "deny_action",
+      "When a message is denied",
+      choice(["ignore", "disconnect"]),
+      "ignore",
+      "uniform"
+    )`
       The reaction to a denied PUBLISH. "ignore": the message is neither delivered nor retained. MQTT 5 clients get
       PUBACK or PUBREC 0x87 Not authorized with QoS 1 and 2, and 3.x clients get their usual acknowledgement.
       "disconnect": the client is disconnected (MQTT 5: DISCONNECT 0x87). A denied SUBSCRIBE gets 0x87 (3.1.1: 0x80) for
       that filter. A denied will is not published.`,
-    whenRevoked: setting("when_revoked", choice(["unsubscribe", "disconnect"]), "unsubscribe")`
+    whenRevoked: setting(
+      "when_revoked",
+      "When a subscription is revoked",
+      choice(["unsubscribe", "disconnect"]),
+      "unsubscribe"
+    )`
       When rules change, the broker checks the subscriptions of connected clients again. "unsubscribe": the client loses
       the denied subscriptions without a notification, because MQTT has none. "disconnect": it is also disconnected
       (MQTT 5: DISCONNECT 0x87 Not authorized). The log has a line for each.`,
-    denyCovers: setting("deny_covers", trueOrFalse, true, "uniform")`
-      true: if a client may not read a topic, it may not subscribe to any filter that matches it. If "a/b" is denied,
-      "a/+" and "#" are denied too. false: only the filters that the original denies, so a client can still read the
-      topic through a wider filter.`,
-    maxBuiltInRules: setting("max_built_in_rules", integer(0, 1_000_000), 10_000)`
-      Limit of rules for \`emqttd ctl acl add\`, {range}.`,
-    cacheSize: setting("cache_size", integer(0, 65_536), 32)`
+    denyCovers: setting("deny_covers", "Deny overlapping filters", trueOrFalse, true, "uniform")`
+      Whether a client that may not read a topic is also denied each filter that matches it. If "a/b" is denied, "a/+"
+      and "#" are denied too. false: only the filters that the original denies, so a client can still read the topic
+      through a wider filter.`,
+    maxBuiltInRules: setting("max_built_in_rules", "Maximum access rules", integer(0, 1_000_000), 10_000)`
+      The number of access rules that the store may have: the limit for \`emqttd ctl acl add\`, {range}.`,
+    cacheSize: setting("cache_size", "Cached decisions", integer(0, 65_536), 32)`
       Topics for which a connection remembers the decision, {range}. About 100 bytes each.`,
-    cacheTtlMillis: setting("cache_ttl", duration("0s", "1d"), "1m")`
-      How long a connection keeps a response of the source "http", {range}. A reload deletes these responses.`
+    cacheTtlMillis: setting("cache_ttl", "Time to cache a response", duration("0s", "1d"), "1m")`
+      How long a connection keeps a response of the HTTP source, {range}. A reload deletes these responses.`
   }
 })
 

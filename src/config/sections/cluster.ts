@@ -1,6 +1,6 @@
 // `[cluster]`: the other nodes of this broker. There is no cluster while `listen`, `peers` and `discovery` are empty.
 import type { Dialling } from "../../platform/outbound/addressGuard.ts"
-import { choice, duration, hiddenText, integer, size, text, textList, trueOrFalse } from "../settingCodecs.ts"
+import { choice, duration, hiddenText, integer, size, text, trueOrFalse, wordList } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 export const clusterPort = 4370
@@ -36,117 +36,165 @@ export const cluster = section({
     Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster, unless
     "emqttd ctl cluster invite" has made one. Each node needs a different node.name.`,
   fields: {
-    name: setting("name", clusterName, "emqttd")`
+    name: setting("name", "Cluster name", clusterName, "emqttd")`
       The name of the cluster, 1 to 255 characters. Nodes with another cluster name are rejected.`,
-    listen: setting("listen", address, "")`
+    listen: setting("listen", "Listen address", address, "")`
       The address at which other nodes reach this one: "host:port", "host" for port 4370, or "unix:/path". "" = port
       4370, on all addresses if there is a secret, otherwise on 127.0.0.1.`,
-    advertise: setting("advertise", address, "")`
+    advertise: setting("advertise", "Advertised address", address, "")`
       The address that other nodes are given, if it differs from listen: "host:port". "" = listen, or, if that is all
       addresses, the first address of this machine that is not loopback.`,
-    peers: setting("peers", textList("addresses, as in 10.0.0.1:4370", isNodeAddress), [])`
+    peers: setting("peers", "Peers", wordList("addresses, as in 10.0.0.1:4370", isNodeAddress), [])`
       Some members of the cluster to join; they tell this node about the others. "host:port", or "host" for port 4370.
       This node may be in the list. Addresses other than loopback need a token or a secret.`,
-    discovery: setting("discovery", text("a DNS name", (value) => /^(?:[\w.-]+(?::\d{1,5})?)?$/.test(value)), "")`
+    discovery: setting(
+      "discovery",
+      "DNS name for discovery",
+      text("a DNS name", (value) => /^(?:[\w.-]+(?::\d{1,5})?)?$/.test(value)),
+      ""
+    )`
       A DNS name whose addresses are members, queried regularly: "name:port" for A and AAAA records (such as a headless
       service of Kubernetes), or "_emqttd._tcp.name" for SRV records. "" = none.`,
-    discoveryIntervalMillis: setting("discovery_interval", duration("1s", "1h"), "30s")`
+    discoveryIntervalMillis: setting("discovery_interval", "Discovery interval", duration("1s", "1h"), "30s")`
       Time between two queries of discovery, and between two attempts to reach peers that are not members. {range}.`,
-    secret: setting("secret", sharedSecret, "", "live")`
+    secret: setting("secret", "Secret", sharedSecret, "", "live")`
       A secret that all members know, at most 1,024 characters. Nodes prove that they know it without sending it.
       Without a secret, only nodes of the same user on this machine can be members. Use secret_file if others can read
       this file.`,
-    secretFile: setting("secret_file", file, "", "live")`
+    secretFile: setting("secret_file", "Secret file", file, "", "live")`
       A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another
       accepted secret, to change the secret node by node (docs/cluster-security.md). SIGHUP reads the file
       again.`,
-    token: setting("token", sharedSecret, "", "live")`
-      The token of "emqttd ctl cluster invite". At its first start, the node gets the secret for it from one of its
-      peers, and keeps that in its data directory. Later starts ignore the token. secret and secret_file win.`,
-    tokenFile: setting("token_file", file, "", "live")`
+    token: setting("token", "Invitation token", sharedSecret, "", "live")`
+      The token that lets this node join: that of "emqttd ctl cluster invite". At its first start, the node gets the
+      secret for it from one of its peers, and keeps that in its data directory. Later starts ignore the token. secret
+      and secret_file win.`,
+    tokenFile: setting("token_file", "Token file", file, "", "live")`
       A file with the token, instead of token. Later starts do not need the file.`,
-    allowProtocol1: setting("allow_protocol_1", trueOrFalse, false, "live")`
-      For a rolling upgrade from release 0.1.0: accepts nodes of that release. An attacker on the network path to such a
+    allowProtocol1: setting("allow_protocol_1", "Accept nodes of release 0.1.0", trueOrFalse, false, "live")`
+      Whether nodes of release 0.1.0 are accepted, for a rolling upgrade. An attacker on the network path to such a
       node can change its messages, so remove this setting when all nodes are upgraded.`,
-    tls: setting("tls", trueOrFalse, false)`
+    tls: setting("tls", "Use TLS", trueOrFalse, false)`
       TLS between the nodes. It must be the same on all of them. Each node presents a certificate, and the other one
       checks it with ca. SIGHUP reads the files again, for new links.`,
-    certificate: setting("certificate", file, "", "live")`
+    certificate: setting("certificate", "Certificate", file, "", "live")`
       A PEM file with this node's certificate and its chain.`,
-    key: setting("key", file, "", "live")`
+    key: setting("key", "Private key", file, "", "live")`
       A PEM file with the private key of the certificate.`,
-    ca: setting("ca", file, "", "live")`
+    ca: setting("ca", "CA certificates", file, "", "live")`
       A PEM file with the CAs that sign the certificates of nodes.`,
-    minority: setting("minority", choice(["serve", "refuse"]), "serve", "uniform")`
-      While this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or
-      "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules).`,
-    forgetAfterMillis: setting("forget_after", duration("1m", "3650d"), "1d", "uniform")`
+    minority: setting("minority", "When in the minority", choice(["serve", "refuse"]), "serve", "uniform")`
+      What happens while this node can reach no more than half of the members: "serve" (it continues, and synchronises
+      later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules).`,
+    forgetAfterMillis: setting(
+      "forget_after",
+      "Time to remember a dead member",
+      duration("1m", "3650d"),
+      "1d",
+      "uniform"
+    )`
       How long a dead member is remembered, with the messages that wait for it. {range}.`,
-    ownership: setting("ownership", choice(["gossip", "database"]), "gossip", "uniform")`
+    ownership: setting("ownership", "Session ownership", choice(["gossip", "database"]), "gossip", "uniform")`
       Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides,
       so a client keeps its session when its node is lost. All nodes then use the same store.url (docs/failures.md).`,
-    adoptAfterMillis: setting("adopt_after", duration("0s", "3650d", "never"), "1m", "uniform")`
-      With store.engine = "postgres": when a member has been dead for this time, another member takes over its sessions
-      and messages. The stores must be schemas of one database (docs/failures.md). {range}, or "never". Keep it below
-      forget_after. With ownership = "database", the lease decides instead of this time, and only "never" has an effect.`,
-    maxMembers: setting("max_members", integer(2, 10_000), 1_000)`
+    adoptAfterMillis: setting(
+      "adopt_after",
+      "Time until sessions are adopted",
+      duration("0s", "3650d", "never"),
+      "1m",
+      "uniform"
+    )`
+      When a member has been dead for this time, another member takes over its sessions and messages. Only with
+      store.engine = "postgres". The stores must be schemas of one database (docs/failures.md). {range}, or "never".
+      Keep it below forget_after. With ownership = "database", the lease decides instead of this time, and only
+      "never" has an effect.`,
+    maxMembers: setting("max_members", "Maximum members", integer(2, 10_000), 1_000)`
       Limit of members, dead ones included, {range}. A further node is rejected.`,
-    probeIntervalMillis: setting("probe_interval", duration("100ms", "1m"), "1s")`
+    probeIntervalMillis: setting("probe_interval", "Probe interval", duration("100ms", "1m"), "1s")`
       Time between two probes: each time the node checks whether one other member is alive. {range}.`,
-    probeTimeoutMillis: setting("probe_timeout", duration("50ms", "1m"), "500ms")`
+    probeTimeoutMillis: setting("probe_timeout", "Time limit for a probe", duration("50ms", "1m"), "500ms")`
       If a probe has no response after this time, other members probe the same member. {range}.`,
-    suspicionTimeoutMillis: setting("suspicion_timeout", duration("500ms", "10m"), "5s", "uniform")`
+    suspicionTimeoutMillis: setting(
+      "suspicion_timeout",
+      "Time limit for a suspected member",
+      duration("500ms", "10m"),
+      "5s",
+      "uniform"
+    )`
       If no member gets a response, the probed member is suspected. It counts as dead if it does not respond within this
       time, {range}. In large clusters the time is longer automatically.`,
-    heartbeatIntervalMillis: setting("heartbeat_interval", duration("500ms", "1m"), "2s")`
+    heartbeatIntervalMillis: setting("heartbeat_interval", "Heartbeat interval", duration("500ms", "1m"), "2s")`
       Time between two heartbeats on a link without other traffic, {range}. A link that is silent for five times as long
       is closed.`,
-    connectTimeoutMillis: setting("connect_timeout", duration("500ms", "1m"), "5s")`
+    connectTimeoutMillis: setting("connect_timeout", "Time limit for connecting", duration("500ms", "1m"), "5s")`
       Time limit for connecting to a node, including the handshake. {range}.`,
-    maxHandshakesPerAddress: setting("max_handshakes_per_address", integer(8, 512), 64)`
+    maxHandshakesPerAddress: setting(
+      "max_handshakes_per_address",
+      "Maximum handshakes per address",
+      integer(8, 512),
+      64
+    )`
       Unauthenticated connections allowed from one address (IPv6: from one /64 network), {range}. For a further one the
       broker closes the oldest, but not before half a second.`,
-    maxBackoffMillis: setting("max_backoff", duration("100ms", "1h"), "10s")`
+    maxBackoffMillis: setting("max_backoff", "Maximum back-off", duration("100ms", "1h"), "10s")`
       The longest pause between two attempts to reach a member. {range}.`,
-    claimTimeoutMillis: setting("claim_timeout", duration("100ms", "1m"), "5s")`
+    claimTimeoutMillis: setting("claim_timeout", "Time limit for a session claim", duration("100ms", "1m"), "5s")`
       When a client connects, the node first asks the other nodes, because one of them may have its session. If there is
       no response within this time, the node serves the client without it. {range}.`,
-    takeoverTimeoutMillis: setting("takeover_timeout", duration("1s", "10m"), "10s", "uniform")`
+    takeoverTimeoutMillis: setting(
+      "takeover_timeout",
+      "Time limit for a takeover",
+      duration("1s", "10m"),
+      "10s",
+      "uniform"
+    )`
       A session moves to the node to which its client connects. If a step of this move takes longer than this time, the
       client continues without the old session and gets the messages from it later. {range}.`,
-    drainTimeoutMillis: setting("drain_timeout", duration("0s", "5m"), "3s")`
+    drainTimeoutMillis: setting("drain_timeout", "Time limit for draining", duration("0s", "5m"), "3s")`
       After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions
       can move to the nodes to which their clients reconnect. It ends earlier if all have moved. {range}.`,
-    restartTimeoutMillis: setting("restart_timeout", duration("0s", "1d"), "5m", "uniform")`
-      While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After
-      this time the client gets a new session. {range}; "0s" = a new session at once. Only with ownership = "gossip".`,
-    waitAfterCrash: setting("wait_after_crash", trueOrFalse, false, "uniform")`
-      Clients also wait for a node that has crashed or is cut off, up to restart_timeout. Nobody knows the sessions of
-      such a node, so new clients without a clean start wait too. false = a new session at once.`,
-    maxFrameBytes: setting("max_frame", size("256KiB", "512MiB"), "8MiB", "uniform")`
+    restartTimeoutMillis: setting(
+      "restart_timeout",
+      "Time to wait for a restart",
+      duration("0s", "1d"),
+      "5m",
+      "uniform"
+    )`
+      How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session
+      is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. {range};
+      "0s" = a new session at once. Only with ownership = "gossip".`,
+    waitAfterCrash: setting("wait_after_crash", "Wait after a crash", trueOrFalse, false, "uniform")`
+      Whether clients also wait for a node that has crashed or is cut off; up to restart_timeout. Nobody knows the
+      sessions of such a node, so new clients without a clean start wait too. false = a new session at once.`,
+    maxFrameBytes: setting("max_frame", "Maximum frame size", size("256KiB", "512MiB"), "8MiB", "uniform")`
       The largest frame accepted from another node, {range}. A larger one closes the link. It must be larger than
       connection.max_packet_size.`,
-    maxSendQueueBytes: setting("max_send_queue", size("1MiB", "4GiB"), "64MiB")`
+    maxSendQueueBytes: setting("max_send_queue", "Maximum send queue", size("1MiB", "4GiB"), "64MiB")`
       Bytes that may wait for one node, {range}. At this limit, QoS 0 messages for this node are dropped and counted.
       QoS 1 and 2 messages wait, and so do their publishers.`,
-    forwardTimeoutMillis: setting("forward_timeout", duration("100ms", "10m"), "5s")`
+    forwardTimeoutMillis: setting("forward_timeout", "Time limit for forwarding", duration("100ms", "10m"), "5s")`
       A publisher gets its acknowledgement for a QoS 1 or 2 message when all nodes with subscribers have the message. If
       a node does not confirm it within this time, the message is stored for the durable sessions of that node, and the
       publisher gets its acknowledgement. If the connection to the node is broken, this happens after 0.2 s, and if the
       node acknowledges nothing, after 0.3 s. {range}.`,
-    maxFacts: setting("max_facts", integer(1, 10_000_000), 100_000)`
+    maxFacts: setting("max_facts", "Maximum connection records", integer(1, 10_000_000), 100_000)`
       While a member is absent, each node keeps one connection record for each client that connects anywhere
       (docs/cluster.md). Above this number it drops the oldest, and old wills and ended sessions can return. {range}.`,
-    maxReceiptBlocks: setting("max_receipt_blocks", integer(1, 10_000_000), 100_000)`
+    maxReceiptBlocks: setting("max_receipt_blocks", "Maximum deduplication blocks", integer(1, 10_000_000), 100_000)`
       Blocks of deduplication windows, which record the messages that sessions of this node have received.
       Above this number the node drops old blocks, and a merge of two sessions can repeat messages. {range}.`,
-    outboxMessages: setting("outbox_messages", integer(1, 10_000_000), 100_000)`
+    outboxMessages: setting("outbox_messages", "Maximum outbox messages", integer(1, 10_000_000), 100_000)`
       Messages stored for one node that does not respond, {range}. They also need memory.`,
-    outboxBytes: setting("outbox_size", size("1MiB", "64GiB"), "128MiB")`
-      Bytes of these messages, {range}.`,
-    outboxWhenFull: setting("outbox_when_full", choice(["drop_oldest", "drop_newest"]), "drop_oldest")`
-      The message to drop when one of these limits is reached: "drop_oldest" or "drop_newest". It is taken from the
-      subscription that has the most. Drops are counted and logged.`
+    outboxBytes: setting("outbox_size", "Maximum outbox size", size("1MiB", "64GiB"), "128MiB")`
+      The size of the messages stored for one node, {range}.`,
+    outboxWhenFull: setting(
+      "outbox_when_full",
+      "When the outbox is full",
+      choice(["drop_oldest", "drop_newest"]),
+      "drop_oldest"
+    )`
+      The message to drop when the outbox is full: "drop_oldest" or "drop_newest". It is taken from the subscription
+      that has the most. Drops are counted and logged.`
   }
 })
 

@@ -10,16 +10,27 @@ export const delayed = section({
     client is disconnected. The limits hold for each node, or for each of its workers. Publishers that hold little may
     exceed max_messages and max_bytes by up to 15 % together (docs/quotas.md).`,
   fields: {
-    enabled: setting("enabled", trueOrFalse, true, "uniform")`
-      false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published.`,
-    maxMessages: setting("max_messages", integer(1, 10_000_000), 200_000)`
+    enabled: setting("enabled", "Allow delayed messages", trueOrFalse, true, "uniform")`
+      Whether clients may delay messages. false: topics that begin with $delayed/ are ordinary topics. Messages that
+      wait already are still published.`,
+    maxMessages: setting("max_messages", "Maximum delayed messages", integer(1, 10_000_000), 200_000)`
       Messages that may wait, {range}. Each takes about 0.5 KiB of memory beside its topic.`,
-    maxBytes: setting("max_bytes", size("1KiB", "64GiB"), "128MiB")`
+    maxBytes: setting("max_bytes", "Maximum size of all delayed messages", size("1KiB", "64GiB"), "128MiB")`
       The size of the messages that may wait, {range}.`,
-    maxMessagesPerPublisher: setting("max_messages_per_publisher", integer(1, 10_000_000), 50_000)`
+    maxMessagesPerPublisher: setting(
+      "max_messages_per_publisher",
+      "Maximum messages per publisher",
+      integer(1, 10_000_000),
+      50_000
+    )`
       Messages of one publisher that may wait, {range}. All clients with the same user name are one publisher. Without a
       user name the client id counts.`,
-    maxBytesPerPublisher: setting("max_bytes_per_publisher", size("1KiB", "64GiB"), "32MiB")`
+    maxBytesPerPublisher: setting(
+      "max_bytes_per_publisher",
+      "Maximum size per publisher",
+      size("1KiB", "64GiB"),
+      "32MiB"
+    )`
       The size of the messages of one publisher, {range}.`
   }
 })

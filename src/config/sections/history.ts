@@ -10,11 +10,11 @@ export const history = section({
     to, what was denied or dropped. \`emqttd ctl events ID\` shows them. A restart forgets them. Beyond each of these
     limits the oldest events go first.`,
   fields: {
-    clients: setting("clients", integer(0, 10_000_000), 10_000)`
+    clients: setting("clients", "Clients with events", integer(0, 10_000_000), 10_000)`
       Clients whose events are kept, and as many addresses that have sent no client id. {range}. 0 keeps no events.`,
-    events: setting("events", integer(1, 1_000), 50)`
-      Events of one client, {range}.`,
-    maxMemoryBytes: setting("max_memory", size("64KiB", "64GiB"), "16MiB")`
+    events: setting("events", "Events per client", integer(1, 1_000), 50)`
+      Events that are kept for one client, {range}.`,
+    maxMemoryBytes: setting("max_memory", "Memory for events", size("64KiB", "64GiB"), "16MiB")`
       Memory for all events, {range}.`
   }
 })

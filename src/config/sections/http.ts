@@ -8,8 +8,8 @@ import {
   pemFile,
   size,
   text,
-  textList,
-  trueOrFalse
+  trueOrFalse,
+  wordList
 } from "../settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, section, setting, tableSchema, type ValuesOf } from "../table.ts"
 import { anyText, listenAddress, tlsVersions } from "./listener.ts"
@@ -18,41 +18,41 @@ const path = text(`a path such as "/emqttd", or ""`, (value) => value === "" || 
 
 /** Except for `path`, these keys mean the same as in `[listeners.<name>]`. */
 const listenerFields = {
-  enabled: setting("enabled", trueOrFalse, true)`
+  enabled: setting("enabled", "Enabled", trueOrFalse, true)`
     The HTTP API, with metrics for Prometheus and health checks. docs/http.md describes it. If port 18083 is in use and
     this file has no table [http], the broker logs a warning and starts without the API.`,
-  address: setting("address", listenAddress, "127.0.0.1")`
+  address: setting("address", "Address", listenAddress, "127.0.0.1")`
     By default only programs on this machine reach the API. "0.0.0.0" is every address. Every request needs a key or a
     password, except health checks and, from this machine, metrics. "unix:/run/emqttd-http.sock" is a Unix socket.`,
-  port: setting("port", integer(0, 65_535), 18083)`
-    {range}; 0 = the system chooses.`,
-  path: setting("path", path, "")`
+  port: setting("port", "Port", integer(0, 65_535), 18083)`
+    The port of the HTTP API and the dashboard, {range}; 0 = the system chooses.`,
+  path: setting("path", "Path prefix", path, "")`
     A prefix of all paths, for a proxy that passes it on, as in "/emqttd". "" = none.`,
-  allow: setting("allow", cidrList, [])`
+  allow: setting("allow", "Allowed networks", cidrList, [])`
     Networks whose clients may connect; empty = all.`,
-  deny: setting("deny", cidrList, [])`
+  deny: setting("deny", "Denied networks", cidrList, [])`
     Networks whose clients are disconnected at once. Takes precedence over \`allow\`.`,
-  proxyProtocol: setting("proxy_protocol", trueOrFalse, false)`
-    True if each connection begins with a PROXY header, version 1 or 2.`,
-  trustForwardedFor: setting("trust_forwarded_for", trueOrFalse, false)`
-    True if only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The
+  proxyProtocol: setting("proxy_protocol", "PROXY protocol", trueOrFalse, false)`
+    Whether each connection begins with a PROXY header, version 1 or 2.`,
+  trustForwardedFor: setting("trust_forwarded_for", "Trust X-Forwarded-For", trueOrFalse, false)`
+    Whether only a proxy reaches this port, and writes the address of its client at the end of X-Forwarded-For. The
     broker uses it for bans, metrics and the limit of wrong passwords. False: a client of a proxy on this machine has
     the address 0.0.0.0, so it does not count as local.`,
-  certificate: setting("certificate", pemFile, "")`
+  certificate: setting("certificate", "Certificate", pemFile, "")`
     With a certificate the API uses HTTPS. A PEM file, which is read again when it changes.`,
-  key: setting("key", pemFile, "")`
+  key: setting("key", "Private key", pemFile, "")`
     The key of the certificate, a PEM file.`,
-  tlsVersions: setting("tls_versions", tlsVersions, ["1.2", "1.3"])`
-    "1.2" and "1.3".`,
-  ciphers: setting("ciphers", anyText, "")`
-    As a list for OpenSSL; "" = the runtime's default.`
+  tlsVersions: setting("tls_versions", "TLS versions", tlsVersions, ["1.2", "1.3"])`
+    The accepted TLS versions: "1.2" and "1.3".`,
+  ciphers: setting("ciphers", "Ciphers", anyText, "")`
+    The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default.`
 }
 
-const origins = textList(
+const origins = wordList(
   `origins such as "https://example.com", or "*"`,
   (value) => value === "*" || /^https?:\/\/[^/\s?#]+$/.test(value)
 )
-const frameAncestors = textList(
+const frameAncestors = wordList(
   `origins such as "https://example.com", or "self"`,
   (value) => value === "self" || /^https?:\/\/[\w.-]+(?::\d+)?$/.test(value)
 )
@@ -61,58 +61,69 @@ export const http = section({
   isLive: true,
   fields: {
     ...listenerFields,
-    origins: setting("origins", origins, [])`
+    origins: setting("origins", "Allowed origins", origins, [])`
       Origins of web pages that may use the API, such as "https://example.com". "*" = all.`,
-    hosts: setting("hosts", textList("host names without port", (value) => /^[\w.-]+$/.test(value)), [])`
+    hosts: setting(
+      "hosts",
+      "Allowed host names",
+      wordList("host names without port", (value) => /^[\w.-]+$/.test(value)),
+      []
+    )`
       Browsers reach the API over plain HTTP only by an IP address, by localhost, or by a host name in this list. HTTPS
       and other programs need no entry.`,
-    keysFile: setting("keys_file", filePath(`the path of a file, or "" for none`), "", "fileOnly")`
+    keysFile: setting(
+      "keys_file",
+      "File with API keys",
+      filePath(`the path of a file, or "" for none`),
+      "",
+      "fileOnly"
+    )`
       A file with API keys, one a line, as key:secret or key:secret:role. The roles are administrator, viewer and
       publisher. A reload reads it again. \`emqttd ctl keys\` makes further keys.`,
-    usersOf: setting("users_of", anyText, "tcp")`
+    usersOf: setting("users_of", "Listener for MQTT users", anyText, "tcp")`
       MQTT users may publish and receive over HTTP as if they were clients of this listener: with its authenticators,
       access rules and mount point. "" = they may not.`,
-    legacyPublish: setting("legacy_publish", trueOrFalse, true)`
-      True if programs for older brokers may publish with /mqtt/publish, /api/v2/mqtt/publish and
+    legacyPublish: setting("legacy_publish", "Old publish routes", trueOrFalse, true)`
+      Whether programs for older brokers may publish: they use /mqtt/publish, /api/v2/mqtt/publish and
       /api/v4/mqtt/publish.`,
-    openMetrics: setting("open_metrics", choice(["loopback", "all", "none"]), "loopback")`
+    openMetrics: setting("open_metrics", "Metrics without a key", choice(["loopback", "all", "none"]), "loopback")`
       The HTTP clients that may read /metrics without a key: "loopback" (this machine), "all" or "none".`,
-    viewerPayloads: setting("viewer_payloads", trueOrFalse, false)`
-      True if keys with the role viewer may read payloads: values of topics, retained messages, traces and refused
+    viewerPayloads: setting("viewer_payloads", "Viewers read payloads", trueOrFalse, false)`
+      Whether keys with the role viewer may read payloads: values of topics, retained messages, traces and refused
       results of message rules.`,
-    frameAncestors: setting("frame_ancestors", frameAncestors, [])`
+    frameAncestors: setting("frame_ancestors", "Pages that may frame the dashboard", frameAncestors, [])`
       Origins of pages that may show the dashboard in a frame, such as "https://example.com". "self" is the origin of
       the dashboard, which Home Assistant needs. Empty = no page may.`,
-    topicTreeMemory: setting("topic_tree_memory", size("64KiB", "4GiB"), "64MiB")`
+    topicTreeMemory: setting("topic_tree_memory", "Memory for the topic tree", size("64KiB", "4GiB"), "64MiB")`
       Memory for the dashboard's topic tree and rates of clients, {range}. The broker uses it only after the tree was
       opened. Above it new topics are left out, and the page says so.`,
-    maxConnections: setting("max_connections", integer(1, 100_000), 1_000)`
-      This limit and the following ones apply to each HTTP listener. One principal may take nine tenths of the
-      connections, requests and memory for bodies (docs/http.md). Connections at the same time,
-      {range}. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most
-      an eighth of the files that the process may open (ulimit -n).`,
-    maxRequests: setting("max_requests", integer(1, 100_000), 400)`
+    maxConnections: setting("max_connections", "Maximum connections", integer(1, 100_000), 1_000)`
+      The limit of connections of each HTTP listener. The following limits also apply to each. One principal may take
+      nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time,
+      {range}. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at
+      most an eighth of the files that the process may open (ulimit -n).`,
+    maxRequests: setting("max_requests", "Maximum concurrent requests", integer(1, 100_000), 400)`
       Requests that are served at the same time, {range}. Others get status 503.`,
-    maxHeader: setting("max_header", size("1KiB", "1MiB"), "16KiB")`
+    maxHeader: setting("max_header", "Maximum header size", size("1KiB", "1MiB"), "16KiB")`
       Size of the head of a request, {range}. A larger one gets 431.`,
-    maxBody: setting("max_body", size("1KiB", "256MiB"), "1MiB")`
+    maxBody: setting("max_body", "Maximum body size", size("1KiB", "256MiB"), "1MiB")`
       Size of the body of a request, {range}. A larger one gets 413.`,
-    maxBodyMemory: setting("max_body_memory", size("1MiB", "16GiB"), "64MiB")`
+    maxBodyMemory: setting("max_body_memory", "Memory for bodies", size("1MiB", "16GiB"), "64MiB")`
       Size of the bodies of all requests together, {range}. Above it a request gets 503.`,
-    maxPublishList: setting("max_publish_list", integer(1, 100_000), 1_000)`
+    maxPublishList: setting("max_publish_list", "Maximum messages per request", integer(1, 100_000), 1_000)`
       Messages in one request to publish a list, {range}. A longer list gets 400.`,
-    maxPublishRate: setting("max_publish_rate", integer(0, 10_000_000), 0)`
+    maxPublishRate: setting("max_publish_rate", "Maximum publish rate", integer(0, 10_000_000), 0)`
       Messages that one API key may publish in a second, {range}; 0 = no limit. Above it a request gets 429. MQTT users
       have the rates of [limits].`,
-    maxStreams: setting("max_streams", integer(0, 100_000), 200)`
+    maxStreams: setting("max_streams", "Maximum event streams", integer(0, 100_000), 200)`
       Event streams (GET /api/v1/messages) at the same time, {range}. Others get status 503. The same limit applies to
       open dashboards. A tenth more is reserved for principals that have few.`,
-    streamBuffer: setting("stream_buffer", size("16KiB", "1GiB"), "1MiB")`
+    streamBuffer: setting("stream_buffer", "Buffer of an event stream", size("16KiB", "1GiB"), "1MiB")`
       Messages that wait for the reader of one event stream, {range}. If there are more, new messages are dropped, and
       the stream says how many.`,
-    requestTimeoutMillis: setting("request_timeout", duration("100ms", "10m"), "30s")`
+    requestTimeoutMillis: setting("request_timeout", "Time limit for a request", duration("100ms", "10m"), "30s")`
       A client has this time to send a request, {range}. Then it gets 408.`,
-    idleTimeoutMillis: setting("idle_timeout", duration("1s", "1h"), "1m15s")`
+    idleTimeoutMillis: setting("idle_timeout", "Idle time limit", duration("1s", "1h"), "1m15s")`
       A connection without requests is closed after this time, {range}.`
   }
 })

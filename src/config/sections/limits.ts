@@ -5,21 +5,22 @@ import { section, setting } from "../table.ts"
 
 /** The limits of one client. A zone may change them. */
 export const clientLimits = {
-  messageRate: setting("message_rate", integer(0, 10_000_000), 0)`
+  messageRate: setting("message_rate", "Message rate", integer(0, 10_000_000), 0)`
     PUBLISH packets per second of one connection, {range}; 0 = no limit. when_exceeded says what happens above it.`,
-  messageBurst: setting("message_burst", integer(0, 10_000_000), 0)`
+  messageBurst: setting("message_burst", "Message burst", integer(0, 10_000_000), 0)`
     Packets that a client may send at once after a pause, {range}. 0 = those of one second. The broker always allows at
     least a fifth of message_rate.`,
-  byteRate: setting("byte_rate", size("0B", "1GiB"), "0B")`
+  byteRate: setting("byte_rate", "Byte rate", size("0B", "1GiB"), "0B")`
     Bytes of PUBLISH packets per second of one connection, {range}; "0B" = no limit. A single packet may be larger, but
     then the client has to wait longer before the next one.`,
-  byteBurst: setting("byte_burst", size("0B", "1GiB"), "0B")`
+  byteBurst: setting("byte_burst", "Byte burst", size("0B", "1GiB"), "0B")`
     Bytes that a client may send at once after a pause, {range}. "0B" = those of one second.`,
-  whenExceeded: setting("when_exceeded", choice(["slow", "refuse", "disconnect"]), "slow")`
-    "slow": the broker stops reading from the client until the client is within its rate again. TCP slows the client
-    down, no message is lost, and its keep alive does not expire. "refuse": the broker drops messages above the rate: it
-    neither delivers nor retains them. MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x
-    clients cannot be told, so with QoS 1 and 2 they are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed).`
+  whenExceeded: setting("when_exceeded", "When a rate is exceeded", choice(["slow", "refuse", "disconnect"]), "slow")`
+    What happens to a client that sends faster than its rate. "slow": the broker stops reading from the client until
+    the client is within its rate again. TCP slows the client down, no message is lost, and its keep alive does not
+    expire. "refuse": the broker drops messages above the rate: it neither delivers nor retains them. MQTT 5 clients
+    get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 and 2. 3.x clients cannot be told, so with QoS 1 and 2 they
+    are disconnected. "disconnect": DISCONNECT 0x97 (3.x: closed).`
 }
 
 export const limits = section({
@@ -28,13 +29,23 @@ export const limits = section({
     How fast clients may connect and publish. SIGHUP also changes these limits for connected clients.`,
   fields: {
     ...clientLimits,
-    connectionRatePerAddress: setting("connection_rate_per_address", integer(0, 1_000_000), 0)`
+    connectionRatePerAddress: setting(
+      "connection_rate_per_address",
+      "Connection rate per address",
+      integer(0, 1_000_000),
+      0
+    )`
       New connections per second from one address (IPv6: from one /64 network) on all listeners together, {range}; 0 =
       no limit. Above it: CONNACK 0x9F Connection rate exceeded (3.x: 3). With TLS the connection is closed before the
       handshake. A load balancer without PROXY protocol counts as one address.`,
-    connectionBurstPerAddress: setting("connection_burst_per_address", integer(0, 1_000_000), 0)`
+    connectionBurstPerAddress: setting(
+      "connection_burst_per_address",
+      "Connection burst per address",
+      integer(0, 1_000_000),
+      0
+    )`
       Connections that an address may open at once after a pause, {range}. 0 = those of one second.`,
-    trackedAddresses: setting("tracked_addresses", integer(16, 10_000_000), 65_536)`
+    trackedAddresses: setting("tracked_addresses", "Tracked addresses", integer(16, 10_000_000), 65_536)`
       Addresses whose rate is remembered, {range}, about 200 bytes each. Above it the address that was inactive longest
       is forgotten.`
   }
@@ -50,24 +61,35 @@ export const overload = section({
     when a limit is reached and one when the overload ends. \`emqttd ctl status\` shows the limits that are currently
     reached.`,
   fields: {
-    maxConnections: setting("max_connections", integer(0, 10_000_000), 0)`
+    maxConnections: setting("max_connections", "Maximum connections", integer(0, 10_000_000), 0)`
       Connections of all listeners together, {range}; 0 = only the listeners' own limits. A further client gets CONNACK
       0x97 Quota exceeded (3.x: 3).`,
-    maxHandshakes: setting("max_handshakes", integer(1, 1_000_000), 20_000)`
+    maxHandshakes: setting("max_handshakes", "Maximum handshakes", integer(1, 1_000_000), 20_000)`
       Connections whose CONNECT has no response yet, {range}, including TLS handshakes. A further client gets CONNACK 0x97
       Quota exceeded (3.x: 3), or is disconnected if its TLS handshake has not begun. Raise it if many distant clients
       reconnect at once.`,
-    maxHandshakesPerAddress: setting("max_handshakes_per_address", integer(0, 1_000_000), 5_000)`
-      The same limit for one address (IPv6: for one /64 network), {range}; 0 = no limit. Keep it below max_handshakes,
-      so that one address cannot keep out all others. A load balancer without PROXY protocol counts as one address.`,
-    maxEventLoopLagMillis: setting("max_event_loop_lag", duration("10ms", "1m", "0s"), "1s")`
+    maxHandshakesPerAddress: setting(
+      "max_handshakes_per_address",
+      "Maximum handshakes per address",
+      integer(0, 1_000_000),
+      5_000
+    )`
+      The limit of handshakes for one address (IPv6: for one /64 network), {range}; 0 = no limit. Keep it below
+      max_handshakes, so that one address cannot keep out all others. A load balancer without PROXY protocol counts as
+      one address.`,
+    maxEventLoopLagMillis: setting("max_event_loop_lag", "Maximum event loop lag", duration("10ms", "1m", "0s"), "1s")`
       Delay of the event loop, averaged over about 400 ms: {range}; "0s" = off. Above it: CONNACK 0x89 Server busy (3.x:
       3).`,
-    redirect: setting("redirect", choice(["use_another_server", "server_moved", "none"]), "use_another_server")`
-      The code that MQTT 5 clients get instead of 0x97 and 0x89 if connection.server_reference names another node:
-      "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the original code, with
-      the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not
-      redirected.`
+    redirect: setting(
+      "redirect",
+      "Redirect clients",
+      choice(["use_another_server", "server_moved", "none"]),
+      "use_another_server"
+    )`
+      Whether an overloaded broker sends MQTT 5 clients to another server. The code that MQTT 5 clients get instead of
+      0x97 and 0x89 if connection.server_reference names another node: "use_another_server" (0x9C) or "server_moved"
+      (0x9D, which clients may remember). "none" = the original code, with the reference if MQTT allows it. A client
+      that exceeds a connection rate or the limit of its address is not redirected.`
   }
 })
 
@@ -76,20 +98,20 @@ export const bans = section({
   explanation: `
     Banned clients: \`emqttd ctl bans add|remove|list\`. Bans are kept in the store.`,
   fields: {
-    maxBans: setting("max_bans", integer(0, 10_000_000), 100_000)`
-      Limit of bans, {range}, about 500 bytes each. Above it a new ban is rejected.`,
-    dropConnected: setting("drop_connected", trueOrFalse, true)`
-      true: a new ban also disconnects connected clients (MQTT 5: DISCONNECT 0x98 Administrative action). false: it
+    maxBans: setting("max_bans", "Maximum bans", integer(0, 10_000_000), 100_000)`
+      The number of bans that the broker keeps, {range}, about 500 bytes each. Above it a new ban is rejected.`,
+    dropConnected: setting("drop_connected", "Disconnect banned clients", trueOrFalse, true)`
+      Whether a new ban also disconnects connected clients (MQTT 5: DISCONNECT 0x98 Administrative action). false: it
       applies from their next CONNECT, which gets 0x8A Banned (3.x: 5).`,
-    flappingDisconnects: setting("flapping_disconnects", integer(0, 100_000), 0)`
-      A client id is banned for flapping_ban after this number of disconnects within flapping_window, {range}; 0 = off.
-      15 is a good value unless many clients reconnect all the time. The ban applies to every client that uses the same
-      client id.`,
-    flappingWindowMillis: setting("flapping_window", duration("1s", "24h"), "1m")`
+    flappingDisconnects: setting("flapping_disconnects", "Disconnects until a ban", integer(0, 100_000), 0)`
+      The number of disconnects after which a client id is banned. A client id is banned for flapping_ban after this
+      number of disconnects within flapping_window, {range}; 0 = off. 15 is a good value unless many clients reconnect
+      all the time. The ban applies to every client that uses the same client id.`,
+    flappingWindowMillis: setting("flapping_window", "Flapping window", duration("1s", "24h"), "1m")`
       The time in which disconnects are counted, {range}.`,
-    flappingBanMillis: setting("flapping_ban", duration("1s", "3650d"), "5m")`
-      Length of the ban, {range}.`,
-    flappingTracked: setting("flapping_tracked", integer(16, 10_000_000), 65_536)`
+    flappingBanMillis: setting("flapping_ban", "Length of a flapping ban", duration("1s", "3650d"), "5m")`
+      How long a flapping client stays banned, {range}.`,
+    flappingTracked: setting("flapping_tracked", "Tracked client ids", integer(16, 10_000_000), 65_536)`
       Client ids whose disconnects are counted, {range}, about 200 bytes each. Above it the one with the oldest
       disconnect is forgotten.`
   }

@@ -9,13 +9,19 @@ export type LogFormat = typeof logFormats[number]
 
 export const log = section({
   fields: {
-    level: setting("level", choice(logLevels), "info", "live")`
-      trace, debug, info, warning or error. Less important messages are not logged. "debug" includes a line for every
-      connection. A reload changes this setting.`,
-    format: setting("format", choice(logFormats), "auto", "fileOnly")`
-      auto, pretty, logfmt or json. The log always goes to stderr. "auto" is pretty on a terminal and logfmt otherwise.
-      Use json for Loki, Vector or jq.`,
-    repeatIntervalMillis: setting("repeat_interval", duration("0s", "1h"), "10s", "fileOnly")`
+    level: setting("level", "Log level", choice(logLevels), "info", "live")`
+      The least important messages that are logged: trace, debug, info, warning or error. Less important messages are
+      not logged. "debug" includes a line for every connection. A reload changes this setting.`,
+    format: setting("format", "Log format", choice(logFormats), "auto", "fileOnly")`
+      The format of the lines of the log: auto, pretty, logfmt or json. The log always goes to stderr. "auto" is
+      pretty on a terminal and logfmt otherwise. Use json for Loki, Vector or jq.`,
+    repeatIntervalMillis: setting(
+      "repeat_interval",
+      "Interval of repeated lines",
+      duration("0s", "1h"),
+      "10s",
+      "fileOnly"
+    )`
       The log has at most one line about the same limit in this time, with the number of events since the last line.
       {range}. "0s" logs every event, and then a client in a loop can fill the disk.`
   }

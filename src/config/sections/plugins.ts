@@ -16,26 +16,27 @@ export const plugins = section({
     Plugins are files in TypeScript or JavaScript that change, drop or refuse messages, clients and subscriptions
     (docs/plugins.md). A reload loads all of them again.`,
   fields: {
-    directory: setting("directory", filePath(`a directory, or "" for none`), "")`
+    directory: setting("directory", "Plugin directory", filePath(`a directory, or "" for none`), "")`
       The directory of the plugins. "" = there are none. The broker runs each file in it that ends with .ts, .js or
       .mjs, so nobody else may write there.`,
-    timeLimitMillis: setting("time_limit", duration("1ms", "1m"), "100ms")`
+    timeLimitMillis: setting("time_limit", "Time limit of a hook", duration("1ms", "1m"), "100ms")`
       Time limit for each call of a hook, {range}.`,
-    batchSize: setting("batch_size", integer(1, 1_000), 64)`
+    batchSize: setting("batch_size", "Batch size", integer(1, 1_000), 64)`
       How many messages of one client go to a plugin in a thread together, {range}. Further messages wait for the next
       batch. With a slow plugin, a smaller number lets other clients wait less.`,
-    onTimeout: setting("on_timeout", choice(policies), "pass")`
+    onTimeout: setting("on_timeout", "When a hook is late", choice(policies), "pass")`
       The policy if a call takes longer. "pass": the message goes on as it is. "drop": nobody gets it, but it is
       acknowledged. "refuse": its publisher gets an error. "pass" lets clients and subscriptions in, and the other two
       refuse them.`,
-    onFailure: setting("on_failure", choice(policies), "pass")`
-      The same for a plugin that throws, ends, returns an invalid value, or is switched off. With "pass" the log warns
-      of each plugin that checks clients or subscriptions.`,
-    maxFailures: setting("max_failures", integer(1, 1_000_000), 5)`
+    onFailure: setting("on_failure", "When a hook fails", choice(policies), "pass")`
+      What happens when a plugin fails. The policy, as in on_timeout, for a plugin that throws, ends, returns an
+      invalid value, or is switched off. With "pass" the log warns of each plugin that checks clients or
+      subscriptions.`,
+    maxFailures: setting("max_failures", "Failures until a hook is off", integer(1, 1_000_000), 5)`
       A hook that fails or is late for this many different users or addresses in a row (at least two) is switched off,
       {range}. The log has an error then. The hook comes on again by itself, after a second at first and a minute at
       most.`,
-    maxStateBytes: setting("max_state", size("1KiB", "16MiB"), "64KiB")`
+    maxStateBytes: setting("max_state", "Maximum size of the state", size("1KiB", "16MiB"), "64KiB")`
       The limit for the values that one plugin keeps in context.state, {range}.`
   }
 })
@@ -98,7 +99,7 @@ export const pluginSettings = namedSection({
     Settings of one plugin. NAME in [plugin_settings.NAME] is the name of its file without the ending. All further keys
     are for the plugin, which reads them as context.settings.`,
   fields: {
-    inProcess: setting("in_process", trueOrFalse, false)`
-      true: the plugin runs in the broker itself. It is faster, but an endless loop stops the broker.`
+    inProcess: setting("in_process", "Run in the broker's process", trueOrFalse, false)`
+      Whether the plugin runs in the broker itself. It is faster, but an endless loop stops the broker.`
   }
 }, onePlugin.schema())

@@ -6,25 +6,25 @@ export const whenFull = choice(["drop_oldest_qos0_first", "drop_oldest", "drop_n
 
 /** The limits of one session. A zone may change them. */
 export const sessionQueue = {
-  capacity: setting("capacity", integer(1, 10_000_000), 1_000, "uniform")`
+  capacity: setting("capacity", "Maximum queued messages", integer(1, 10_000_000), 1_000, "uniform")`
     Messages that wait for one offline or slow client, {range}, without those in flight. At this limit, when_full
     decides which message is dropped. Every drop is counted.`,
-  maxBytes: setting("max_bytes", size("64KiB", "1TiB"), "1GiB", "uniform")`
+  maxBytes: setting("max_bytes", "Maximum queue size", size("64KiB", "1TiB"), "1GiB", "uniform")`
     Bytes of the packets that wait for one session, in memory or on disk, {range}. At this limit, when_full decides
     which message is dropped. Every drop is counted. A single message always fits.`,
-  whenFull: setting("when_full", whenFull, "drop_oldest_qos0_first", "uniform")`
-    "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the oldest of all if there is none. "drop_oldest":
-    drops the oldest message of any QoS. "drop_newest": drops the new message, for clients that need the start of a
-    history.`,
-  storeQoS0: setting("store_qos0", trueOrFalse, true, "uniform")`
-    false: the broker drops QoS 0 messages for offline clients. MQTT allows both.`
+  whenFull: setting("when_full", "When the queue is full", whenFull, "drop_oldest_qos0_first", "uniform")`
+    Which message is dropped when a queue is full. "drop_oldest_qos0_first": drops the oldest QoS 0 message, or the
+    oldest of all if there is none. "drop_oldest": drops the oldest message of any QoS. "drop_newest": drops the new
+    message, for clients that need the start of a history.`,
+  storeQoS0: setting("store_qos0", "Queue QoS 0 messages", trueOrFalse, true, "uniform")`
+    Whether QoS 0 messages wait for offline clients. MQTT allows both.`
 }
 
 export const queue = section({
   isLive: true,
   fields: {
     ...sessionQueue,
-    maxMemoryBytes: setting("max_memory", size("0B", "1TiB"), "0B")`
+    maxMemoryBytes: setting("max_memory", "Memory for queues", size("0B", "1TiB"), "0B")`
       Memory for the waiting messages of all sessions together, {range}. "0B" = a third of the memory that
       node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for
       each of them. At this limit, the largest sessions of the largest owners leave their messages on disk and pause. If

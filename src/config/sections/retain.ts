@@ -5,21 +5,27 @@ import { section, setting } from "../table.ts"
 export const retain = section({
   isLive: true,
   fields: {
-    maxMessages: setting("max_messages", integer(0, 100_000_000), 1_000_000, "uniform")`
+    maxMessages: setting("max_messages", "Maximum retained messages", integer(0, 100_000_000), 1_000_000, "uniform")`
       Retained messages of this node, {range}. At this limit, a message for a new topic is rejected: MQTT 5 clients get
       PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but
       not retained, and counted. Existing retained messages can still be replaced and deleted. A tenth more is reserved
       for owners that hold little (docs/quotas.md).`,
-    maxPayloadBytes: setting("max_payload", size("0B", "256MiB"), "16MiB", "uniform")`
+    maxPayloadBytes: setting("max_payload", "Maximum retained payload", size("0B", "256MiB"), "16MiB", "uniform")`
       Bytes of one payload, {range}. Larger messages are treated as with max_messages.`,
-    maxTotalBytes: setting("max_total", size("0B", "1TiB"), "1GiB", "uniform")`
+    maxTotalBytes: setting("max_total", "Maximum size of all retained messages", size("0B", "1TiB"), "1GiB", "uniform")`
       Bytes of all retained messages together, with topics and properties, {range}. Above it messages are treated
       as with max_messages. The same happens when they take half of the memory that node.memory_high_watermark allows.
       There each counts with 768 bytes more, and 96 for each level of its topic.`,
-    expiryMillis: setting("expiry", duration("1s", "3650d", "never"), "never", "uniform")`
+    expiryMillis: setting(
+      "expiry",
+      "Expiry of retained messages",
+      duration("1s", "3650d", "never"),
+      "never",
+      "uniform"
+    )`
       How long a message without a Message Expiry Interval is retained, {range} or "never" (for ever). A change
       applies to the messages that come after it, and to all after a restart.`,
-    mailboxCapacity: setting("mailbox_capacity", integer(16, 1_048_576), 65_536, "restart")`
+    mailboxCapacity: setting("mailbox_capacity", "Mailbox capacity", integer(16, 1_048_576), 65_536, "restart")`
       Retained messages that may wait to be handled, {range}. Above it messages are treated as with max_messages.`
   }
 })

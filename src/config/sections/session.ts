@@ -5,36 +5,54 @@ import { section, setting } from "../table.ts"
 export const session = section({
   isLive: true,
   fields: {
-    persistentExpiryMillis: setting("persistent_expiry", duration("1s", "3650d", "never"), "90d", "uniform")`
+    persistentExpiryMillis: setting(
+      "persistent_expiry",
+      "Session expiry for MQTT 3",
+      duration("1s", "3650d", "never"),
+      "90d",
+      "uniform"
+    )`
       How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, {range}
       or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time
       themselves.`,
-    maxExpiryMillis: setting("max_expiry", duration("0s", "3650d", "never"), "never", "uniform")`
+    maxExpiryMillis: setting(
+      "max_expiry",
+      "Maximum session expiry",
+      duration("0s", "3650d", "never"),
+      "never",
+      "uniform"
+    )`
       The longest Session Expiry Interval for an MQTT 5 client, {range} or "never" (any). A client that requests more
       gets this value.`,
-    maxInflight: setting("max_inflight", integer(1, 65_535), 32)`
+    maxInflight: setting("max_inflight", "Maximum messages in flight", integer(1, 65_535), 32)`
       QoS 1 and 2 messages sent to one client and not yet acknowledged, {range}, or its own Receive Maximum if that is
       smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight /
       round trip time.`,
-    maxAwaitingPubrel: setting("max_awaiting_pubrel", integer(1, 65_535), 65_535)`
+    maxAwaitingPubrel: setting("max_awaiting_pubrel", "Maximum open QoS 2 messages", integer(1, 65_535), 65_535)`
       QoS 2 messages of one client between PUBREC and PUBREL, {range}. MQTT 3.x has no such limit, so the default allows
       all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect
       connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded.`,
-    awaitPubrelTimeoutMillis: setting("await_pubrel_timeout", duration("1s", "24h"), "5m")`
+    awaitPubrelTimeoutMillis: setting("await_pubrel_timeout", "Time limit for PUBREL", duration("1s", "24h"), "5m")`
       When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL
       longer than this time, {range}. Each is counted. Short values weaken "exactly once" for clients that reconnect
       late.`,
-    retryIntervalMillis: setting("retry_interval", duration("1s", "1h", "0s"), "0s")`
-      "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. {range}: 3.1
-      and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose
-      messages.`,
-    maxSubscriptions: setting("max_subscriptions", integer(1, 1_000_000), 100_000, "uniform")`
+    retryIntervalMillis: setting("retry_interval", "Retry interval", duration("1s", "1h", "0s"), "0s")`
+      The time after which an unacknowledged message is sent again. "0s": an unacknowledged message is sent again only
+      when its client reconnects, as MQTT 5 requires. {range}: 3.1 and 3.1.1 clients get it again on the same
+      connection after this time. Use this only for old clients that lose messages.`,
+    maxSubscriptions: setting(
+      "max_subscriptions",
+      "Maximum subscriptions per session",
+      integer(1, 1_000_000),
+      100_000,
+      "uniform"
+    )`
       Subscriptions of one session, {range}. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80).`,
-    maxSessions: setting("max_sessions", integer(1, 100_000_000), 1_000_000)`
+    maxSessions: setting("max_sessions", "Maximum sessions", integer(1, 100_000_000), 1_000_000)`
       Sessions of this node, with and without a connected client, {range}. At this limit, a client that needs a new
       session gets CONNACK 0x97 Quota exceeded (3.x: 3). A tenth more is reserved for owners that hold little
       (docs/quotas.md).`,
-    mailboxCapacity: setting("mailbox_capacity", integer(512, 1_048_576), 4_096)`
+    mailboxCapacity: setting("mailbox_capacity", "Mailbox capacity", integer(512, 1_048_576), 4_096)`
       Messages that were passed to a session and not yet handled, {range}. At this number the session runs before any
       further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive
       within one turn of the event loop. Raise the limit if the counter increases.`
@@ -44,7 +62,7 @@ export const session = section({
 export const will = section({
   isLive: true,
   fields: {
-    maxDelayMillis: setting("max_delay", duration("0s", "3650d", "never"), "never", "uniform")`
+    maxDelayMillis: setting("max_delay", "Maximum will delay", duration("0s", "3650d", "never"), "never", "uniform")`
       The longest Will Delay Interval, {range} or "never" (any). A longer one is reduced to it.`
   }
 })

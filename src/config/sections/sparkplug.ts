@@ -8,13 +8,14 @@ export const sparkplug = section({
     birth of each, for the dashboard and for message rules (docs/sparkplug.md).`,
   isLive: true,
   fields: {
-    birthsMemory: setting("births_memory", size("64KiB", "4GiB"), "64MiB")`
-      Memory for births, {range}. Above it the largest publisher of the largest owner loses the birth that was not used
-      for the longest time (sparkplug_births_forgotten_total). Its metrics then have only aliases.`,
-    retainBirths: setting("retain_births", trueOrFalse, false)`
-      true: the broker retains a copy of each birth under "$sparkplug/certificates/" and its topic. So clients that have
-      missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart.
-      Access rules check the copy by its own topic.`
+    birthsMemory: setting("births_memory", "Memory for births", size("64KiB", "4GiB"), "64MiB")`
+      Memory for the births of Sparkplug nodes and devices, {range}. Above it the largest publisher of the largest
+      owner loses the birth that was not used for the longest time (sparkplug_births_forgotten_total). Its metrics
+      then have only aliases.`,
+    retainBirths: setting("retain_births", "Retain births", trueOrFalse, false)`
+      Whether the broker retains a copy of each birth. It is under "$sparkplug/certificates/" and its topic. So
+      clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a
+      restart. Access rules check the copy by its own topic.`
   }
 })
 

@@ -5,40 +5,42 @@ import { section, setting } from "../table.ts"
 export const store = section({
   isFileOnly: true,
   fields: {
-    engine: setting("engine", choice(["sqlite", "postgres", "memory"]), "sqlite", "uniform")`
+    engine: setting("engine", "Storage engine", choice(["sqlite", "postgres", "memory"]), "sqlite", "uniform")`
       The store for durable state: "sqlite" (a file in node.data_dir), "postgres" (see url), or "memory" (nothing
       survives the process).`,
-    durability: setting("durability", choice(["fsync", "process", "memory"]), "fsync", "uniform")`
-      Acknowledged data survives a power failure with "fsync", and a kill -9 of the broker with "process". With "memory"
-      the broker writes nothing to disk.`,
-    url: setting("url", addressText("the address of a PostgreSQL database"), "")`
-      For postgres: "postgres://user:password@host:5432/database?schema=emqttd". Each node needs its own schema in the
-      database (letters, digits, _; default "emqttd"). The broker creates it at the first start, unless an administrator
-      has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker uses the one that is the primary.
-      With cluster.ownership = "database", all nodes use one address without a schema. This setting does not appear in logs or dumps.`,
-    ca: setting("ca", text("the path of a file"), "")`
+    durability: setting("durability", "Durability", choice(["fsync", "process", "memory"]), "fsync", "uniform")`
+      Which failures acknowledged data survives. Acknowledged data survives a power failure with "fsync", and a kill
+      -9 of the broker with "process". With "memory" the broker writes nothing to disk.`,
+    url: setting("url", "URL", addressText("the address of a PostgreSQL database"), "")`
+      The address of the PostgreSQL database: "postgres://user:password@host:5432/database?schema=emqttd". Each node
+      needs its own schema in the database (letters, digits, _; default "emqttd"). The broker creates it at the first
+      start, unless an administrator has created it (docs/store.md). With "one:5432,two:5432" as the host, the broker
+      uses the one that is the primary. With cluster.ownership = "database", all nodes use one address without a
+      schema. This setting does not appear in logs or dumps.`,
+    ca: setting("ca", "CA certificates", text("the path of a file"), "")`
       A PEM file with the CA that signed the certificate of that server. The connection must then be encrypted.
       "" = sslmode and sslrootcert in url decide (docs/databases.md).`,
-    refuseAfterMillis: setting("refuse_after", duration("1s", "10m"), "10s")`
+    refuseAfterMillis: setting("refuse_after", "Time to wait for the store", duration("1s", "10m"), "10s")`
       If the store hangs, is locked or cannot be reached, clients that need it wait for this time, {range}. Then they
       are refused, and /readyz fails. Choose more than a restart or a failover of your database takes.`,
-    retryIntervalMillis: setting("retry_interval", duration("100ms", "10m"), "1s")`
+    retryIntervalMillis: setting("retry_interval", "Retry interval", duration("100ms", "10m"), "1s")`
       If the store cannot save changes (full disk, unreachable database), the broker tries again after this time,
       {range}. Until it succeeds, QoS 1 and 2 messages that must be stored are rejected.`,
-    maxBytes: setting("max_size", size("0B", "1TiB"), "0B")`
-      For sqlite: the largest size of the database of each worker, {range}; "0B" = no limit but the disk. Near the limit,
+    maxBytes: setting("max_size", "Maximum database size", size("0B", "1TiB"), "0B")`
+      The largest size of the SQLite database of each worker, {range}; "0B" = no limit but the disk. Near the limit,
       streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota
       exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones (docs/disk-space.md).`,
-    gatherMillis: setting("gather", duration("0s", "10m"), "0s")`
-      Spares a memory card: retained messages with QoS 0 gather for this time, {range}, and only the last value of each
-      topic is written. Other changes that nobody waits for gather too, for 10 s at most. A power cut or a crash loses
-      the gathered changes, but no acknowledged message (docs/durability.md).`,
-    maxPendingBytes: setting("max_pending", size("1MiB", "1GiB"), "8MiB")`
+    gatherMillis: setting("gather", "Time to gather writes", duration("0s", "10m"), "0s")`
+      The time for which writes gather, to spare a memory card. Retained messages with QoS 0 gather for this time,
+      {range}, and only the last value of each topic is written. Other changes that nobody waits for gather too, for
+      10 s at most. A power cut or a crash loses the gathered changes, but no acknowledged message
+      (docs/durability.md).`,
+    maxPendingBytes: setting("max_pending", "Maximum pending changes", size("1MiB", "1GiB"), "8MiB")`
       Changes that wait in memory while the previous batch is written, {range}. That batch may need the same amount
       again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that
       publish retained messages, or QoS 1 and 2 messages for durable sessions, until the next commit. If the store
       fails, retained messages with QoS 0 are delivered but not retained (retained_rejected_total).`,
-    maxHeldAnswers: setting("max_held_answers", integer(1, 65_535), 1_024)`
+    maxHeldAnswers: setting("max_held_answers", "Maximum held acknowledgements", integer(1, 65_535), 1_024)`
       Acknowledgements to one client that may wait for the store, and acknowledgements from it that may wait until its
       session is loaded, {range}. At this number the broker stops reading from the client, and its keep alive does not
       expire (connections_held_total).`

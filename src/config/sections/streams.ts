@@ -9,14 +9,14 @@ const isPlainFilter = (text: string): boolean =>
 const filters = textList(`topic filters such as "sensors/#", without a prefix such as $share/`, isPlainFilter)
 
 const fields = {
-  filters: setting("filters", filters, ["sensors/#"], "required")`
+  filters: setting("filters", "Filters", filters, ["sensors/#"], "required")`
     The topic filters of the messages that the stream keeps. Required.`,
-  maxAgeMillis: setting("max_age", duration("1s", "3650d", "never"), "7d")`
+  maxAgeMillis: setting("max_age", "Maximum age", duration("1s", "3650d", "never"), "7d")`
     Older messages are deleted, {range}. "never" = only max_bytes applies.`,
-  maxBytes: setting("max_bytes", size("1MiB", "16TiB"), "1GiB")`
+  maxBytes: setting("max_bytes", "Maximum size", size("1MiB", "16TiB"), "1GiB")`
     The size of the stream on each node, {range}. Above it, the oldest messages are deleted. The workers of a node
     share it.`,
-  maxReaders: setting("max_readers", integer(1, 10_000_000), 20_000)`
+  maxReaders: setting("max_readers", "Maximum readers", integer(1, 10_000_000), 20_000)`
     Subscriptions that read the stream on one node or worker, {range}, including those of absent clients. Further ones
     are refused with 0x97. A tenth more is reserved for users and addresses that have few.`
 }

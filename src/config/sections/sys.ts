@@ -8,18 +8,18 @@ export const sys = section({
     Access rules decide who may read it. Without a rule file, these are clients on this machine and the user
     "dashboard".`,
   fields: {
-    intervalMillis: setting("interval", duration("1s", "24h", "0s"), "1m", "live")`
+    intervalMillis: setting("interval", "Report interval", duration("1s", "24h", "0s"), "1m", "live")`
       Time between two reports of statistics and counters, {range}. "0s" = only the messages about clients.`,
-    heartbeatMillis: setting("heartbeat", duration("1s", "1h"), "1s", "live")`
-      Time between two messages with "uptime" and "datetime", {range}. They are sent only while a client subscribes to
+    heartbeatMillis: setting("heartbeat", "Heartbeat interval", duration("1s", "1h"), "1s", "live")`
+      Time between two messages with the uptime and the date, {range}. They are sent only while a client subscribes to
       "$SYS".`,
-    presence: setting("presence", trueOrFalse, true)`
-      true: a message tells when a client has connected or disconnected (clients/ID/connected and
+    presence: setting("presence", "Presence messages", trueOrFalse, true)`
+      Whether a message tells when a client has connected or disconnected (clients/ID/connected and
       clients/ID/disconnected). Without subscribers no such message is created.`,
-    presenceQoS: setting("presence_qos", choice([0, 1, 2]), 1)`
-      The QoS of those messages: 0, 1 or 2.`,
-    mosquitto: setting("mosquitto", trueOrFalse, false)`
-      true: the topics of Mosquitto, "$SYS/broker/…", are published too, for this node only.`
+    presenceQoS: setting("presence_qos", "QoS of presence messages", choice([0, 1, 2]), 1)`
+      The QoS of presence messages: 0, 1 or 2.`,
+    mosquitto: setting("mosquitto", "Mosquitto's topics", trueOrFalse, false)`
+      Whether the broker also publishes the topics of Mosquitto: "$SYS/broker/…", for this node only.`
   }
 })
 

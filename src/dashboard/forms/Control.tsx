@@ -8,13 +8,6 @@ import { PemFile } from "./PemFile.tsx"
 
 const t = texts.editor
 
-const abbreviations = /\b(?:alpn|ca|crl|dn|http|jwks|jwt|ldap|sni|sql|tcp|tls|url|ws)\b/g
-
-/** Makes "Max connections" of "max_connections". */
-export const labelOf = (key: string): string =>
-  key.replace(/[_.]/g, " ").replace(abbreviations, (word) => word.toUpperCase()).replace(/qos/g, "QoS")
-    .replace(/^./, (first) => first.toUpperCase())
-
 export const Control = (props: ControlProps) => {
   const { declaration, enter, entry, example = "", fallback, ties } = props
   const { choices, kind, required, use } = declaration
@@ -45,7 +38,7 @@ export const Control = (props: ControlProps) => {
         {...plainText}
         rows={rows}
         value={entry}
-        placeholder={placeholder || t.oneALine}
+        placeholder={placeholder || (declaration.separator ? t.commasOrLines : t.oneALine)}
         onInput={onInput}
       />
     )
@@ -103,8 +96,8 @@ const Rows = (
             const update = (entry: Entry) =>
               enter(rows.map((one) => one === row ? { ...row, [field.key]: String(entry) } : one))
             return (
-              <div key={field.key} class={`field ${field.kind}`} title={field.explanation.join(" ")}>
-                <label for={id}>{labelOf(field.key)}</label>
+              <div key={field.key} class={`field ${field.kind}`} title={field.summary}>
+                <label for={id}>{field.label}</label>
                 <Control
                   declaration={field}
                   entry={row[field.key] ?? ""}
@@ -134,9 +127,9 @@ const Rows = (
       </div>
       {showsAll && (
         <dl class="help">
-          {fields.map(({ explanation, key }) => (
+          {fields.map(({ explanation, key, label }) => (
             <div key={key}>
-              <dt>{labelOf(key)}</dt>
+              <dt>{label}</dt>
               <dd>{explanation.join(" ")}</dd>
             </div>
           ))}

@@ -7,11 +7,10 @@ import { plainText } from "../widgets/Form.tsx"
 import { Icon } from "../widgets/Icon.tsx"
 import { Code, Paragraph, Text } from "../widgets/Text.tsx"
 import { type OpenDraft, useBasis } from "./basis.tsx"
-import { tomlValue } from "./changeText.ts"
-import { Control, labelOf } from "./Control.tsx"
+import { Control } from "./Control.tsx"
 import type { ControlProps } from "./ControlProps.ts"
 import { SettingValue } from "./Differences.tsx"
-import { fieldOf, hidden, isBlank, isEmpty, isWithin, pathOf } from "./draft.ts"
+import { fieldOf, hidden, isBlank, isEmpty, isWithin, matters, pathOf, textOf } from "./draft.ts"
 
 const t = texts.editor
 
@@ -82,11 +81,10 @@ interface FieldProps {
   readonly control?: (props: ControlProps) => ComponentChildren
   /** Errors that a tester has found. They replace those of the dry run. */
   readonly errors?: ReadonlyArray<string>
-  readonly isExplained?: boolean
 }
 
 export const SettingField = (
-  { control, example, explanation, errors = [], isExplained = false, label, name, of }: FieldProps
+  { control, example, explanation, errors = [], label, name, of }: FieldProps
 ) => {
   const basis = useBasis()
   const found = useErrors(of)(name)
@@ -104,10 +102,17 @@ export const SettingField = (
           <Icon of="access" /> <Text of={fixed ? t.fixed(fixed.origin) : t.fileOnly} />
         </p>
       )}
-      <Explanation of={isLocked ? paragraphs : paragraphs.map(withoutSecretFile)} isOpen={isExplained}>
+      <Explanation
+        name={name}
+        summary={declaration.summary}
+        of={isLocked ? paragraphs : paragraphs.map(withoutSecretFile)}
+      >
         {hasDefault && (
           <span>
-            {t.default} <Code of={tomlValue(fallback)} />
+            {t.default}{" "}
+            <Code
+              of={typeof fallback === "boolean" ? t.switches[`${fallback}`] : textOf(fallback).replaceAll("\n", ", ")}
+            />
           </span>
         )}
         {!isLocked && (hasDefault ? !isBlank(entry) : entry === hidden) && (
@@ -127,7 +132,7 @@ export const SettingField = (
   const errorPaths = found.map((error) => error.key.slice(key.length + 1))
   return (
     <FieldRow
-      label={label ?? labelOf(name)}
+      label={label ?? declaration.label}
       errors={errors.length > 0 ? errors : [...new Set(found.map(({ message }) => message))]}
       help={help}
     >
@@ -148,34 +153,35 @@ export const SettingField = (
 
 /** Only the settings file may name a file with a secret. */
 const withoutSecretFile = (text: string): string =>
-  text.replace(/,? or "file:\/\/PATH"[^.]*| "file:\/\/PATH" = [^.]*\./, "")
+  text.replace(/(?:: a text)?,? or "file:\/\/PATH"[^.]*| "file:\/\/PATH" = [^.]*\./, "")
 
 interface ExplanationProps {
+  readonly name: string
+  readonly summary: string
+  /** The explanation of the settings file. */
   readonly of: ReadonlyArray<string>
-  readonly isOpen: boolean
-  /** Short remarks that follow in the last line. */
+  /** Short remarks that follow the summary. */
   readonly children: ComponentChildren
 }
 
-/** The first sentence, and further ones up to this length, are shown at once. */
-const briefLength = 110
-
-const Explanation = ({ children, isOpen, of }: ExplanationProps) => {
-  const [isExpanded, setExpanded] = useState(isOpen)
-  const [first = "", ...sentences] = (of[0] ?? "").split(/(?<=\.) (?=[A-Z"])/)
-  let brief = first
-  for (const sentence of sentences) {
-    if (brief.length + sentence.length > briefLength && sentence !== "Required.") break
-    brief += ` ${sentence}`
-  }
-  if (of.length === 0) return null
-  const isWhole = isExpanded || brief === of.join("")
-  return (
-    <p class="explanation">
-      {isWhole ? of.join("\n") : brief}{" "}
-      {!isWhole && <button type="button" class="link" onClick={() => setExpanded(true)}>{t.more}</button>}
-      {children}
-    </p>
+const Explanation = ({ children, name, of, summary }: ExplanationProps) => {
+  const [isExpanded, setExpanded] = useState(false)
+  return of.length === 0 ? null : (
+    <>
+      <p class="explanation">
+        {summary}{" "}
+        <button type="button" class="link" aria-expanded={isExpanded} onClick={() => setExpanded(!isExpanded)}>
+          {t.more}
+        </button>
+        {children}
+      </p>
+      {isExpanded && (
+        <p class="explanation">
+          <Code of={name} />
+          {of.join("\n")}
+        </p>
+      )}
+    </>
   )
 }
 
@@ -201,7 +207,9 @@ export const MoreFields = ({ besides, of, title = t.moreSettings }: MoreProps) =
   const basis = useBasis()
   const errorsAt = useErrors(of)
   const [isOpen, setOpen] = useState(false)
-  const others = of.table.settings.filter(({ key }) => !besides.includes(key))
+  const others = of.table.settings.filter((one) =>
+    !besides.includes(one.key) && (matters(basis, of, one) || errorsAt(one.key).length > 0)
+  )
   const set = others.filter((one) => !isBlank(fieldOf(basis, of, one).entry)).length
   const isShown = isOpen || others.some(({ key }) => errorsAt(key).length > 0)
   return others.length === 0

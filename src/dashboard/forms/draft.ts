@@ -68,10 +68,13 @@ export const findSetting = (tables: Basis["tables"], key: string) => {
 export const isPassword = ({ key, kind, secret }: SettingDeclaration): boolean =>
   secret && kind === "text" && /(?:password|secret|token|cookie|key)$/.test(key)
 
+/** The quotes keep `itemsOf` from cutting the item. */
+const itemText = (item: string): string => /[,\n]|^["[]/.test(item) ? JSON.stringify(item) : item
+
 export const textOf = (value: Value): string => {
   if (typeof value === "string") return value === "" ? `""` : value
   const isPlainList = Array.isArray(value) && value.length > 0 && value.every((one) => typeof one === "string")
-  return isPlainList ? value.join("\n") : JSON.stringify(value)
+  return isPlainList ? value.map(itemText).join("\n") : JSON.stringify(value)
 }
 
 const rowOf = (table: Value): Row =>
@@ -90,8 +93,21 @@ export const isEmpty = (value: Value): boolean => value === "" || (Array.isArray
 export const linesOf = (text: string): ReadonlyArray<string> =>
   text.split("\n").map((line) => line.trim()).filter((line) => line !== "")
 
+/** With ", " an item may have a comma, as a topic may. A topic filter always ends at #. */
+const itemPatterns = {
+  ",": /\s*(?:("(?:[^"\\]|\\.)*")\s*(?:,|$)|([^,]*),?)/g,
+  ", ": /\s*(?:("(?:[^"\\]|\\.)*")\s*(?:,|$)|(.*?)(?:,\s|(?<=#),|,?$))/g,
+  none: /^(?:("(?:[^"\\]|\\.)*")|(.*))$/g
+}
+
+/** Splits the text of a list. An item in quotes stays whole. */
+const itemsOf = (text: string, separator: SettingDeclaration["separator"]): ReadonlyArray<string> =>
+  linesOf(text).flatMap((line) => [...line.matchAll(itemPatterns[separator ?? "none"])])
+    .map(([, quoted, plain = ""]) => quoted ? tryOr((): string => JSON.parse(quoted), quoted) : plain.trim())
+    .filter((item) => item !== "")
+
 /** A text that does not fit its kind stays a text, and the broker says what it expects. */
-export const valueOf = ({ choices, fields = [], kind }: SettingDeclaration, entry: Entry): Value => {
+export const valueOf = ({ choices, fields = [], kind, separator }: SettingDeclaration, entry: Entry): Value => {
   if (typeof entry !== "string") {
     return entry.map((row) =>
       Object.fromEntries(fields.flatMap((field) => {
@@ -104,7 +120,7 @@ export const valueOf = ({ choices, fields = [], kind }: SettingDeclaration, entr
   if (kind === "choice") return choices?.find((one) => textOf(one) === entry) ?? entry
   // Explanations write values as in the file, so users may type "30s" with its quotes, or a list with brackets.
   const value = tryOr((): Value => JSON.parse(entry), undefined)
-  if (kind === "list") return Array.isArray(value) ? value : linesOf(entry)
+  if (kind === "list") return Array.isArray(value) ? value : itemsOf(entry, separator)
   if (kind === "other" && value === undefined && entry.includes("\n")) return linesOf(entry)
   return value ?? entry.trim()
 }
@@ -142,6 +158,11 @@ export const textIn = (basis: Basis, draft: Draft, key: string): string => {
   const value = entry !== "" ? valueOf(declaration, entry) : declaration.required ? "" : fallback
   return typeof value === "string" ? value : textOf(value)
 }
+
+/** False for a field that does not concern the chosen type. A field with a content stays, so that it can be emptied. */
+export const matters = (basis: Basis, draft: Draft, declaration: SettingDeclaration): boolean =>
+  !isBlank(fieldOf(basis, draft, declaration).entry) ||
+  (declaration.only_if ?? []).every(({ key, values }) => values.includes(textIn(basis, draft, key)))
 
 export const changeOf = (basis: Basis, drafts: ReadonlyArray<Draft>): Change => {
   const set: Record<string, Value> = {}

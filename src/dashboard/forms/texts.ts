@@ -13,6 +13,8 @@ export const formTexts = {
     needsRestart: "needs a restart",
     noChoice: "none",
     oneALine: "one a line",
+    commasOrLines: "separate with commas or lines",
+    switches: { true: "on", false: "off" },
     more: "More",
     moreSettings: "More settings",
     howMany: (all: number, set: number) => set === 0 ? String(all) : `${set} of ${all} set`,
@@ -179,6 +181,8 @@ export const formTexts = {
   settings: {
     changed: "Changed",
     all: "All",
+    category: "Category",
+    allCategories: "All categories",
     search: "Search names and explanations",
     origin: "Set by",
     stored: "stored",

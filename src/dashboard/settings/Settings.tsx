@@ -41,23 +41,32 @@ const listOf = (
     const isWaiting = nodes.some(({ need_restart }) => need_restart.includes(key))
     if (!overridden_by) rows.set(key, { value, origin: isWaiting ? t.waiting : t.stored })
   }
+  const concernsType = ({ declaration, name, table }: FoundSetting) =>
+    (declaration.only_if ?? []).every(({ key, values }) => {
+      const chosen = rows.get(`${table.name}.${name}.${key}`)
+      return chosen === undefined || values.some((one) => one === chosen.value)
+    })
   return [...rows].map(([key, row]) => ({
     key,
     ...row,
     isFixed: fixed.some((one) => one.key === key),
     setting: findSetting(tables, key)
-  }))
+  })).filter(({ key, origin, setting }) => origin !== "default" || key === search || !setting || concernsType(setting))
 }
 
-/** Settings whose key has all the words come before those that have some in their explanation. */
+const nameOf = ({ key, setting }: Listed): string => `${key} ${setting?.declaration.label ?? ""}`
+
+/** Settings whose label or key has all the words come first, then those that have some in their explanation. */
 const found = (rows: ReadonlyArray<Listed>, search: string): ReadonlyArray<Listed> => {
   const words = search.toLowerCase().split(/\s+/)
   const within = (textOf: (row: Listed) => string) =>
     rows.filter((row) => words.every((word) => textOf(row).toLowerCase().includes(word)))
+  const phrase = words.join(" ")
   return [
     ...new Set([
-      ...within(({ key }) => key),
-      ...within(({ key, setting }) => `${key} ${setting?.declaration.explanation.join(" ")}`)
+      ...rows.filter(({ setting }) => setting?.declaration.label.toLowerCase().includes(phrase)),
+      ...within(nameOf),
+      ...within((row) => `${nameOf(row)} ${row.setting?.declaration.explanation.join(" ")}`)
     ])
   ]
 }
@@ -84,9 +93,19 @@ const ListAndForm = () => {
 const List = ({ current, initial }: { readonly initial: string; readonly current: string | undefined }) => {
   const [search, setSearch] = useState(initial)
   const [showsAll, setShowsAll] = useState(initial !== "")
-  const rows = found(listOf(useBasis(), search), search).filter(({ origin }) => showsAll || origin !== "default")
+  const [category, setCategory] = useState("")
+  const basis = useBasis()
+  const categories = [...new Set(basis.tables.map((table) => table.category))].sort()
+  const rows = found(listOf(basis, search), search).filter(({ origin, setting }) =>
+    (showsAll || origin !== "default") && (category === "" || setting?.table.category === category)
+  )
+  const onCategory = (name: string) => {
+    setCategory(name)
+    setShowsAll(true)
+  }
   const onSearch = (text: string) => {
     setSearch(text)
+    setCategory("")
     setShowsAll(true)
   }
   return (
@@ -97,6 +116,17 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
       tools={<Switch options={[[false, t.changed], [true, t.all]]} chosen={showsAll} choose={setShowsAll} />}
     >
       <Search label={t.search} initial={initial} onSearch={onSearch} />
+      <div class="row inset" role="group" aria-label={t.category}>
+        {["", ...categories].map((name) => (
+          <button
+            key={name}
+            aria-pressed={name === category}
+            onClick={() => onCategory(name)}
+          >
+            {name || t.allCategories}
+          </button>
+        ))}
+      </div>
       <Table
         stacks
         rows={rows}
@@ -124,10 +154,11 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
 const Key = ({ of: { key, setting } }: { readonly of: Listed }) =>
   setting === undefined ? <Code of={key} /> : (
     <>
-      <button class="link" onClick={() => go("settings", key)}>
+      <p>{setting.declaration.label}</p>
+      <button class="link small" onClick={() => go("settings", key)}>
         <Code of={key} />
       </button>
-      <p class="quiet small gist">{setting.declaration.explanation[0]}</p>
+      <p class="quiet small gist">{setting.declaration.summary}</p>
     </>
   )
 
@@ -136,7 +167,7 @@ const SettingForm = ({ name, setting }: { readonly name: string; readonly settin
   return (
     <div class="beside">
       <Editor title={name} drafts={[draft]} only={name}>
-        <SettingField of={draft} name={setting.declaration.key} isExplained />
+        <SettingField of={draft} name={setting.declaration.key} />
       </Editor>
     </div>
   )

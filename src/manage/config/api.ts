@@ -45,6 +45,14 @@ export const Config = Schema.Struct({
 const settingFields = {
   /** The key within its table, such as "port". In a zone it has two levels, such as "queue.capacity". */
   key: Schema.String,
+  /** The name in a form. */
+  label: Schema.String,
+  /** One plain sentence for a form. */
+  summary: Schema.String,
+  /** The setting matters only while each of these keys of its table has one of the values. */
+  only_if: Schema.optional(Schema.Array(Schema.Struct({ key: Schema.String, values: Lines }))),
+  /** For a list: what ends an item in a form, besides a line end. */
+  separator: Schema.optional(Schema.Literals([",", ", "])),
   kind: Schema.Literals(["boolean", "text", "path", "choice", "list", "number", "tables", "other"]),
   choices: Schema.optional(Schema.Array(Schema.Union([Schema.String, Schema.Finite]))),
   /** For a number. Durations and sizes are written as texts, such as "30s" and "4KiB". */
@@ -80,6 +88,8 @@ export const SettingDeclaration: Schema.Codec<SettingDeclaration> = Schema.Struc
 
 export const TableDeclaration = Schema.Struct({
   name: Schema.String,
+  /** The group of tables to which it belongs, such as "Network". */
+  category: Schema.String,
   /** True for tables such as `[sinks.NAME]`. Their keys are "sinks.NAME.url". */
   named: Schema.Boolean,
   /** For named tables: a name to propose. */
@@ -190,7 +200,7 @@ export const ConfigApi = group("config", {
   endpoint(HttpApiEndpoint.get("schema", "/schema", { query: { table: optionalText }, success: ConfigSchema }), {
     summary: "Describe all settings",
     description:
-      "Returns the type, range, default and explanation of each setting. table selects some tables, as in bridges,sinks.",
+      "Returns the label, type, range, default and explanation of each setting. table selects some tables, as in bridges,sinks.",
     combining: alone
   }),
   endpoint(HttpApiEndpoint.get("history", "/history", { success: ConfigHistory }), {

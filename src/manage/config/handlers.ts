@@ -1,6 +1,7 @@
 // Shows, describes, exports and changes the stored settings.
 import { Effect, Record, Result, Schema } from "effect"
 import { HttpServerResponse } from "effect/http"
+import { categories } from "../../config/categories.ts"
 import { listSettings } from "../../config/listSettings.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { settingsTree, treeToToml } from "../../config/renderSettings.ts"
@@ -11,7 +12,7 @@ import { settingAt, settingsOf } from "../../config/stored/keys.ts"
 import type { Revision, StoredValues } from "../../config/stored/Revision.ts"
 import { differenceOf, shownValue } from "../../config/stored/shownValues.ts"
 import { fixedAt, keepsWebSocket, storedSource, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
-import { isFileOnly, isLive, paragraphsOf, type Section, type Setting } from "../../config/table.ts"
+import { isFileOnly, isLive, paragraphsOf, type Section, type Setting, summaryOf } from "../../config/table.ts"
 import { ascending } from "../../std/collections.ts"
 import { type Handlers, notWritableBecause } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
@@ -73,10 +74,14 @@ const historyOf = ({ nodeSettings: { revisions } }: ManagedNode): ReadonlyArray<
 const isJson = Schema.is(Schema.Json)
 
 const describeSetting = (section: Section, setting: Setting): SettingDeclaration => {
-  const { codec, explanation, fields, key, marks } = setting
+  const { codec, explanation, fields, key, label, marks } = setting
   const written = Schema.encodeUnknownSync(codec.schema())(setting.default)
+  const conditions = section.conditions?.filter(({ settings }) => settings.includes(setting)) ?? []
   return {
     key,
+    label,
+    summary: summaryOf(explanation),
+    only_if: conditions.length === 0 ? undefined : conditions.map(({ on, values }) => ({ key: on.key, values })),
     ...codec.shape,
     use: codec.use?.kind,
     explanation: paragraphsOf(explanation, codec.shape),
@@ -96,6 +101,7 @@ const describeSetting = (section: Section, setting: Setting): SettingDeclaration
 export const describeSettings = (names: ReadonlyArray<string> | undefined): ReadonlyArray<TableDeclaration> =>
   Record.toEntries(sections).filter(([name]) => names?.includes(name) ?? true).map(([name, section]) => ({
     name,
+    category: categories[name],
     named: section.example !== undefined,
     example: section.example,
     explanation: section.explanation === undefined ? [] : paragraphsOf(section.explanation),
