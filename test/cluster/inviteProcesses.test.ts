@@ -86,8 +86,9 @@ for (const workers of isReleaseCheck ? [1, 2] : [1]) {
       const { members } = JSON.parse((await second.ctl("cluster", "status", "--json")).stdout)
       return members.length === 2 * workers && members.every(({ link }: { link: string }) => link !== "down")
     })
-    // The status shows only the links of one worker.
-    await eventually("all workers", () => joiner.stderr.match(/link up/g)?.length >= workers * (2 * workers - 1))
+    // The status shows only the links of one worker. Links over Unix sockets belong to the former names.
+    const links = () => joiner.stderr.match(/link up.*address=127/g)?.length
+    await eventually("all workers", () => links() >= workers * (2 * workers - 1))
     for (const clientId of clientIds) {
       const client = await second.connect({ clientId, clean: false })
       assert.deepEqual((await client.receivePublishes(2)).map(({ payload }) => String(payload)), ["before", "will"])

@@ -205,6 +205,20 @@ export const restartScenarios: Record<string, (stage: Stage) => Promise<void>> =
     assert.equal(await responseTo(stage, client, c), "new")
   },
 
+  "restart: nobody waits for a member that has left during the stop": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await sleeper(stage, a)
+    // The connected client keeps the node in the cluster for the time of its drain.
+    await stage.visit(stage.client("sub1"), a)
+    a.stop(() => {})
+    await world.advance(100)
+    b.leave([], () => {})
+    await world.advance(10_000)
+    await stop(stage, c)
+    await start(stage, a, c)
+    assert.equal(await responseTo(stage, client, a), "resumed")
+  },
+
   "restart: nobody waits for a crashed node, also after a restart": async (stage) => {
     const { a, b } = stage
     const client = await sleeper(stage, a)

@@ -184,6 +184,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
   /** This node stops with these sessions. */
   announceStop(clientIds: ReadonlyArray<string>): void {
     const { peers, self } = this.options.bus
+    this.dropUnawaited()
     for (const { name } of [...peers.values(), ...this.awaited]) this.store(name)
     this.notice = { ...this.beginning(self, "stopped"), sessions: sessionListOf(clientIds), told: [...peers.keys()] }
     for (const name of this.readers.keys()) this.tellNotice(name)
@@ -204,6 +205,19 @@ export class AwaitedMembers implements BusPart, MembersListener {
   private store(name: string): void {
     this.stored.add(name)
     this.options.services.journal.putRecord(awaitedKind, name, new Uint8Array(1))
+  }
+
+  private unstore(name: string): void {
+    if (this.stored.delete(name)) this.options.services.journal.deleteRecordLazily(awaitedKind, name)
+  }
+
+  /** After the notice of a stop, the records stay for the next start. */
+  private dropUnawaited(): void {
+    if (this.stored.size === 0 || this.notice !== undefined) return
+    const awaited = new Set(this.awaited.map(({ name }) => name))
+    for (const name of this.stored) {
+      if (!awaited.has(name) && !(this.settings.waitAfterCrash && this.options.bus.peers.has(name))) this.unstore(name)
+    }
   }
 
   private tellNotice(peer: string): void {
@@ -242,6 +256,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
     const epoch = (this.options.bus.peers.get(name) ?? this.absences.get(name))?.epoch ?? 0
     this.absences.set(name, this.beginning({ name, epoch }, "gone"))
     this.settlesAt = this.options.now() + settleMillis
+    this.unstore(name)
   }
 
   receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
@@ -257,18 +272,11 @@ export class AwaitedMembers implements BusPart, MembersListener {
   }
 
   tick(now: number): void {
-    const { options: { bus, services: { journal } }, settings } = this
     this.frames.tick()
     for (const { name, since } of this.absences.values()) {
-      if (now - since > settings.forgetAfterMillis) this.absences.delete(name)
+      if (now - since > this.settings.forgetAfterMillis) this.absences.delete(name)
     }
-    if (this.stored.size === 0 || this.notice !== undefined) return
-    const awaited = new Set(this.awaited.map(({ name }) => name))
-    for (const name of this.stored) {
-      if (awaited.has(name) || (settings.waitAfterCrash && bus.peers.has(name))) continue
-      this.stored.delete(name)
-      journal.deleteRecordLazily(awaitedKind, name)
-    }
+    this.dropUnawaited()
   }
 
   private learn(news: Absence, from: string): void {
