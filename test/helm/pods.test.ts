@@ -164,6 +164,8 @@ describe("the pods of the chart", { timeout: 240_000, ...onlyIf(isWanted) }, () 
       for (const ordinal of [0, 1, 2]) {
         const pod = await start(ordinal, 10 + ordinal)
         await eventually("the pod has started", () => pod.passes("startupProbe"))
+        // With PostgreSQL, the first pod would also wait if it found the others in the database during its start.
+        if (ordinal === 0) await pod.untilReady()
         nodes.push(pod)
       }
       const serve = async (pod: Pod) => {
