@@ -17,7 +17,18 @@ const runEmqttd = async (command: string): Promise<void> => {
   NodeRuntime.runMain(main, { teardown: chooseExitCode })
 }
 
-const [name = "", ...words] = exactArguments(process.argv.slice(2))
+/** Translates the words that people try first. */
+const withoutAlias = (given: ReadonlyArray<string>): ReadonlyArray<string> => {
+  const [first, ...rest] = given
+  if (first === "help") return [...rest, "--help"]
+  if (first === "version") return ["--version", ...rest]
+  if (first === "status") return ["ctl", ...given]
+  return first === "start" ? rest : given
+}
+
+const [name = "", ...words] = withoutAlias(exactArguments(process.argv.slice(2)))
+// The parser of the command line reads `process.argv` itself.
+process.argv = [...process.argv.slice(0, 2), ...withoutAlias(process.argv.slice(2))]
 if (isClientCommand(name)) {
   const { runClient } = await import("./cli/client/runClient.ts")
   process.exit(await runClient(name, words))

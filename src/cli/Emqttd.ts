@@ -11,7 +11,8 @@ import type { Assignment } from "../config/SettingsSource.ts"
 import { ExitCode, type ExitWith, exitWith, jsonError } from "../terminal/Exit.ts"
 import { optional, qosFlag, requiredFlag, switchFlag, textFlag } from "../terminal/flags.ts"
 import { bridgeCommand } from "./bridge/command.ts"
-import { clientSubcommands, completionsWithClients } from "./client/command.ts"
+import { clientSubcommands } from "./client/command.ts"
+import { completions } from "./completions.ts"
 import { copyCommand } from "./copy/command.ts"
 import { ctlCommand } from "./ctl/command.ts"
 import { helpText } from "./helpText.ts"
@@ -316,6 +317,21 @@ const oneLine = (message: string): string =>
     (_, meant: string) => `; did you mean ${meant.split(/\s+/).join(" or ")}?`
   )
 
+const pathsOf = (command: Command.Command.Any, parent: ReadonlyArray<string> = []): Array<ReadonlyArray<string>> => {
+  const path = [...parent, command.name]
+  return [path, ...command.subcommands.flatMap(({ commands }) => commands.flatMap((one) => pathsOf(one, path)))]
+}
+
+/** A subcommand in the wrong place, such as `emqttd users`, gets the commands of that name as its suggestions. */
+const usageError = (error: CliError.CliError): string => {
+  if (error._tag !== "UnknownSubcommand") return oneLine(error.message)
+  const meant = pathsOf(emqttd).filter((path) => path.at(-1) === error.subcommand).map((path) => path.join(" "))
+  // A word such as "list" stands in too many places to be a hint.
+  if (meant.length === 0 || meant.length > 3) return oneLine(error.message)
+  const unknown = new CliError.UnknownSubcommand({ ...error, suggestions: [] })
+  return `${unknown.message}; did you mean ${meant.join(" or ")}?`
+}
+
 /** Prints the whole help only on request, or if a subcommand is missing. Other wrong usage gets a line or two. */
 const presenter: CliOutput.Presenter = {
   present: (event) => {
@@ -328,7 +344,7 @@ const presenter: CliOutput.Presenter = {
         return Console.log(`${event.name} ${event.version}`)
       case "InvalidInvocation": {
         const lines = [
-          ...event.errors.map(({ message }) => `emqttd: ${oneLine(message)}`),
+          ...event.errors.map((error) => `emqttd: ${usageError(error)}`),
           `Try '${event.commandPath.join(" ")} --help'.`
         ]
         // The parser has failed, so the flag has no value yet.
@@ -340,7 +356,7 @@ const presenter: CliOutput.Presenter = {
 }
 
 /** Flags that every command accepts. */
-export const cliConfig = CliConfig.make({ builtIns: [GlobalFlag.Help, GlobalFlag.Version, completionsWithClients] })
+export const cliConfig = CliConfig.make({ builtIns: [GlobalFlag.Help, GlobalFlag.Version, completions] })
 
 /** The whole program. A failure carries the exit code. */
 export const main: Effect.Effect<void, ExitWith> = emqttd.pipe(

@@ -3,13 +3,23 @@
 import { CliOutput, type HelpDoc } from "effect/cli"
 import { noColour } from "../config/environment.ts"
 
-/**
- * The library's help with two corrections: `emqttd` itself needs no subcommand, and EXAMPLES gets a blank line before
- * it.
- */
+/** Of the broker's flags, `ctl` needs only those that lead to the node. */
+const flagsOfCtl = (doc: HelpDoc.HelpDoc): ReadonlyArray<HelpDoc.FlagDoc> => {
+  const inherited = doc.inheritedFlags ?? []
+  const lastOfBroker = inherited.findIndex(({ name }) => name === "set")
+  const firstOfBroker = inherited.findIndex(({ name }) => name === "config")
+  return inherited.filter(({ name }, at) =>
+    at < firstOfBroker || at > lastOfBroker || ["config", "data"].includes(name)
+  )
+}
+
+/** The library's help, but with subcommands before flags. `emqttd` itself needs no subcommand. */
 export const helpText = (doc: HelpDoc.HelpDoc): string => {
   const usage = doc.commandPath?.length === 1 ? doc.usage.replace("<subcommand>", "[subcommand]") : doc.usage
-  return CliOutput.defaultFormatter({ colors: process.stdout.isTTY && !noColour() })
-    .formatHelpDoc({ ...doc, usage })
-    .replace(/([^\n])\n((?:\u001b\[\d+m)*EXAMPLES)/, "$1\n\n$2")
+  const inheritedFlags = doc.commandPath?.[1] === "ctl" ? flagsOfCtl(doc) : doc.inheritedFlags ?? []
+  const formatter = CliOutput.defaultFormatter({ colors: process.stdout.isTTY && !noColour() })
+  const head = formatter.formatHelpDoc({ ...doc, usage, flags: [], inheritedFlags: [], globalFlags: [], examples: [] })
+  const tail = formatter.formatHelpDoc({ ...doc, description: "", inheritedFlags, args: [], subcommands: [] })
+  // Each half has the section USAGE.
+  return [head, ...tail.split("\n\n").slice(1)].join("\n\n")
 }

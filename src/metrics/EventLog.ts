@@ -43,6 +43,12 @@ const made = (fields: LazyFields): LogFields => {
     : all
 }
 
+/** The fields as a line of the log has them. */
+export const fieldsAsTexts = (fields: LogFields): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(made(fields)).flatMap(([name, value]) => value === undefined ? [] : [[name, String(value)]])
+  )
+
 /** Sessions and messages know a client only by the id of its session. */
 const withShownId = (fields: LogFields): LogFields => {
   const id = fields["client_id"]

@@ -58,6 +58,28 @@ describe("emqttd --help", () => {
     )
   })
 
+  it("help, version, start and status stand for their usual forms", async () => {
+    const [help, pub, version, start, status] = await Promise.all(
+      [["help", "ctl"], ["help", "pub"], ["version"], ["start", "--port", "65536"], ["status", "--json"]]
+        .map((args) => run(args, { cwd: directory }))
+    )
+    assert.match(help.stdout, /^ +status [^]*^FLAGS$[^]*--data/m)
+    assert.notInclude(help.stdout, "--cluster-token")
+    assert.include(pub.stdout, "emqttd pub")
+    assert.strictEqual(version.stdout, `emqttd ${packageJson.version}\n`)
+    assert.include(start.stderr, "listeners.tcp.port")
+    assert.include(JSON.parse(status.stderr).message, "no node responds")
+  })
+
+  it.each([
+    [["users", "list"], "did you mean emqttd ctl users?"],
+    [["ctl", "backup"], "did you mean emqttd ctl cluster backup or emqttd store backup?"]
+  ])("emqttd %j names the command that does the job", async (args, hint) => {
+    const { code, stderr } = await runInProcess(args)
+    assert.strictEqual(code, 2)
+    assert.include(stderr, hint)
+  })
+
   it("--completions", async () => {
     const { code, stdout } = await run(["--completions", "bash"])
     assert.strictEqual(code, 0)

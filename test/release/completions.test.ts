@@ -22,6 +22,7 @@ const subcommandsOf = ({ subcommands = [] }: HelpDoc.HelpDoc): ReadonlyArray<str
 it("bash completes every command and every flag", async () => {
   const { stdout: script } = await run(["--completions", "bash"])
   const questions = docs.flatMap((doc) => ["", "--"].map((typed) => `${commandOf(doc)} ${typed}`))
+  questions.push("emqttd ctl config get queue.cap", "emqttd ctl config set queue.cap", "emqttd --set listeners.tcp.por")
   // The function prints a line for each question: the words that Tab would offer.
   const { status, stderr, stdout } = spawnSync("bash", ["--norc"], {
     encoding: "utf8",
@@ -29,7 +30,7 @@ it("bash completes every command and every flag", async () => {
       offer() {
         COMP_LINE="$1"; read -ra COMP_WORDS <<< "$1"; [[ "$1" == *" " ]] && COMP_WORDS+=("")
         COMP_POINT=\${#COMP_LINE}; COMP_CWORD=$((\${#COMP_WORDS[@]} - 1)); COMPREPLY=()
-        _emqttd 2>&1; echo "\${COMPREPLY[@]}"
+        _emqttd emqttd "\${COMP_WORDS[-1]}" 2>&1; echo "\${COMPREPLY[@]}"
       }
       ${questions.map((line) => `offer '${line}'`).join("\n")}
     `
@@ -41,6 +42,7 @@ it("bash completes every command and every flag", async () => {
     assert.includeMembers(offered[2 * index] ?? [], [...subcommandsOf(doc)], questions[2 * index])
     assert.includeMembers(offered[2 * index + 1] ?? [], [...flagsOf(doc)], questions[2 * index + 1])
   })
+  assert.deepStrictEqual(offered.slice(-4, -1).flat(), ["queue.capacity", "queue.capacity=", "listeners.tcp.port="])
   const inherited = ["--url", "--key", "--key-file", "--cacert", "--socket", "--json", "--data"]
   const ofStatus = questions.indexOf("emqttd ctl status --")
   assert.includeMembers(offered[ofStatus] ?? [], inherited)

@@ -1,4 +1,4 @@
-// The revisions of the stored settings, the latest first, and the revision that each node has.
+// The audit log and the revisions of the stored settings, the latest first, and the revision that each node has.
 import type { Config, ConfigExport, ConfigHistory, RevisionEntry } from "../../manage/config/api.ts"
 import { Differences } from "../forms/Differences.tsx"
 import { saveChange } from "../forms/saveChange.tsx"
@@ -11,6 +11,7 @@ import { Alert, Badge, showError } from "../widgets/notices.tsx"
 import { save } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Paragraph, Text, Time } from "../widgets/Text.tsx"
+import { AuditLog } from "./AuditLog.tsx"
 
 const t = texts.changes
 const c = texts.columns
@@ -26,6 +27,7 @@ export const Changes = () => {
   const config = response.value
   return (
     <>
+      <AuditLog />
       <Card title={t.nodes}>
         {config?.read_only_because && <Paragraph class="note" of={config.read_only_because} />}
         <Table

@@ -4,7 +4,7 @@ import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import { refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
-import { awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
+import { auditChange, awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
@@ -60,6 +60,7 @@ export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: Ne
   }
   const ban: Ban = { kind, value, reason, by, since, until }
   if (!bans.add(ban, author)) return yield* refuse("there are as many bans as bans.max_bans allows")
+  yield* auditChange(node, "ban added", { kind, value, reason: reason || undefined })
   yield* awaitDisk(node, bans.changedIn)
   return asListed(ban)
 })
@@ -70,6 +71,7 @@ export const removeBan = Effect.fnUntraced(function* (node: ManagedNode, kind: B
   const { bans } = node.services
   const value = banValue(kind, text)
   if (value === undefined || !bans.remove(kind, value, yield* Author)) return false
+  yield* auditChange(node, "ban removed", { kind, value })
   yield* awaitDisk(node, bans.changedIn)
   return true
 })

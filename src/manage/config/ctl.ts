@@ -5,6 +5,7 @@ import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
 import { ask, askAndPrint, askSecret, print, wrongUsage } from "../ctl/subcommand.ts"
+import { getCommand } from "../support/ctl.ts"
 import type { Config, ConfigChange, ConfigChanged, Difference, NodeOutcome, RevisionEntry } from "./api.ts"
 
 const valueText = (value: unknown): string => plain(JSON.stringify(value))
@@ -160,6 +161,6 @@ const history = Command.make(
 ).pipe(Command.withDescription("List the revisions with author, time and difference"))
 
 export const configCommand = Command.make("config").pipe(
-  Command.withDescription("Change settings on all nodes, without a file"),
-  Command.withSubcommands([show, set, unset, diff, exportCommand, history, restore])
+  Command.withDescription("Show settings, and change them on all nodes without a file"),
+  Command.withSubcommands([getCommand, show, set, unset, diff, exportCommand, history, restore])
 )

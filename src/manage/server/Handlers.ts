@@ -1,5 +1,5 @@
 // The type of the file handlers.ts of each resource, and the steps that many handlers take.
-// Each change has its own line in the log, which names its author. Its response comes when it is on disk.
+// Each change has a line in the log and in the audit log, with its author. Its response comes when it is on disk.
 import { Effect, type Scope } from "effect"
 import type { HttpServerRequest } from "effect/http"
 import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
@@ -8,6 +8,7 @@ import { awaitBatch } from "../../store/whenCommitted.ts"
 import { isInMinority } from "../cluster/ClusteredNode.ts"
 import { NotFound, Refused } from "../errors.ts"
 import { Author, CurrentPrincipal } from "../Principal.ts"
+import { auditLogOf } from "../support/AuditLog.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 
 /** The scope ends when the response is sent. */
@@ -36,9 +37,15 @@ export const changedOrNotFound = <E>(
 export const maySeePayloads = (node: ManagedNode): Effect.Effect<boolean, never, CurrentPrincipal> =>
   CurrentPrincipal.useSync(({ role }) => showsPayloads(node, role))
 
-/** The limit of equal lines does not apply. */
-export const logChange = ({ services }: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
+/** For a request that changes nothing. The limit of equal lines does not apply. */
+export const logRequest = ({ services }: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
   Author.useSync((by) => services.log.always("info", message, { ...fields, by }))
+
+export const auditChange = (node: ManagedNode, message: string, fields: LogFields): Effect.Effect<void> =>
+  Author.use((by) => auditLogOf(node).add(by, message, fields))
+
+export const logChange = (node: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
+  Effect.andThen(logRequest(node, message, fields), auditChange(node, message, fields))
 
 /** If this fails, the change is still in force, but a crash now would lose it. The administrator is told so. */
 export const awaitDisk = (

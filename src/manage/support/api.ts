@@ -5,6 +5,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { logLevels } from "../../config/sections/log.ts"
 import { type All, alone, everyone, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
+import { Refused } from "../errors.ts"
 import { lastOfEachKind } from "./LogTail.ts"
 
 export const LogLevelSetting = Schema.Struct({ level: Schema.Literals(logLevels) })
@@ -29,6 +30,24 @@ export type LogLine = typeof LogLine.Type
 
 export const LogLines = Schema.Struct({ lines: Schema.Array(LogLine), missing })
 export type LogLines = typeof LogLines.Type
+
+/** For each node or worker. Above it, the oldest entry goes. */
+export const maxAuditEntries = 1_000
+
+export const AuditEntry = Schema.Struct({
+  at: Schema.Finite,
+  /** The principal, such as "ctl" or "key backend". */
+  by: Schema.String,
+  action: Schema.String,
+  fields: Schema.Record(Schema.String, Schema.String)
+})
+export type AuditEntry = typeof AuditEntry.Type
+
+export const Audit = Schema.Struct({
+  entries: Schema.Array(Schema.Struct({ node: Schema.String, ...AuditEntry.fields })),
+  missing
+})
+export type Audit = typeof Audit.Type
 
 export const Diagnostics = Schema.Struct({
   contains: Schema.Array(Schema.String),
@@ -59,6 +78,17 @@ export const combinedLog = (all: All<LogLines>): LogLines => ({
   lines: lastOfEachKind(all.flatMap(({ lines }) => lines).sort((one, other) => one.at - other.at))
 })
 
+/** The entries of one node keep their order, also if its clock was set. */
+const combinedAudit = (all: All<Audit>): Audit => {
+  const ranked = all.flatMap(({ entries }) => {
+    let rank = Infinity
+    return entries.map((entry) => ({ entry, rank: rank = Math.min(rank, entry.at) }))
+  })
+  return {
+    entries: ranked.sort((one, other) => other.rank - one.rank).slice(0, maxAuditEntries).map((one) => one.entry)
+  }
+}
+
 export const combinedDiagnostics = (all: All<Diagnostics>): Diagnostics => ({
   ...all[0],
   nodes: all.flatMap(({ nodes }) => nodes)
@@ -73,6 +103,12 @@ export const SupportApi = group("support", {
     summary: "Show the end of the log",
     description: "Returns the last 200 warnings and errors and the last 200 info lines, the oldest first.",
     combining: merged("members", combinedLog)
+  }),
+  endpoint(HttpApiEndpoint.get("audit", "/log/audit", { success: Audit, error: Refused }), {
+    summary: "Show who has changed what",
+    description:
+      "Returns the last 1,000 changes through the API, the dashboard and emqttd ctl, the latest first. They survive a restart.",
+    combining: merged("members", combinedAudit)
   }),
   endpoint(HttpApiEndpoint.get("logLevel", "/log/level", { success: LogLevelSetting }), {
     summary: "Show the log level",

@@ -3,12 +3,13 @@ import { Console, Effect, Option } from "effect"
 import { Argument, Command } from "effect/cli"
 import { writeFile } from "node:fs/promises"
 import { logLevels } from "../../config/Settings.ts"
+import { nearest } from "../../config/suggest.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 import { switchFlag } from "../../terminal/flags.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
-import type { ListedSetting, LogLines } from "./api.ts"
+import { ask, askAndPrint, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
+import type { Audit, ListedSetting, LogLines } from "./api.ts"
 
 const logLines = ({ lines }: LogLines): ReadonlyArray<string> =>
   aligned(lines.map(({ at, fields, level, message }) => [
@@ -19,6 +20,19 @@ const logLines = ({ lines }: LogLines): ReadonlyArray<string> =>
 
 const show = Command.make("show", {}, () => askAndPrint((api) => api.support.log(), logLines)).pipe(
   Command.withDescription("Show the last lines of the log")
+)
+
+const auditLines = ({ entries }: Audit): ReadonlyArray<string> =>
+  aligned(
+    entries.toReversed().map(({ action, at, by, fields }) => [
+      timeText(at),
+      plain(by),
+      plain(`${action} ${JSON.stringify(fields)}`)
+    ])
+  )
+
+const audit = Command.make("audit", {}, () => askAndPrint((api) => api.support.audit(), auditLines)).pipe(
+  Command.withDescription("Show who has changed what")
 )
 
 const level = Command.make("level", {
@@ -42,8 +56,8 @@ const level = Command.make("level", {
   )
 
 export const logCommand = Command.make("log").pipe(
-  Command.withDescription("Show or change what the running node logs"),
-  Command.withSubcommands([show, level])
+  Command.withDescription("Show the log and the audit log, and change the log level"),
+  Command.withSubcommands([show, audit, level])
 )
 
 const settingLines = (settings: ReadonlyArray<ListedSetting>): ReadonlyArray<string> =>
@@ -51,27 +65,51 @@ const settingLines = (settings: ReadonlyArray<ListedSetting>): ReadonlyArray<str
     settings.map(({ key, origin, value }) => [`${plain(key)} = ${plain(JSON.stringify(value))}`, `# ${plain(origin)}`])
   )
 
-export const settingsCommand = Command.make("settings", {
+const settingsFlags = {
   prefix: Argument.String("key").pipe(
-    Argument.withDescription("Show only keys that begin with this text, such as queue"),
+    Argument.withDescription("A key, or the beginning of several keys, such as queue (default: all)"),
     Argument.withDefault("")
   ),
   changed: switchFlag("changed", "Leave out settings with their default")
-}, ({ changed, prefix }) =>
-  Effect.gen(function* () {
+}
+
+const selected = (all: ReadonlyArray<ListedSetting>, prefix: string, changed: boolean) =>
+  all.filter(({ key, origin }) => key.startsWith(prefix) && !(changed && origin === "default"))
+
+/** `emqttd ctl config get`. */
+export const getCommand = Command.make(
+  "get",
+  settingsFlags,
+  Effect.fnUntraced(function* ({ changed, prefix }) {
     const all = yield* ask((api) => api.support.settings())
-    const wanted = all.filter(({ key, origin }) => key.startsWith(prefix) && !(changed && origin === "default"))
-    yield* print(wanted, settingLines)
-  })).pipe(
-    Command.withDescription(
-      "Show the settings of the running node, and where each is set: file and line, environment variable, flag or default. Secrets are hidden."
-    ),
-    Command.withShortDescription("Show the settings in force, and where each is set"),
-    Command.withExamples([
-      { command: "emqttd ctl settings --changed" },
-      { command: "emqttd ctl settings listeners.tcp" }
-    ])
-  )
+    const exact = all.find(({ key }) => key === prefix)
+    if (exact !== undefined) {
+      const { value } = exact
+      return yield* print([exact], () => [plain(typeof value === "string" ? value : JSON.stringify(value))])
+    }
+    if (selected(all, prefix, false).length > 0) return yield* print(selected(all, prefix, changed), settingLines)
+    const meant = nearest(prefix, all.map(({ key }) => key))
+    return yield* wrongUsage(`there is no setting ${plain(prefix)}${meant ? `; did you mean ${plain(meant)}?` : ""}`)
+  })
+).pipe(
+  Command.withDescription(
+    "Print the value of one setting in force. For several, also show where each is set: file and line, environment variable, flag, store or default. Secrets are hidden."
+  ),
+  Command.withShortDescription("Show the settings in force, and where each is set"),
+  Command.withExamples([
+    { command: "emqttd ctl config get listeners.tcp.port" },
+    { command: "emqttd ctl config get queue" },
+    { command: "emqttd ctl config get --changed" }
+  ])
+)
+
+/** The released form of `config get`. */
+export const settingsCommand = Command.make(
+  "settings",
+  settingsFlags,
+  ({ changed, prefix }) =>
+    Effect.flatMap(ask((api) => api.support.settings()), (all) => print(selected(all, prefix, changed), settingLines))
+).pipe(Command.withDescription("List settings, like emqttd ctl config get"), Command.unlisted)
 
 /** "wx" follows no link, and does not write into a file that other users can read. */
 const createFile = (file: string, text: string) =>

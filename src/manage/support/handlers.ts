@@ -2,10 +2,12 @@
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { listSettings } from "../../config/listSettings.ts"
+import { refuse } from "../errors.ts"
 import { lineWithoutPluginErrors } from "../plugins/handlers.ts"
 import { type Handlers, logChange, maySeePayloads } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ListedSetting, SupportApi } from "./api.ts"
+import { auditLogOf } from "./AuditLog.ts"
 import { diagnostics } from "./diagnostics.ts"
 
 export const handlers: Handlers<typeof SupportApi> = (node) => ({
@@ -14,6 +16,11 @@ export const handlers: Handlers<typeof SupportApi> = (node) => ({
     const lines = (yield* maySeePayloads(node)) ? all : all.map(lineWithoutPluginErrors)
     return HttpServerResponse.jsonUnsafe({ lines })
   }),
+  audit: () =>
+    Effect.mapBoth(auditLogOf(node).list(), {
+      onFailure: ({ message }) => refuse(`cannot read the audit log: ${message}`),
+      onSuccess: (entries) => ({ entries: entries.map((entry) => ({ node: nodeName(node), ...entry })) })
+    }),
   logLevel: () => Effect.succeed({ level: node.services.log.level }),
   changeLogLevel: Effect.fnUntraced(function* ({ payload: { level } }) {
     const { log } = node.services

@@ -5,7 +5,7 @@ import { TraceFilter, traceSubjects } from "../../trace/TraceFilter.ts"
 import { Tracer } from "../../trace/Tracer.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { CurrentPrincipal, Forbidden } from "../Principal.ts"
-import { type Handlers, logChange } from "../server/Handlers.ts"
+import { type Handlers, logRequest } from "../server/Handlers.ts"
 import { oncePerNode, showsPayloads } from "../server/ManagedNode.ts"
 import { recordersOf } from "../server/recorders.ts"
 import type { TraceApi, TraceQuery } from "./api.ts"
@@ -38,7 +38,7 @@ export const handlers: Handlers<typeof TraceApi> = (node) => ({
         `there are ${tracer.size} traces on this node already, and ${principal.name} has no further share. End one of them first.`
       return yield* refuse(message)
     }
-    yield* logChange(node, "trace started", { subject: filter.subject, value: filter.value, payload })
+    yield* logRequest(node, "trace started", { subject: filter.subject, value: filter.value, payload })
     return HttpServerResponse.raw(stream, { headers })
   })
 })

@@ -1,0 +1,71 @@
+// The audit log: who has changed what through this node. It keeps the latest entries as records of the node's store.
+// The store is read at the first use, so the log costs nothing at the start.
+import { Effect, Schema } from "effect"
+import { randomBytes } from "node:crypto"
+import { fieldsAsTexts, type LogFields } from "../../metrics/EventLog.ts"
+import { readRoundedJson } from "../../platform/json/readJson.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { AuditEntry, maxAuditEntries } from "./api.ts"
+
+export const auditKind = "audit"
+/** A change does not wait longer for a slow store to read the former entries. */
+const restoreMillis = 1_000
+
+const isEntry = Schema.is(AuditEntry)
+
+class AuditLog {
+  private readonly node: ManagedNode
+  /** A key begins with the broker's time, so a wrong system clock does not change the order. */
+  private readonly entries = new Map<string, AuditEntry>()
+  private lastTime = 0
+  private isRestored = false
+
+  constructor(node: ManagedNode) {
+    this.node = node
+  }
+
+  /** The entry joins the next batch of the journal. */
+  add(by: string, action: string, fields: LogFields): Effect.Effect<void> {
+    const { journal, log, scheduler: { clock, now } } = this.node.services
+    this.lastTime = Math.max(this.lastTime + 1, Math.floor(now * 1_000))
+    // The random part keeps the keys of workers apart when their stores are merged.
+    const key = `${String(this.lastTime).padStart(18, "0")}-${randomBytes(3).toString("hex")}`
+    const entry = { at: Math.round(clock.toSystemTime(now)), by, action, fields: fieldsAsTexts(fields) }
+    this.entries.set(key, entry)
+    journal.putRecord(auditKind, key, Buffer.from(JSON.stringify(entry)))
+    return Effect.catch(
+      Effect.timeout(this.restore(), restoreMillis),
+      ({ message }) => Effect.sync(() => log.warning("audit log: cannot read the former entries", { reason: message }))
+    ).pipe(Effect.map(() => this.trim()))
+  }
+
+  /** The latest entry comes first. */
+  list(): Effect.Effect<ReadonlyArray<AuditEntry>, StoreFailure> {
+    return Effect.map(this.restore(), () => {
+      this.trim()
+      return [...this.entries].sort(([one], [other]) => one < other ? 1 : -1).map(([, entry]) => entry)
+    })
+  }
+
+  private restore(): Effect.Effect<void, StoreFailure> {
+    const { engine, losses } = this.node
+    if (this.isRestored || engine === undefined) return Effect.void
+    return eachRecord(engine, auditKind, (row) => {
+      const entry = readRoundedJson(Buffer.from(row.value).toString())
+      if (isEntry(entry)) this.entries.set(row.key, entry)
+      else losses.reportUndecodable(row)
+    }).pipe(Effect.map(() => void (this.isRestored = true)))
+  }
+
+  private trim(): void {
+    if (this.entries.size <= maxAuditEntries) return
+    for (const key of [...this.entries.keys()].sort().slice(0, -maxAuditEntries)) {
+      this.entries.delete(key)
+      this.node.services.journal.deleteRecordLazily(auditKind, key)
+    }
+  }
+}
+
+export const auditLogOf = oncePerNode((node) => new AuditLog(node))
