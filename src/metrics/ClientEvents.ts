@@ -5,6 +5,7 @@
 // Invariant: the number of clients, the events of each client and the memory are limited. At a limit, the oldest events
 // are dropped first.
 import { isOfClient, sessionIdOf, shownId } from "../config/sessionIds.ts"
+import type { RefusalCause } from "../mqtt/ReasonCode.ts"
 
 export const eventNames = [
   "connected",
@@ -31,6 +32,7 @@ export interface EventInfo {
   readonly userName?: string | undefined
   /** The reason as in the log. */
   readonly reason?: string | undefined
+  readonly cause?: RefusalCause | undefined
   readonly reasonCode?: number | undefined
   /** The topic or topic filters as the client writes them. */
   readonly topic?: string
@@ -89,7 +91,7 @@ const unmerged: ReadonlySet<EventName> = new Set([
 /** Only events that can occur in floods are merged. */
 const isSame = (one: EventInfo, other: EventInfo): boolean =>
   one.event === other.event && one.reason === other.reason && one.by === other.by && one.topic === other.topic &&
-  !unmerged.has(one.event)
+  one.userName === other.userName && one.cause === other.cause && !unmerged.has(one.event)
 
 /** The events of one subject, linked to the subjects whose last event is older or newer. */
 interface Events {

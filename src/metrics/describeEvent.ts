@@ -1,5 +1,5 @@
 // Makes the sentence about an event of a client, for people. Plain functions, called when somebody reads the events.
-import { reasonName } from "../mqtt/ReasonCode.ts"
+import { reasonName, type RefusalCause } from "../mqtt/ReasonCode.ts"
 import { counted } from "../std/text.ts"
 import type { EventInfo } from "./ClientEvents.ts"
 
@@ -15,6 +15,24 @@ const code = ({ reasonCode }: EventInfo): string =>
       reasonCode === 0 ? "Normal disconnection" : reasonName(reasonCode)
     }`
 
+const causes: Readonly<Record<RefusalCause, (user: string) => string>> = {
+  unknown_user: (user) => `unknown ${user}`,
+  unknown_client_id: () => "unknown client id",
+  no_user_name: () => "no user name",
+  no_password: (user) => `no password for ${user}`,
+  wrong_password: (user) => `wrong password for ${user}`,
+  no_scram_keys: (user) => `unknown ${user}, or one without keys for this SCRAM method`,
+  authenticator_failed: (user) => `an authenticator has failed, and no other knows the ${user}`
+}
+
+/** Says why a client was refused. The reason of the log follows if it names the settings to check. */
+export const describeRefusal = ({ cause, reason = "", userName }: EventInfo): string => {
+  const user = userName === undefined ? "user" : `user "${userName}"`
+  if (cause === undefined) return userName === undefined ? reason : `${reason} (${user})`
+  const isSaid = cause === "no_password" || cause === "wrong_password" || cause === "no_scram_keys"
+  return isSaid ? causes[cause](user) : `${causes[cause](user)} (${reason})`
+}
+
 /** `times` is how often the same event happened. */
 export const describeEvent = (info: EventInfo, times = 1): string => {
   const { event, more = 0, topic = "" } = info
@@ -24,7 +42,7 @@ export const describeEvent = (info: EventInfo, times = 1): string => {
       return `connected${from(info)} to listener ${info.listener} with ${protocols.get(info.protocol ?? 4)}, ` +
         (info.sessionPresent === true ? "and resumed its session" : "with a new session")
     case "refused":
-      return `refused${from(info)}${because(info)}${decidedBy(info)}`
+      return `refused${from(info)}${because({ ...info, reason: describeRefusal(info) })}${decidedBy(info)}`
     case "disconnected":
       return info.reason === undefined
         ? `disconnected${from(info)}: the client sent DISCONNECT ${code(info)}`

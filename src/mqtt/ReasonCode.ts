@@ -91,8 +91,19 @@ export const connackReturnCode = (reasonCode: number): 0 | 1 | 2 | 3 | 4 | 5 => 
 
 /** The reason why the broker refuses a client. */
 export interface Refusal {
+  readonly cause?: RefusalCause | undefined
   readonly reasonCode: number
   /** For the log. MQTT 5 clients get the same text, unless `reasonForClient` is set. */
   readonly reason: string
   readonly reasonForClient?: string
 }
+
+/** What was wrong with a login, if the reason does not say it. Only the operator may learn it, never the client. */
+export type RefusalCause =
+  | "unknown_user"
+  | "unknown_client_id"
+  | "no_user_name"
+  | "no_password"
+  | "wrong_password"
+  | "no_scram_keys"
+  | "authenticator_failed"

@@ -8,7 +8,7 @@ import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Histogram } from "../../metrics/Histogram.ts"
 import { timed } from "../../metrics/timed.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
 import { invariant } from "../../std/invariant.ts"
 import { TtlCache } from "../../std/TtlCache.ts"
 import type { Subject } from "../rules/Rule.ts"
@@ -21,7 +21,7 @@ import {
   type AuthResult,
   type Credentials,
   type Deny,
-  ignore,
+  type Ignore,
   type Verdict
 } from "./Authenticator.ts"
 import type { FailureGuard } from "./FailureGuard.ts"
@@ -54,7 +54,15 @@ interface Asked {
   readonly _tag: "Asked"
   readonly index: number
   readonly result: Effect.Effect<AuthResult, AuthenticatorFailure>
+  /** Why the earlier authenticators do not know the client. */
+  readonly cause: RefusalCause | undefined
 }
+
+const failedToRespond: Ignore = { _tag: "Ignore", cause: "authenticator_failed" }
+
+/** The first cause counts, except that an authenticator that has failed might have known the client. */
+const causeAfter = (earlier: RefusalCause | undefined, { cause }: Ignore): RefusalCause | undefined =>
+  cause === "authenticator_failed" ? cause : earlier ?? cause
 
 /**
  * A client has one connection. If more connections wait with the same client id, somebody is probably guessing
@@ -193,19 +201,20 @@ export class Authentication {
   }
 
   /** Asks the authenticators from `index` on, up to the first that needs time. */
-  private askFrom(index: number, credentials: Credentials): Verdict | Asked {
+  private askFrom(index: number, credentials: Credentials, earlier?: RefusalCause): Verdict | Asked {
+    let cause = earlier
     for (let i = index; i < this.authenticators.length; i++) {
       const authenticator = this.authenticators[i]
       if (authenticator === undefined) continue
       const result = this.check(authenticator, i, credentials)
-      if (Effect.isEffect(result)) return { _tag: "Asked", index: i, result }
+      if (Effect.isEffect(result)) return { _tag: "Asked", index: i, result, cause }
       if (result._tag !== "Ignore") return { ...result, by: authenticator.name }
+      cause = causeAfter(cause, result)
     }
     const { unknownClientReason } = this.options
     // [MQTT5-3.1.4-2] [MQTT-3.1.4-2]
-    return credentials.userName === undefined
-      ? refuse(ReasonCode.NotAuthorized, unknownClientReason(credentials))
-      : refuse(ReasonCode.BadUserNameOrPassword, unknownClientReason(credentials))
+    const reasonCode = credentials.userName === undefined ? ReasonCode.NotAuthorized : ReasonCode.BadUserNameOrPassword
+    return { ...refuse(reasonCode, unknownClientReason(credentials)), ...cause && { cause } }
   }
 
   private askRest(first: Asked, credentials: Credentials): Effect.Effect<Verdict> {
@@ -215,7 +224,7 @@ export class Authentication {
         const by = this.authenticators[asked.index]?.name ?? ""
         const result = yield* this.withTimeout(by, asked.result)
         if (result._tag !== "Ignore") return { ...result, by }
-        const next = this.askFrom(asked.index + 1, credentials)
+        const next = this.askFrom(asked.index + 1, credentials, causeAfter(asked.cause, result))
         if (next._tag !== "Asked") return next
         asked = next
       }
@@ -255,7 +264,7 @@ export class Authentication {
     const { counters, log, onFailure } = this.options
     counters.authentication_failures_total++
     log.warning("authenticator failed", { link: by, reason: message, on_failure: onFailure })
-    if (onFailure === "ignore") return ignore
+    if (onFailure === "ignore") return failedToRespond
     return refuse(ReasonCode.ServerUnavailable, `${by} cannot respond (authentication.on_failure = "deny")`)
   }
 

@@ -1,7 +1,7 @@
 // An authenticator is one step of the authentication chain. It is asked who a client is, and returns allow, deny or
 // ignore. The folder `authenticators` has a file for each type. A failure or a time-out never counts as an allow.
 import type { Effect } from "effect"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
 import type { RuleFile } from "../rules/Rule.ts"
 
 /** The claims of a client in its CONNECT, and what the listener knows about it. */
@@ -46,11 +46,14 @@ export interface Deny {
   readonly reasonCode: number
   /** For the operator's log. It never contains a secret. */
   readonly reason: string
+  readonly cause?: RefusalCause
 }
 
 /** This authenticator does not know the client, so the next one is asked. */
 export interface Ignore {
   readonly _tag: "Ignore"
+  /** The cause of the refusal, if no later authenticator knows the client either. */
+  readonly cause?: RefusalCause
 }
 
 export type AuthResult = Allow | Deny | Ignore
@@ -60,6 +63,9 @@ export type Verdict = (Allow | Deny) & { readonly by: string }
 
 export const deny = (reasonCode: number, reason: string): Deny => ({ _tag: "Deny", reasonCode, reason })
 export const ignore: Ignore = { _tag: "Ignore" }
+export const unknownUser: Ignore = { _tag: "Ignore", cause: "unknown_user" }
+export const unknownClientId: Ignore = { _tag: "Ignore", cause: "unknown_client_id" }
+export const noUserName: Ignore = { _tag: "Ignore", cause: "no_user_name" }
 /** An allow without a user name, because none was checked. */
 export const allow: Allow = { _tag: "Allow", superuser: false }
 
@@ -107,3 +113,4 @@ export interface Authenticator {
 }
 
 export const wrongPassword = deny(ReasonCode.BadUserNameOrPassword, "wrong password")
+export const noPassword: Deny = { ...wrongPassword, cause: "no_password" }

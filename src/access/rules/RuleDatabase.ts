@@ -1,13 +1,14 @@
 // The access rules that the node keeps itself. They are an ordered list in memory. Each rule also has a record in the
 // store, with its rank as the key. The rules are read at the start, and the management API changes them.
-// Invariants: a rule never changes its number. The order in memory is the order of the keys. Invalid rules are not
-// added.
+// Invariants: a rule never changes its number or its content, so an edit makes a new rule. The order in memory is the
+// order of the keys. Invalid rules are not added.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
 import { InputError } from "../../std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { describeRule } from "./describeRule.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import type { Rule, RuleFile } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
@@ -32,6 +33,8 @@ const Stored = Schema.fromJsonString(
 const decode = Schema.decodeUnknownResult(Stored)
 
 const maxKeys = 100
+/** The number of removed rules whose text is kept, for the events that name them. */
+const maxFormer = 1_000
 
 /** The distance between two ranks, which leaves room for others. */
 const step = 2 ** 20
@@ -79,6 +82,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   private rules: Array<Ranked> = []
   private lastNumber = 0
   private lastAddedHere: Rule | undefined
+  private readonly formerTexts = new Map<number, string>()
 
   /** `changed` puts the new rules in force. */
   constructor(journal: Journal, maximum: () => number, changed: (rules: RuleSet) => void) {
@@ -96,22 +100,57 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   /** `before` is the number of the rule that the new one precedes. Undefined adds it at the end. */
   add(table: RuleTable, before: number | undefined): { readonly number: number; readonly batch: number } | InputError {
     if (this.isFull) return new InputError("there are authorization.max_built_in_rules rules already")
-    // Each unknown key would get an error of its own, with a search for similar names.
-    if (Object.keys(table).length > maxKeys) return new InputError(`a rule has at most ${maxKeys} keys`)
-    const number = this.lastNumber + 1
-    const { errors, rule } = readRuleTable(table, number)
-    if (errors.length > 0) return new InputError(errors.map(({ message }) => message).join("; "))
-    const at = before === undefined ? this.rules.length : this.rules.findLastIndex(hasNumber(before))
-    if (at < 0) return new InputError(`there is no rule ${before}`)
-    const rank = this.rankAt(at)
-    const ranked: Ranked = { number, table, rule, rank }
-    this.rules.splice(at, 0, ranked)
-    this.set.put(rule, rank)
-    this.lastNumber = number
-    this.lastAddedHere = rule
-    const batch = this.write(keyOf(rank), ranked)
+    const kept = this.read(table)
+    if (kept instanceof InputError) return kept
+    const at = this.indexBefore(before)
+    if (at instanceof InputError) return at
+    const batch = this.put({ ...kept, rank: this.rankAt(at) }, at)
+    this.lastAddedHere = kept.rule
     this.changed(this.set)
-    return { number, batch }
+    return { number: kept.number, batch }
+  }
+
+  /**
+   * Edits and moves a rule in one step. Without `table` it keeps its content, and without `before` its position. Null
+   * moves it to the end. The new record is written first, so that other nodes are not without the rule either.
+   */
+  change(
+    number: number,
+    table: RuleTable | undefined,
+    before: number | null | undefined
+  ): { readonly number: number; readonly batch: number } | InputError {
+    const from = this.rules.findIndex(hasNumber(number))
+    const former = this.rules[from]
+    if (former === undefined) return new InputError(`there is no rule ${number}`)
+    const kept = table === undefined ? former : this.read(table)
+    if (kept instanceof InputError) return kept
+    const at = before === undefined ? from : this.indexBefore(before ?? undefined)
+    if (at instanceof InputError) return at
+    let batch: number
+    if (at === from || at === from + 1) {
+      this.unlist(keyOf(former.rank))
+      batch = this.put({ ...kept, rank: former.rank }, from)
+    } else {
+      // Other nodes would refuse the new record, and then remove the old one.
+      if (this.isFull) return new InputError("a move needs room for one more rule in authorization.max_built_in_rules")
+      const rank = this.rankAt(at)
+      // `rankAt` may have given new ranks to all rules.
+      const formerKey = keyOf((this.rules[from] ?? former).rank)
+      this.put({ ...kept, rank }, at)
+      this.unlist(formerKey)
+      batch = this.erase(formerKey)
+    }
+    this.changed(this.set)
+    return { number: this.list[at > from ? at - 1 : at]?.number ?? kept.number, batch }
+  }
+
+  /** Turns "built_in:7" of a decision into the text of the rule. Returns undefined for all other decisions. */
+  explain(by: string): string | undefined {
+    const [name, digits] = /^built_in:(\d+)/.exec(by) ?? []
+    if (name === undefined) return undefined
+    const found = this.rules.filter(({ number }) => number === Number(digits))
+    const text = found.map(({ table }) => describeRule(table)).join(", or ") || this.formerTexts.get(Number(digits))
+    return text && `${found.length === 0 ? "former " : ""}access rule ${digits}: ${text}${by.slice(name.length)}`
   }
 
   /** Returns undefined if there is no such rule. */
@@ -143,6 +182,26 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     return true
   }
 
+  private read(table: RuleTable): KeptRule | InputError {
+    // Each unknown key would get an error of its own, with a search for similar names.
+    if (Object.keys(table).length > maxKeys) return new InputError(`a rule has at most ${maxKeys} keys`)
+    const number = this.lastNumber + 1
+    const { errors, rule } = readRuleTable(table, number)
+    return errors.length > 0 ? new InputError(errors.map(({ message }) => message).join("; ")) : { number, table, rule }
+  }
+
+  private indexBefore(before: number | undefined): number | InputError {
+    const at = before === undefined ? this.rules.length : this.rules.findLastIndex(hasNumber(before))
+    return at < 0 ? new InputError(`there is no rule ${before}`) : at
+  }
+
+  private put(ranked: Ranked, index: number): number {
+    this.rules.splice(index, 0, ranked)
+    this.set.put(ranked.rule, ranked.rank)
+    this.lastNumber = Math.max(this.lastNumber, ranked.number)
+    return this.write(keyOf(ranked.rank), ranked)
+  }
+
   private removeAt(key: string): number {
     this.unlist(key)
     const batch = this.erase(key)
@@ -155,6 +214,9 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     if (former === undefined) return
     this.rules.splice(this.rules.indexOf(former), 1)
     this.set.drop(former.rule, former.rank)
+    this.formerTexts.set(former.number, describeRule(former.table))
+    const [oldest = 0] = this.formerTexts.keys()
+    if (this.formerTexts.size > maxFormer) this.formerTexts.delete(oldest)
   }
 
   /** Returns a rank between the rule at `index` and the previous rule. */

@@ -3,6 +3,7 @@
 // tell whether the user exists.
 import { isUtf8 } from "node:buffer"
 import { timingSafeEqual } from "node:crypto"
+import type { RefusalCause } from "../../mqtt/ReasonCode.ts"
 import { InputError } from "../../std/InputError.ts"
 import { digest, hashOf, hmac, type ScramKeys, type ScramMechanism } from "./ScramKeys.ts"
 
@@ -10,7 +11,12 @@ export type ScramStep =
   | { readonly _tag: "Challenge"; readonly data: Uint8Array }
   | { readonly _tag: "Success"; readonly userName: string; readonly data: Uint8Array }
   /** `reason` is for the operator's log. The client is told only that the exchange failed. */
-  | { readonly _tag: "Failure"; readonly reason: string; readonly userName: string | undefined }
+  | {
+    readonly _tag: "Failure"
+    readonly reason: string
+    readonly userName: string | undefined
+    readonly cause?: RefusalCause
+  }
 
 /** Returns keys for any name. `known` is false if there is no such user. */
 export type FindKeys = (userName: string) => { readonly keys: ScramKeys; readonly known: boolean }
@@ -75,7 +81,8 @@ export class ScramExchange {
     if (final.proof.length !== size) return failure("invalid-proof", userName)
     const clientKey = final.proof.map((byte, index) => byte ^ (signature[index] ?? 0))
     const fits = timingSafeEqual(digest(name, clientKey), keys.storedKey)
-    if (!fits || !known) return failure(known ? "invalid-proof" : "no such user with keys for this method", userName)
+    if (!known) return failure("no such user with keys for this method", userName, "no_scram_keys")
+    if (!fits) return failure("invalid-proof", userName, "wrong_password")
     const { keys: current, known: isThere } = this.findKeys(userName)
     if (!isThere || !timingSafeEqual(current.storedKey, keys.storedKey)) {
       return failure("this user was changed or removed meanwhile", userName)
@@ -87,7 +94,12 @@ export class ScramExchange {
 
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "utf8"))
 
-const failure = (reason: string, userName?: string): ScramStep => ({ _tag: "Failure", reason, userName })
+const failure = (reason: string, userName?: string, cause?: RefusalCause): ScramStep => ({
+  _tag: "Failure",
+  reason,
+  userName,
+  ...cause && { cause }
+})
 
 // --- the client's messages -------------------------------------------------------------------------------------------
 // They are read strictly by the grammar of RFC 5802 section 7. An error names the problem in the RFC's words.

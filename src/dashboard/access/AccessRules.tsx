@@ -1,13 +1,14 @@
 // The access rules in the store of the broker, in the order in which it asks them.
-import type { KeptRule, RulesPage } from "../../manage/accessRules/api.ts"
-import { withQuery } from "../state/api.ts"
+import type { KeptRule, RuleChange, RuleChanged, RulesPage } from "../../manage/accessRules/api.ts"
+import { mayChange, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
+import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
-import { Action } from "../widgets/Dialog.tsx"
+import { Action, question } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
-import { Badge } from "../widgets/notices.tsx"
+import { Badge, showError, tell } from "../widgets/notices.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Text } from "../widgets/Text.tsx"
 import { InactiveNote, offerActivation } from "./Activation.tsx"
@@ -26,12 +27,132 @@ const sentenceOf = ({ rule: { action = "pubsub", topics = t.allTopics, ...who } 
     " · "
   )
 
-const add = (field: Fields) => {
-  const given = ["effect", "action", "user", "client", "address"].filter((key) => field(key) !== "")
-  return change("POST", "rules", {
-    rule: { ...Object.fromEntries(given.map((key) => [key, field(key)])), topics: [field("filter")] },
-    before: field("before") === "" ? undefined : Number(field("before"))
-  }).then(() => offerActivation("rules"))
+type RuleTable = KeptRule["rule"]
+
+/** The last change that was made on this page, and the request that reverses it. */
+const lastChange = new Shared<{ readonly text: string; readonly undo: () => Promise<unknown> } | undefined>(undefined)
+
+/** `expected` keeps a page that is out of date from changing another rule. */
+const patch = async ({ number, rule: expected }: KeptRule, wanted: RuleChange): Promise<RuleChanged> =>
+  (await change("PATCH", `rules/${number}`, { ...wanted, expected })).json()
+
+const changeRule = async (row: KeptRule, wanted: RuleChange): Promise<void> => {
+  const { number, was_before } = await patch(row, wanted)
+  const { rule = row.rule } = wanted
+  lastChange.set(
+    rule === null
+      ? {
+        text: t.removed(number),
+        undo: () => change("POST", "rules", { rule: row.rule, before: was_before ?? undefined })
+      }
+      : {
+        text: number === row.number ? t.moved(number) : t.edited(row.number, number),
+        undo: () =>
+          patch({ number, rule }, { rule: row.rule, ...wanted.before !== undefined && { before: was_before } })
+      }
+  )
+}
+
+const Undo = () => {
+  const last = useShared(lastChange)
+  const undo = () => {
+    lastChange.set(undefined)
+    last?.undo().then(() => tell(texts.page.done), (error) => {
+      lastChange.set(lastChange.value ?? last)
+      showError(error)
+    })
+  }
+  return last === undefined ? null : (
+    <p class="note rule-undo" role="status">
+      {last.text} <button onClick={undo}>{t.undo}</button>
+    </p>
+  )
+}
+
+const valuesOf = (value: unknown): ReadonlyArray<unknown> => value === undefined ? [] : [value].flat()
+const linesOf = (value: unknown): string => valuesOf(value).map(listed).join("\n")
+
+/** What the form does not show stays as it is, such as a QoS or a topic with `eq`. */
+const ruleOf = (field: Fields, former: RuleTable = {}): RuleTable => {
+  const rule: Record<string, unknown> = { ...former }
+  for (const key of ["effect", "action", "topics", "user", "client", "address"]) {
+    const lines = field(key).split(/\r?\n/).filter((line) => line !== "")
+    const isDefault = key === "action" && former["effect"] !== undefined && former[key] === undefined
+    if (lines.join("\n") === (isDefault ? "pubsub" : linesOf(former[key]))) continue
+    const values = lines.map((line) => valuesOf(former[key]).find((one) => listed(one) === line) ?? line)
+    rule[key] = values.length > 1 || (key === "topics" && values.length > 0) ? values : values[0]
+  }
+  return JSON.parse(JSON.stringify(rule))
+}
+
+const beforeOf = (field: Fields) => field("before") === "" ? {} : { before: Number(field("before")) }
+
+const add = async (field: Fields) => {
+  const rule = ruleOf(field)
+  const { number } = await (await change("POST", "rules", { rule, ...beforeOf(field) })).json()
+  lastChange.set({ text: t.added(number), undo: () => patch({ number, rule }, { rule: null }) })
+  await offerActivation("rules")
+}
+
+const RuleFields = ({ rule }: { readonly rule?: RuleTable }) => {
+  const of = (name: string) => {
+    const defaultValue = linesOf(rule?.[name])
+    return { name, defaultValue, ...defaultValue.includes("\n") && { type: "lines" as const } }
+  }
+  const isForAllTopics = rule !== undefined && rule["topics"] === undefined
+  return (
+    <>
+      <Field label={t.effect} {...of("effect")} options={["allow", "deny"]} />
+      <Field label={c.action} {...of("action")} options={t.actions} />
+      <Field
+        label={c.filter}
+        {...of("topics")}
+        placeholder={isForAllTopics ? t.allTopics : "home/%u/#"}
+        required={!isForAllTopics}
+        wide
+      />
+      <Field label={c.user} {...of("user")} placeholder={t.any} />
+      <Field label={c.client} {...of("client")} placeholder={t.any} />
+      <Field label={c.address} {...of("address")} placeholder={t.any} />
+      <Field label={t.before} name="before" type="number" placeholder={rule === undefined ? t.last : t.stays} />
+    </>
+  )
+}
+
+interface RowProps {
+  readonly row: KeptRule
+  /** The rules that it has to precede after a step up and a step down. Undefined if there is no such step. */
+  readonly up: number | undefined
+  readonly down: number | null | undefined
+}
+
+const RuleActions = ({ down, row, up }: RowProps) => {
+  const subject = `${listed(row.rule["effect"])} ${sentenceOf(row)}`
+  const step = (label: string, sign: string, before: RowProps["down"]) => (
+    <button
+      aria-label={label}
+      title={label}
+      disabled={before === undefined}
+      onClick={() => changeRule(row, { before }).catch(showError)}
+    >
+      {sign}
+    </button>
+  )
+  const edit = () =>
+    question.set({
+      words: t.edit,
+      subject,
+      run: (field) => changeRule(row, { rule: ruleOf(field, row.rule), ...beforeOf(field) }),
+      children: <RuleFields rule={row.rule} />
+    })
+  return (
+    <div class="rule-actions">
+      {step(t.up(row.number), "↑", up)}
+      {step(t.down(row.number), "↓", down)}
+      <button onClick={edit}>{t.editVerb}</button>
+      <Action words={t.remove} subject={subject} isDangerous run={() => changeRule(row, { rule: null })} />
+    </div>
+  )
 }
 
 export const AccessRules = () => {
@@ -41,15 +162,15 @@ export const AccessRules = () => {
   const end = Number(pages.after ?? 0) + (rules?.length ?? 0)
   const adding = (
     <Action words={t.add} run={add}>
-      <Field label={t.effect} name="effect" options={["allow", "deny"]} />
-      <Field label={c.action} name="action" options={t.actions} />
-      <Field label={c.filter} name="filter" placeholder="home/%u/#" required wide />
-      <Field label={c.user} name="user" placeholder={t.any} />
-      <Field label={c.client} name="client" placeholder={t.any} />
-      <Field label={c.address} name="address" placeholder={t.any} />
-      <Field label={t.before} name="before" type="number" placeholder={t.last} />
+      <RuleFields />
     </Action>
   )
+  const actions = (row: KeptRule) => {
+    const at = rules?.indexOf(row) ?? -1
+    if (rules === undefined || at < 0) return null
+    const isLastButOne = at + 2 === rules.length && end === total
+    return <RuleActions row={row} up={rules[at - 1]?.number} down={isLastButOne ? null : rules[at + 2]?.number} />
+  }
   return (
     <Card title={t.title} count={total} command={ctl("acl", "list")} tools={adding}>
       {Boolean(total) && <InactiveNote subject="rules" />}
@@ -58,27 +179,23 @@ export const AccessRules = () => {
         rows={rules}
         keyOf={(row) => String(row.number)}
         empty={t.none}
+        stacks
         columns={[
-          { title: t.number, cell: (row) => row.number },
+          { title: t.number, cell: (row) => t.numbered(row.number) },
           {
             title: t.rule,
             cell: (row) => (
               <>
                 <Badge tone={row.rule["effect"] === "allow" ? "good" : "bad"}>{listed(row.rule["effect"])}</Badge>{" "}
                 <Text of={sentenceOf(row)} />
+                {row.covered_by && <p class="note warn rule-covered">{t.covered(row.covered_by)}</p>}
               </>
             )
           }
         ]}
-        actions={(row) => (
-          <Action
-            words={t.remove}
-            subject={`${listed(row.rule["effect"])} ${sentenceOf(row)}`}
-            isDangerous
-            run={() => change("DELETE", `rules/${row.number}`)}
-          />
-        )}
+        actions={mayChange() && actions}
       />
+      {mayChange() && <Undo />}
       <Pager pages={pages} next={end < (total ?? 0) ? String(end) : null} />
     </Card>
   )

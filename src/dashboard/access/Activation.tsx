@@ -29,7 +29,7 @@ const reload = async (subject: Subject): Promise<void> => {
   if (!(await ask<Activation>(`activation/${subject}`)).active) throw new Error(t[subject].inactive)
 }
 
-const confirm = async (subject: Subject, activation: Activation): Promise<void> => {
+const confirm = async (subject: Subject, activation: Activation, next?: () => Promise<void>): Promise<void> => {
   const { obstacle, toml } = activation
   const foreseen = obstacle === undefined ? await send({ ...activation.change, dry_run: true }) : []
   const clients = sumOf(foreseen, ({ disconnects }) => disconnects)
@@ -37,7 +37,7 @@ const confirm = async (subject: Subject, activation: Activation): Promise<void> 
   question.set({
     words: { title: t[subject].question, verb: obstacle === undefined ? t.turnOn : t.reload },
     isQuiet: obstacle === undefined,
-    run: () => obstacle === undefined ? store(activation) : reload(subject),
+    run: () => (obstacle === undefined ? store(activation) : reload(subject)).then(next),
     children: (
       <div class="wide activation">
         <ul>
@@ -66,6 +66,12 @@ export const offerActivation = async (subject: Subject): Promise<void> => {
   } catch (error) {
     throw new Error(t.addedOnly(messageOf(error)), { cause: error })
   }
+}
+
+/** Makes a change that needs the access rules of the store. If the broker does not ask them yet, a question comes first. */
+export const withAccessRules = async (run: () => Promise<void>): Promise<void> => {
+  const activation = await ask<Activation>("activation/rules")
+  await (activation.active ? run() : confirm("rules", activation, run))
 }
 
 export const InactiveNote = ({ subject }: { readonly subject: Subject }) => {

@@ -9,7 +9,7 @@ import { Action } from "../widgets/Dialog.tsx"
 import { Check, Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Name } from "../widgets/Text.tsx"
-import { InactiveNote, offerActivation } from "./Activation.tsx"
+import { InactiveNote, offerActivation, withAccessRules } from "./Activation.tsx"
 
 const t = texts.users
 const c = texts.columns
@@ -19,14 +19,19 @@ const Password = () => (
   <Field label={c.password} name="password" type="password" autocomplete="new-password" required wide />
 )
 
-const add = (field: Fields) =>
-  change("POST", "users", { name: field("name"), password: field("password"), superuser: field("superuser") !== "" })
-    .then(() => offerActivation("users"))
+const add = (field: Fields) => {
+  const [superuser, own_topics] = [field("superuser") !== "", field("own_topics") !== ""]
+  const run = () =>
+    change("POST", "users", { name: field("name"), password: field("password"), superuser, own_topics })
+      .then(() => offerActivation("users"))
+  return own_topics && !superuser ? withAccessRules(run) : run()
+}
 
 export const AddUser = () => (
   <Action words={t.add} run={add}>
     <Field label={c.name} name="name" required wide />
     <Password />
+    <Check label={t.ownTopics} name="own_topics" />
     <Check label={t.allowAll} name="superuser" />
   </Action>
 )

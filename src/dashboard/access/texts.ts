@@ -7,15 +7,17 @@ export const accessTexts = {
     none: "The broker has no users of its own.",
     superuser: "superuser",
     allowAll: "Superuser: access rules do not apply",
+    ownTopics: "Own topics only: NAME/#",
     kick: "Disconnect the clients of this user",
     add: { verb: "Add user", title: "Add a user" },
     password: { verb: "Set password", title: "Set the password of this user" },
-    remove: { verb: "Delete", title: "Delete this user?" }
+    remove: { verb: "Delete", title: "Delete this user?", effect: "Access rules for this name stay." }
   },
   accessRules: {
     title: "Access rules",
     none: "The store has no rules. Rules in files and databases are not listed here.",
     number: "No.",
+    numbered: (number: number) => `No. ${number}`,
     rule: "Rule",
     effect: "Effect",
     before: "Before rule no.",
@@ -29,6 +31,17 @@ export const accessTexts = {
       effect:
         "The first rule that matches decides. By default, all else is allowed. %u stands for the user name, %c for the client id."
     },
+    edit: { verb: "Save", title: "Edit this access rule", effect: "The rule gets a new number if you change it." },
+    editVerb: "Edit",
+    stays: "where it is",
+    up: (number: number) => `Move rule ${number} up`,
+    down: (number: number) => `Move rule ${number} down`,
+    covered: (by: ReadonlyArray<number>) => `Never applies: rule ${by.join(" or ")} decides first`,
+    undo: "Undo",
+    added: (number: number) => `Rule ${number} was added.`,
+    moved: (number: number) => `Rule ${number} was moved.`,
+    edited: (number: number, now: number) => `Rule ${number} was edited, and is now rule ${now}.`,
+    removed: (number: number) => `Rule ${number} was deleted.`,
     remove: { verb: "Delete", title: "Delete this rule?" }
   },
   activation: {

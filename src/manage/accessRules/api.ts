@@ -3,12 +3,17 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone, everyone } from "../combining.ts"
 import { changeOfOne, endpoint, group } from "../endpoint.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 
 /** A rule with the same keys as `[[rules]]` in a rule file. */
 export const RuleTable = Schema.Record(Schema.String, Schema.Json)
 
-export const KeptRule = Schema.Struct({ number: Schema.Int, rule: RuleTable })
+export const KeptRule = Schema.Struct({
+  number: Schema.Int,
+  rule: RuleTable,
+  /** If it is there, the rule never applies, because these earlier rules decide all its cases. */
+  covered_by: Schema.optional(Schema.Array(Schema.Int))
+})
 export const RulesPage = Schema.Struct({ total: Schema.Int, rules: Schema.Array(KeptRule) })
 export const NewRule = Schema.Struct({
   rule: RuleTable,
@@ -17,6 +22,17 @@ export const NewRule = Schema.Struct({
 })
 /** `asked` is false if authorization.sources has no "built_in". Then the rule has no effect. */
 export const RuleAdded = Schema.Struct({ number: Schema.Int, asked: Schema.Boolean })
+
+export const RuleChange = Schema.Struct({
+  /** The new content. Null deletes the rule. */
+  rule: Schema.optional(Schema.NullOr(RuleTable)),
+  /** Moves the rule before the rule with this number. Null moves it to the end. */
+  before: Schema.optional(Schema.NullOr(Schema.Int)),
+  /** The content that the caller has seen. If the rule has another one, nothing changes. */
+  expected: Schema.optional(RuleTable)
+})
+/** `was_before` is the rule that followed it until now, or null if it was the last one. */
+export const RuleChanged = Schema.Struct({ number: Schema.Int, was_before: Schema.NullOr(Schema.Int) })
 
 export const AccessQuestion = Schema.Struct({
   action: Schema.Literals(["publish", "subscribe"]),
@@ -28,13 +44,19 @@ export const AccessQuestion = Schema.Struct({
   qos: Schema.optional(Schema.Literals(["0", "1", "2"])),
   retain: Schema.optional(Schema.Literals(["true", "false"]))
 })
-/** `by` names the rule or the setting that decides. */
-export const AccessResult = Schema.Struct({ allowed: Schema.Boolean, by: Schema.String })
+/** `by` names the rule or the setting that decides. `by_text` is the text of a built-in rule. */
+export const AccessResult = Schema.Struct({
+  allowed: Schema.Boolean,
+  by: Schema.String,
+  by_text: Schema.optional(Schema.String)
+})
 
 export type AccessQuestion = typeof AccessQuestion.Type
 export type AccessResult = typeof AccessResult.Type
 export type KeptRule = typeof KeptRule.Type
 export type RulesPage = typeof RulesPage.Type
+export type RuleChange = typeof RuleChange.Type
+export type RuleChanged = typeof RuleChanged.Type
 export type NewRule = typeof NewRule.Type
 
 export const RulesApi = group("rules", {
@@ -44,7 +66,8 @@ export const RulesApi = group("rules", {
 }, [
   endpoint(HttpApiEndpoint.get("list", "/", { success: Schema.Array(KeptRule) }), {
     summary: "List the access rules",
-    description: "The first rule that matches decides. A rule keeps its number as long as it exists.",
+    description:
+      "The first rule that matches decides. A rule keeps its number as long as it exists. A rule with covered_by never applies, because these earlier rules decide all its cases.",
     combining: alone
   }),
   endpoint(
@@ -73,6 +96,20 @@ export const RulesApi = group("rules", {
       "rule has the same keys as [[rules]] in a rule file. before is the number of the rule that follows; without it, the rule is the last one.",
     combining: alone
   }),
+  endpoint(
+    HttpApiEndpoint.patch("change", "/:number", {
+      params: { number: Schema.FiniteFromString },
+      payload: RuleChange,
+      success: RuleChanged,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Edit or move an access rule",
+      description:
+        "Makes the change in one step. rule replaces the content and gives the rule a new number; null deletes the rule. before is the number of the rule that shall follow; null is the end. If expected differs from the present content, nothing changes.",
+      combining: alone
+    }
+  ),
   endpoint(HttpApiEndpoint.post("reload", "/reload", { success: HttpApiSchema.NoContent, error: Refused }), {
     summary: "Read the rule files again",
     description: "If a file is invalid, the former rules stay in force.",

@@ -1,12 +1,13 @@
 // `emqttd ctl acl`: the access rules in the node's store, and the files with access rules.
-import { Effect, Predicate, Record } from "effect"
+import { Console, Effect, Predicate, Record } from "effect"
 import { Argument, Command } from "effect/cli"
+import { describeRule } from "../../access/rules/describeRule.ts"
 import { hasPerson } from "../../terminal/askLine.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { choiceFlag, numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
-import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { KeptRule } from "./api.ts"
 
 type Json = KeptRule["rule"][string]
@@ -33,7 +34,24 @@ const ruleLines = (rules: ReadonlyArray<KeptRule>): ReadonlyArray<string> =>
       conditions(rule),
       topicsOf(rule["topics"])
     ])
-  ])
+  ]).concat(rules.flatMap(neverApplies))
+
+const neverApplies = ({ covered_by: by, number }: KeptRule): ReadonlyArray<string> =>
+  by === undefined ? [] : [`warning: rule ${number} never applies, because rule ${by.join(" or ")} decides first`]
+
+/** Names the rules that a change has made useless. */
+const warnOfCovered = Effect.fnUntraced(function* (before: ReadonlyArray<KeptRule>) {
+  const known = new Set(before.flatMap(neverApplies))
+  for (const line of (yield* listed).flatMap(neverApplies)) {
+    if (!known.has(line)) yield* Console.error(`emqttd: ${line}`)
+  }
+})
+
+const listed = ask((api) => api.rules.list())
+
+const numberArgument = Argument.Int("number").pipe(
+  Argument.withDescription("The number that `emqttd ctl acl list` shows")
+)
 
 const list = Command.make("list", {}, () => askAndPrint((api) => api.rules.list(), ruleLines)).pipe(
   Command.withDescription("List the rules in the order in which the broker checks them, each with its number")
@@ -73,11 +91,13 @@ const add = Command.make("add", {
       ])
     }
     const rule = Record.filter({ ...fields, topics: everyTopic ? undefined : fields.topics }, Predicate.isNotUndefined)
+    const former = yield* listed
     const added = yield* ask((api) => api.rules.add({ payload: { rule, before } }))
     const hint = added.asked || enable || hasPerson()
       ? ""
       : `. It has no effect yet: add { type = "built_in" } to authorization.sources`
     yield* print(added, () => [`added: rule ${added.number}${hint}`])
+    yield* warnOfCovered(former)
     yield* offerActivation("rules", enable)
   })).pipe(
     Command.withDescription("Add a rule to the node's store. It applies from the next packet on."),
@@ -89,9 +109,55 @@ const add = Command.make("add", {
     ])
   )
 
-const remove = Command.make("remove", {
-  number: Argument.Int("number").pipe(Argument.withDescription("The number that `emqttd ctl acl list` shows"))
-}, ({ number }) =>
+const edit = Command.make("edit", {
+  number: numberArgument,
+  topics: Argument.String("topic").pipe(Argument.withDescription("The new topic filters"), Argument.variadic()),
+  everyTopic: switchFlag("every-topic", "Apply the rule to all topics, instead of topic filters"),
+  effect: choiceFlag("effect", ["allow", "deny"], "Set whether the rule allows or denies"),
+  action: choiceFlag("action", ["publish", "subscribe", "pubsub"], "Set what the rule applies to"),
+  user: textFlag("user", "NAME", `Apply the rule only to this user; "" removes the condition`),
+  client: textFlag("client", "ID", `Apply the rule only to this client id; "" removes the condition`),
+  address: textFlag("address", "NETWORK", `Apply the rule only to this address or network; "" removes the condition`),
+  listener: textFlag("listener", "NAME", `Apply the rule only to this listener; "" removes the condition`)
+}, ({ everyTopic, number, topics, ...fields }) =>
+  Effect.gen(function* () {
+    if (everyTopic && topics.length > 0) return yield* wrongUsage("--every-topic takes no topic filter.")
+    const newTopics = everyTopic ? "" : topics.length > 0 ? topics : undefined
+    const given = Record.filter({ ...fields, topics: newTopics }, Predicate.isNotUndefined)
+    if (Record.isEmptyRecord(given)) return yield* wrongUsage("nothing to change. Give a topic filter or a flag.")
+    const former = yield* listed
+    const expected = former.find((one) => one.number === number)?.rule ?? {}
+    const rule = Record.filter<string, Json>({ ...expected, ...given }, (value) => value !== "")
+    const changed = yield* ask((api) => api.rules.change({ params: { number }, payload: { rule, expected } }))
+    yield* print(changed, () => [
+      `was: rule ${number}: ${plain(describeRule(expected))}`,
+      `now: rule ${changed.number}: ${plain(describeRule(rule))}`
+    ])
+    yield* warnOfCovered(former)
+  })).pipe(
+    Command.withDescription("Change parts of a rule in one step. The rule keeps its position and gets a new number."),
+    Command.withShortDescription("Change a rule"),
+    Command.withExamples([{ command: "emqttd ctl acl edit 3 'plant/+/set' --action publish" }])
+  )
+
+const move = Command.make("move", {
+  number: numberArgument,
+  before: numberFlag("before", "NUMBER", "Move the rule before the rule with this number"),
+  last: switchFlag("last", "Move the rule to the end")
+}, ({ before, last, number }) =>
+  Effect.gen(function* () {
+    if (last === (before !== undefined)) return yield* wrongUsage("give either --before NUMBER or --last.")
+    const former = yield* listed
+    const moved = yield* ask((api) => api.rules.change({ params: { number }, payload: { before: before ?? null } }))
+    const back = moved.was_before === null ? "--last" : `--before ${moved.was_before}`
+    yield* print(moved, () => [`moved: rule ${moved.number}. To undo: emqttd ctl acl move ${moved.number} ${back}`])
+    yield* warnOfCovered(former)
+  })).pipe(
+    Command.withDescription("Move a rule to another position in one step"),
+    Command.withExamples([{ command: "emqttd ctl acl move 7 --before 2" }])
+  )
+
+const remove = Command.make("remove", { number: numberArgument }, ({ number }) =>
   Effect.gen(function* () {
     yield* ask((api) => api.rules.remove({ params: { number } }))
     yield* print({ removed: number }, () => [`removed: rule ${number}`])
@@ -113,5 +179,13 @@ export const aclCommand = Command.make("acl").pipe(
     `Manage the access rules in the node's store, and reload rule files. The broker checks the stored rules if authorization.sources has { type = "built_in" }.`
   ),
   Command.withShortDescription("Manage the access rules in the node's store, and reload rule files"),
-  Command.withSubcommands([reload, list, add, remove, enableCommand("rules", "Apply the stored access rules")])
+  Command.withSubcommands([
+    reload,
+    list,
+    add,
+    edit,
+    move,
+    remove,
+    enableCommand("rules", "Apply the stored access rules")
+  ])
 )

@@ -1,25 +1,26 @@
-// Lists, adds and removes the built-in access rules, which the node keeps itself, and asks the rules in force.
+// Lists, adds, changes and removes the built-in access rules, which the node keeps itself, and asks the rules in force.
 import { Effect } from "effect"
 import { isIP } from "node:net"
+import { isDeepStrictEqual } from "node:util"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { brokersOwn } from "../../access/rules/Authorization.ts"
+import { findCovered } from "../../access/rules/findCovered.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
+import { inTimeSlices } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
-import { asRefused, Invalid, refuse } from "../errors.ts"
+import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
 import { awaitDisk, type Handlers, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import type { AccessQuestion, KeptRule, NewRule, RulesApi } from "./api.ts"
+import type { AccessQuestion, KeptRule, NewRule, RuleChange, RulesApi } from "./api.ts"
 
 const rulesPerPage = 100
 
 export const handlers: Handlers<typeof RulesApi> = (node) => ({
-  list: () => Effect.succeed(listRules(node)),
-  page: ({ query: { skip = 0 } }) => {
-    const all = listRules(node)
-    return Effect.succeed({ total: all.length, rules: all.slice(Math.max(0, skip)).slice(0, rulesPerPage) })
-  },
+  list: () => Effect.map(flaggedRules(node, 0, Infinity), ({ rules }) => rules),
+  page: ({ query: { skip = 0 } }) => flaggedRules(node, Math.max(0, Math.floor(skip)), rulesPerPage),
+  change: ({ params, payload }) => changeRule(node, params.number, payload),
   test: ({ query }) => testAccess(node, query),
   add: Effect.fnUntraced(function* ({ payload: { before, rule } }) {
     yield* requireWritable(node)
@@ -42,8 +43,47 @@ export const handlers: Handlers<typeof RulesApi> = (node) => ({
   })
 })
 
-const logRule = (node: ManagedNode, change: "added" | "removed", number: number): Effect.Effect<void> =>
-  logChange(node, `access rule ${change}`, { rule: `${builtIn}:${number}` })
+export const logRule = (
+  node: ManagedNode,
+  change: "added" | "moved" | "removed",
+  number: number
+): Effect.Effect<void> => logChange(node, `access rule ${change}`, { rule: `${builtIn}:${number}` })
+
+const flaggedRules = Effect.fnUntraced(function* (node: ManagedNode, skip: number, limit: number) {
+  const { list } = node.builtIn.rules
+  const covered = yield* inTimeSlices(findCovered(list.slice(0, skip + limit), skip))
+  const rules = list.slice(skip, skip + limit).map(({ number, table }): KeptRule => {
+    const by = covered.get(number)
+    return { number, rule: table, ...by && { covered_by: by } }
+  })
+  return { total: list.length, rules }
+})
+
+/** Checks and changes without a pause, so that no other request comes between the two. */
+const applyChange = ({ builtIn: { rules } }: ManagedNode, number: number, { before, expected, rule }: RuleChange) => {
+  const { list } = rules
+  const at = list.findIndex((one) => one.number === number)
+  const table = list[at]?.table
+  if (table === undefined) return undefined
+  if (expected !== undefined && !isDeepStrictEqual(expected, table)) {
+    return new Refused({ message: `rule ${number} is another rule now. List the rules again`, code: "outdated" })
+  }
+  const done = rule === null
+    ? { number, batch: rules.remove(number)?.batch }
+    : rules.change(number, isDeepStrictEqual(rule, table) ? undefined : rule, before)
+  return done instanceof InputError ? refuse(done.reason) : { ...done, wasBefore: list[at + 1]?.number ?? null }
+}
+
+const changeRule = Effect.fnUntraced(function* (node: ManagedNode, number: number, change: RuleChange) {
+  yield* requireWritable(node)
+  const done = yield* orNotFound(applyChange(node, number, change), `there is no rule ${number}`)
+  if (done instanceof Refused) return yield* done
+  yield* done.number === number
+    ? logRule(node, change.rule === null ? "removed" : "moved", number)
+    : logChange(node, "access rule edited", { rule: `${builtIn}:${done.number}`, former: `${builtIn}:${number}` })
+  yield* awaitDisk(node, done.batch)
+  return { number: done.number, was_before: done.wasBefore }
+})
 
 export const listRules = (node: ManagedNode): ReadonlyArray<KeptRule> =>
   node.builtIn.rules.list.map(({ number, table }) => ({ number, rule: table }))
@@ -107,5 +147,6 @@ const testAccess = Effect.fnUntraced(function* (node: ManagedNode, question: Acc
     yield* Effect.callback<void>((resume) => Effect.sync(permissions.fetch(() => resume(Effect.void))))
     decision = ask()
   }
-  return { allowed: decision.allowed, by: decision.by }
+  const text = node.builtIn.rules.explain(decision.by)
+  return { allowed: decision.allowed, by: decision.by, ...text === undefined ? {} : { by_text: text } }
 })

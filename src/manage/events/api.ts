@@ -24,7 +24,13 @@ export const ClientEvent = Schema.Struct({
   reason_code: Schema.optional(Schema.Int),
   topic: Schema.optional(Schema.String),
   /** The access rule or the setting that decided. */
-  by: Schema.optional(Schema.String)
+  by: Schema.optional(Schema.String),
+  /** The text of the access rule, if `by` is a built-in one. */
+  by_text: Schema.optional(Schema.String),
+  /** The user name that a refused client has given. */
+  user_name: Schema.optional(Schema.String),
+  /** Only in the events of an address. */
+  client_id: Schema.optional(Schema.String)
 })
 export type ClientEvent = typeof ClientEvent.Type
 
@@ -99,7 +105,7 @@ export const EventsApi = group("events", {
     {
       summary: "Show the latest events of an address",
       description:
-        "Returns the connections from this address that ended before they had a client id: failed handshakes, bans, packets that are not MQTT.",
+        "Returns the latest refusals of clients from this address, and its connections that ended before they had a client id: failed handshakes, bans, packets that are not MQTT.",
       combining: merged("members", combinedEvents)
     }
   )

@@ -30,7 +30,7 @@ export const askEvents = Effect.fnUntraced(function* (name: string, isAddress = 
 
 export const eventsCommand = Command.make("events", {
   name: namedArgument("client-id", "The id of the client, or with --address its address"),
-  isAddress: switchFlag("address", "Show connections from an address that ended before they had a client id")
+  isAddress: switchFlag("address", "Show the refusals of an address, and its connections that had no client id")
 }, ({ isAddress, name }) =>
   Effect.gen(function* () {
     const events = yield* askEvents(name, isAddress)

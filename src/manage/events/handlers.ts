@@ -1,9 +1,11 @@
 // Reads the latest events of clients, oldest first, with sentences for people and times of the system clock.
 import { Effect } from "effect"
-import type { RecordedEvent } from "../../metrics/ClientEvents.ts"
+import type { EventInfo, RecordedEvent } from "../../metrics/ClientEvents.ts"
 import { describeEvent } from "../../metrics/describeEvent.ts"
+import { getOrInsert, sumOf } from "../../std/collections.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
+import { recordersOf } from "../server/recorders.ts"
 import type { ClientEvent, EventsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof EventsApi> = (node) => ({
@@ -15,23 +17,48 @@ export const handlers: Handlers<typeof EventsApi> = (node) => ({
 export const clientEvents = (node: ManagedNode, clientId: string): ReadonlyArray<ClientEvent> =>
   rowsOf(node, node.services.log.history.ofClient(clientId))
 
-/** Returns the events of connections that had no client id yet. */
-export const addressEvents = (node: ManagedNode, address: string): ReadonlyArray<ClientEvent> =>
-  rowsOf(node, node.services.log.history.ofAddress(address))
+interface Listed extends Omit<RecordedEvent, "isKept"> {
+  readonly clientId?: string
+}
 
-const rowsOf = ({ services: { scheduler: { clock } } }: ManagedNode, events: ReadonlyArray<RecordedEvent>) =>
-  events.map(({ at, info, times, until }): ClientEvent => {
-    const { by, event, peer, reason, reasonCode, topic } = info
+const keyOf = ({ by, cause, event, reason, userName }: EventInfo, clientId = ""): string =>
+  JSON.stringify([event, reason, cause, by, userName, clientId])
+
+/** Returns the events of connections that had no client id yet, and all refusals that the overview counts. */
+export const addressEvents = (node: ManagedNode, address: string): ReadonlyArray<ClientEvent> => {
+  const refusals = new Map<string, Listed>()
+  for (const { address: known, at, clientId, info } of recordersOf(node).lost.since(-Infinity)) {
+    const { event, peer = "" } = info
+    if (event !== "refused" || (known || peer.slice(0, peer.lastIndexOf(":"))) !== address) continue
+    const merged = getOrInsert(refusals, keyOf(info, clientId), () => ({ info, clientId, at, until: at, times: 0 }))
+    merged.until = at
+    merged.times++
+  }
+  // A refusal without a client id is in both lists, and each list has its own limit. The more complete one counts.
+  const kept = Map.groupBy<string, Listed>(node.services.log.history.ofAddress(address), ({ info }) => keyOf(info))
+  for (const [key, merged] of refusals) {
+    if (merged.times > sumOf(kept.get(key) ?? [], ({ times }) => times)) kept.set(key, [merged])
+  }
+  return rowsOf(node, [...kept.values()].flat().toSorted((one, other) => one.at - other.at))
+}
+
+const rowsOf = ({ builtIn, services: { scheduler: { clock } } }: ManagedNode, events: ReadonlyArray<Listed>) =>
+  events.map(({ at, clientId, info, times, until }): ClientEvent => {
+    const { by, event, peer, reason, reasonCode, topic, userName } = info
+    const byText = by === undefined ? undefined : builtIn.rules.explain(by)
     return {
       at: clock.toSystemTime(at),
       until: clock.toSystemTime(until),
       times,
       event,
-      message: describeEvent(info, times),
+      message: (clientId ? `client "${clientId}" ` : "") + describeEvent({ ...info, by: byText ?? by }, times),
       ...(peer === undefined ? {} : { peer }),
       ...(reason === undefined ? {} : { reason }),
       ...(reasonCode === undefined ? {} : { reason_code: reasonCode }),
       ...(topic === undefined ? {} : { topic }),
-      ...(by === undefined ? {} : { by })
+      ...(by === undefined ? {} : { by }),
+      ...(byText === undefined ? {} : { by_text: byText }),
+      ...(userName === undefined ? {} : { user_name: userName }),
+      ...(clientId ? { client_id: clientId } : {})
     }
   })

@@ -17,7 +17,9 @@ export const UsersPage = Schema.Struct({ total: Schema.Int, users: Schema.Array(
 export const NewUser = Schema.Struct({
   name: Schema.String,
   password: Schema.String,
-  superuser: Schema.optional(Schema.Boolean)
+  superuser: Schema.optional(Schema.Boolean),
+  /** Adds two access rules that limit the user to the topics below its name. */
+  own_topics: Schema.optional(Schema.Boolean)
 })
 
 export type KeptUser = typeof KeptUser.Type
@@ -49,7 +51,8 @@ export const UsersApi = group("users", {
   ),
   endpoint(HttpApiEndpoint.post("add", "/", { payload: NewUser, success: HttpApiSchema.NoContent, error: Refused }), {
     summary: "Add a user",
-    description: "A superuser may publish and subscribe to every topic.",
+    description:
+      "A superuser may publish and subscribe to every topic. own_topics adds two access rules that limit the user to NAME/#. They stay if the user is deleted.",
     combining: alone
   }),
   endpoint(

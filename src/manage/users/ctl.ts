@@ -35,11 +35,13 @@ const passwordSource = "The command asks for the password, or reads the first li
 const add = Command.make("add", {
   name,
   superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
+  ownTopics: switchFlag("own-topics", "Limit this user to the topics NAME/#, with two access rules"),
   enable: enableFlag
-}, ({ enable, name, superuser }) =>
+}, ({ enable, name, ownTopics, superuser }) =>
   Effect.gen(function* () {
     const password = yield* askSecret(name)
-    yield* ask((api) => api.users.add({ payload: { name, password, superuser } }))
+    if (ownTopics) yield* offerActivation("rules", enable)
+    yield* ask((api) => api.users.add({ payload: { name, password, superuser, own_topics: ownTopics } }))
     yield* print({ added: name }, () => [`added: ${plain(name)}`])
     yield* offerActivation("users", enable)
   })).pipe(

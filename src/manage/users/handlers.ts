@@ -2,12 +2,15 @@
 import { Effect, Semaphore } from "effect"
 import { makeUser, userError } from "../../access/users/makeUser.ts"
 import type { User } from "../../access/users/User.ts"
+import { InputError } from "../../std/InputError.ts"
+import { logRule } from "../accessRules/handlers.ts"
 import { disconnectClients } from "../clients/handlers.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { changedOrNotFound, commitChange, type Handlers, requireWritable } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage } from "./api.ts"
+import { limitToOwnTopics } from "./limitToOwnTopics.ts"
 
 export const handlers: Handlers<typeof UsersApi> = (node) => ({
   list: ({ query }) => Effect.succeed(listUsers(node, query.after ?? "", withinLimit(query.limit))),
@@ -39,17 +42,23 @@ export const findUser = ({ builtIn }: ManagedNode, name: string): KeptUser | und
   return user && asListed(user)
 }
 
-export const addUser = Effect.fnUntraced(function* (node: ManagedNode, { name, password, superuser = false }: NewUser) {
+export const addUser = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewUser) {
+  const { name, own_topics: ownTopics = false, password, superuser = false } = wanted
   yield* requireWritable(node)
   const { users } = node.builtIn
   const error = userError(name, password)
   if (error !== undefined) return yield* refuse(error)
+  if (ownTopics && superuser) return yield* refuse("a superuser cannot be limited to its own topics")
   const user = yield* hashed(node, name, password, superuser)
   if (users.find(name) !== undefined) {
     return yield* new Refused({ message: `there is a user ${name} already`, code: "already_exists" })
   }
   if (users.isFull) return yield* refuse("there are auth_users.max_users users already")
+  // The access rules come first, so the user never exists without them.
+  const rules = ownTopics ? limitToOwnTopics(node, name) : []
+  if (rules instanceof InputError) return yield* refuse(rules.reason)
   const { batch } = users.put(user)
+  for (const number of rules) yield* logRule(node, "added", number)
   yield* commitChange(node, "user added", { user_name: name, superuser }, batch)
 })
 

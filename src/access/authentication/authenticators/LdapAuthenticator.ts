@@ -10,7 +10,15 @@ import { BackendPool } from "../../backends/ConnectionPool.ts"
 import type { LdapConnection, LdapEntry } from "../../backends/openLdap.ts"
 import { cutTemplate, fill, type Names, type Template, valueOf } from "../../backends/placeholders.ts"
 import { readReachSettings } from "../../backends/transport.ts"
-import { type Authenticator, type AuthResult, type Credentials, type Deny, deny, ignore } from "../Authenticator.ts"
+import {
+  type Authenticator,
+  type AuthResult,
+  type Credentials,
+  type Deny,
+  deny,
+  ignore,
+  unknownUser
+} from "../Authenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
 import { denyWhenBusy, namesOf } from "./databaseAuthenticator.ts"
 
@@ -76,7 +84,7 @@ class LdapAuthenticator implements Authenticator {
         attributes: attributes.length === 0 ? ["1.1"] : [...new Set(attributes)]
       })
       const [entry] = entries
-      if (entry === undefined) return ignore
+      if (entry === undefined) return this.settings.searchFilter.includes("%u") ? unknownUser : ignore
       if (entries.length > 1) return denied("search_filter finds more than one entry")
       const spelled = [...valuesOfEntry(entry), ...valuesOfName(entry.dn)]
       return yield* this.byName(connection, entry.dn, password, credentials, spelled)

@@ -6,7 +6,7 @@ import type { AuthClientIdFileSettings } from "../../../config/Settings.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import { getOrInsert } from "../../../std/collections.ts"
 import { AddressRange } from "../../rules/AddressRange.ts"
-import { allow, type Authenticator, deny, ignore } from "../Authenticator.ts"
+import { allow, type Authenticator, deny, unknownClientId } from "../Authenticator.ts"
 import { type FileError, type LineParser } from "./passwordFileParser.ts"
 import { readLineFile } from "./readLineFile.ts"
 
@@ -58,7 +58,7 @@ export const clientIdFileAuthenticator = (
     cacheable: false,
     check: ({ address, clientId }) => {
       const result = lets(clientId, address)
-      if (result === undefined) return unknown === "deny" ? notThere : ignore
+      if (result === undefined) return unknown === "deny" ? notThere : unknownClientId
       return result ? allow : elsewhere
     },
     stillAllows: ({ address, clientId }) => lets(clientId, address) === true

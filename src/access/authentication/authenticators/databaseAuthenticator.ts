@@ -24,6 +24,8 @@ import {
   type Deny,
   deny,
   ignore,
+  noUserName,
+  unknownUser,
   wrongPassword
 } from "../Authenticator.ts"
 import { AuthenticationInvalid, type AuthenticatorFactory } from "../AuthenticatorFactory.ts"
@@ -72,15 +74,18 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
     check: (credentials) => {
       const { password, userName } = credentials
       // The original emqttd does not ask about a client that gives neither a user name nor a password.
-      if (userName === undefined && password === undefined) return ignore
+      if (userName === undefined && password === undefined) return noUserName
       const names = namesOf(credentials)
       return denyWhenBusy(Effect.gen(function* () {
         if (hash._tag === "InQuery" && (names.password === undefined || names.password === "")) return ignore
         const user = yield* backend.findUser(names)
         if (user === undefined) {
-          if (hash._tag === "InQuery" || decoy === undefined || password === undefined) return ignore
+          // A query that compares the password finds no row for a wrong password either.
+          if (hash._tag === "InQuery") return ignore
+          const unknown = !backend.checksUserName ? ignore : userName === undefined ? noUserName : unknownUser
+          if (decoy === undefined || password === undefined) return unknown
           const busy = yield* verify(hash, decoy, password, credentials.address)
-          return typeof busy === "string" ? tooBusy(busy) : ignore
+          return typeof busy === "string" ? tooBusy(busy) : unknown
         }
         if (hash._tag !== "InQuery") {
           if (password === undefined || password.length === 0) return withoutPassword

@@ -3,7 +3,7 @@
 import { Effect } from "effect"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { getOrInsert } from "../../../std/collections.ts"
-import { type Authenticator, ignore, wrongPassword } from "../Authenticator.ts"
+import { type Authenticator, noPassword, noUserName, unknownUser, wrongPassword } from "../Authenticator.ts"
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
 import { type PasswordEntry, passwordFileParser } from "./passwordFileParser.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
@@ -40,11 +40,11 @@ export const passwordFileAuthenticator = (
     name,
     cacheable: true,
     check: ({ address, password, userName }) => {
-      if (userName === undefined) return ignore
+      if (userName === undefined) return noUserName
       const entry = users.get(userName)
-      if (password === undefined) return entry === undefined ? ignore : wrongPassword
+      if (password === undefined) return entry === undefined ? unknownUser : noPassword
       return passwords.authenticate(entry?.hash ?? decoy, password, address, (right) => {
-        if (entry === undefined) return ignore
+        if (entry === undefined) return unknownUser
         return right ? { _tag: "Allow", superuser: entry.superuser, userName } : wrongPassword
       })
     },

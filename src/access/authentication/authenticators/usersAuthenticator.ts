@@ -3,7 +3,14 @@
 import type { AuthUsersSettings } from "../../../config/Settings.ts"
 import type { UserDatabase } from "../../users/UserDatabase.ts"
 import { iterations } from "../../users/makeUser.ts"
-import { type Authenticator, ignore, wrongPassword } from "../Authenticator.ts"
+import {
+  type Authenticator,
+  noPassword,
+  noUserName,
+  unknownClientId,
+  unknownUser,
+  wrongPassword
+} from "../Authenticator.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
 import { templateFor } from "../passwords/PasswordHash.ts"
 
@@ -13,17 +20,18 @@ export const usersAuthenticator = (
   passwords: PasswordChecks
 ): Authenticator => {
   const decoy = { ...templateFor("pbkdf2-sha256", iterations), hash: new Uint8Array(32) }
+  const unknown = key === "client_id" ? unknownClientId : unknownUser
   return {
     name: "users",
     // A change of users clears the chain's cache.
     cacheable: true,
     check: ({ address, clientId, password, userName }) => {
       const name = key === "client_id" ? clientId : userName
-      if (name === undefined) return ignore
+      if (name === undefined) return noUserName
       const user = users.find(name)
-      if (password === undefined) return user === undefined ? ignore : wrongPassword
+      if (password === undefined) return user === undefined ? unknown : noPassword
       return passwords.authenticate(user?.passwordHash ?? decoy, password, address, (right) => {
-        if (user === undefined) return ignore
+        if (user === undefined) return unknown
         // The user was changed or removed during the check.
         if (users.find(name) !== user) return wrongPassword
         if (!right) return wrongPassword
