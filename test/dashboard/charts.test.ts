@@ -89,4 +89,31 @@ describe("charts and streams in the page", patient, () => {
     await eventually("the step is drawn", async () => (await rowsAt(0, 1)).length > 0)
     await savePictures("live")
   })
+
+  it("exports the fields and the range of the chart, from a stream and from live values", async () => {
+    await device.publishAsync("scale", `{"kg":1.25,"état":"prêt"}`, { qos: 1, retain: true })
+    await chart(
+      ["zigbee2mqtt/slow#/level", "zigbee2mqtt/door#/contact"],
+      `${range.split("..")[0]}..${Number(range.split("..")[0]) + 9_000_000}`
+    )
+    await legend(1).getByText("closed").waitFor()
+    const exported = async (source?: string) => {
+      await ui.press("Export CSV")
+      await ui.page.getByLabel("Numbers and columns").selectOption("comma")
+      if (source !== undefined) await ui.page.getByLabel("one file for each source").selectOption({ label: source })
+      await savePictures("export")
+      return (await ui.download("Download")).replace(/^[\d :-]{19};|;\d{13}(?=\r)/gm, "").replace("Calcutta", "Kolkata")
+        .split("\r\n")
+    }
+    const head = (names: string) => `\ufeff"time (Asia/Kolkata)";${names};unix_ms`
+    assert.deepEqual(await exported(), [
+      head(`"zigbee2mqtt/slow level";"zigbee2mqtt/door contact"`),
+      ";closed",
+      "18,25;",
+      ""
+    ])
+    await chart(["zigbee2mqtt/slow#/level", "scale#/kg", "scale#/état"], "24h")
+    await Promise.all([ui.sees("1.25", legend(1)), ui.sees("prêt", legend(2))])
+    assert.deepEqual(await exported("Live: kg, état"), [head(`"scale kg";"scale état"`), "1,25;prêt", ""])
+  })
 })

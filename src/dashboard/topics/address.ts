@@ -1,22 +1,14 @@
 // The open topic, the fields of the chart and its range. The address of the page holds them, so a link shows the same.
+import { type Column, columnOf } from "../../manage/streams/fieldTable.ts"
 import { go, route } from "../state/route.ts"
 
-export interface ChartedField {
-  readonly topic: string
-  /** A JSON pointer, the name of a Sparkplug metric, or "" for the whole payload. */
-  readonly field: string
-}
+export type ChartedField = Column
 
 /** Each field has a colour of its own. */
 export const maxFields = 8
 
 /** No topic contains "#", so it can separate the topic from the field. */
 export const keyOf = ({ field, topic }: ChartedField): string => field === "" ? topic : `${topic}#${field}`
-
-const fieldOf = (key: string): ChartedField => {
-  const [topic = "", ...rest] = key.split("#")
-  return { topic, field: rest.join("#") }
-}
 
 const current = () => {
   const { parameters, part, subject } = route.value
@@ -32,7 +24,7 @@ const show = (change: Partial<ReturnType<typeof current>>): void => {
   go("topics", open, parameters)
 }
 
-export const chartedFields = (): ReadonlyArray<ChartedField> => current().keys.slice(0, maxFields).map(fieldOf)
+export const chartedFields = (): ReadonlyArray<ChartedField> => current().keys.slice(0, maxFields).map(columnOf)
 
 export const isCharted = (field: ChartedField): boolean => current().keys.includes(keyOf(field))
 

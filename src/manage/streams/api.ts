@@ -122,7 +122,15 @@ export const MessagesQuery = Schema.Struct({
 export const ExportQuery = Schema.Struct({
   filter,
   ...range,
-  format: Schema.optional(Schema.Literals(["jsonl", "csv"]))
+  format: Schema.optional(Schema.Literals(["jsonl", "csv"])),
+  /** TOPIC or TOPIC#FIELD, with a field as in a chart. The export is then CSV with one column for each. */
+  column: Schema.optional(Schema.Union([Schema.String, Schema.Array(Schema.String)])),
+  /** The default is "point". */
+  decimal: Schema.optional(Schema.Literals(["point", "comma"])),
+  /** The default is "semicolon" with a decimal comma, and else "comma". */
+  separator: Schema.optional(Schema.Literals(["comma", "semicolon"])),
+  /** A name such as Europe/Berlin. The default is UTC. */
+  time_zone: Schema.optional(Schema.String)
 })
 
 export const ChartQuery = Schema.Struct({
@@ -223,7 +231,7 @@ export const StreamsApi = group("streams", {
     {
       summary: "Export a range of messages",
       description:
-        `Returns one line for each message. The header emqttd-missing names the nodes that do not respond. If the range has any other gap, the response breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. filter is a topic filter. ${aboutRange}`,
+        `Returns one line for each message. The header emqttd-missing names the nodes that do not respond. If the range has any other gap, the response breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. filter is a topic filter. column is TOPIC or TOPIC#FIELD, and may be repeated. It makes a table for a spreadsheet, with one column for each field. decimal, separator and time_zone adapt that table to a country. ${aboutRange}`,
       showsPayloads: true,
       combining: gathered
     }

@@ -1,11 +1,18 @@
 // `emqttd ctl streams`.
 // A response that lacks messages says so on stderr, and an incomplete export ends with exit code 69.
 import { Console, Effect, Stream } from "effect"
-import { Command } from "effect/cli"
+import { Command, Flag } from "effect/cli"
 import { readRoundedJson } from "../../platform/json/readJson.ts"
 import { lossText } from "../../stream/reading/LogSource.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
-import { choiceFlag, namedArgument, numberFlag, optionalArgument, textFlag } from "../../terminal/flags.ts"
+import {
+  choiceFlag,
+  namedArgument,
+  numberFlag,
+  optionalArgument,
+  requiredFlag,
+  textFlag
+} from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
 import type { Missing } from "../combining.ts"
 import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
@@ -108,13 +115,25 @@ const exportRange = Command.make("export", {
   name,
   filter,
   ...range,
-  format: choiceFlag("format", ["jsonl", "csv"], "Write JSON lines or CSV (default: jsonl)")
-}, ({ name, ...query }) =>
+  format: choiceFlag("format", ["jsonl", "csv"], "Write JSON lines or CSV (default: jsonl)"),
+  column: requiredFlag(
+    "column",
+    "TOPIC#FIELD",
+    "Write CSV for a spreadsheet, with this field as a column. Repeat it for more"
+  ).pipe(Flag.atLeast(0)),
+  decimal: choiceFlag("decimal", ["point", "comma"], "Write the numbers of columns as 1.5 or 1,5 (default: point)"),
+  separator: choiceFlag(
+    "separator",
+    ["comma", "semicolon"],
+    "Separate columns by this (default: comma, or semicolon with a decimal comma)"
+  ),
+  time_zone: textFlag("time-zone", "ZONE", "Write the times of columns in a zone such as Europe/Berlin (default: UTC)")
+}, ({ column, name, ...query }) =>
   Effect.gen(function* () {
     const [bytes, { headers }] = yield* ask((api) =>
       api.streams.export({
         params: { name },
-        query,
+        query: { ...query, column: column.length === 0 ? undefined : column },
         headers: { "emqttd-gaps": "append" },
         responseMode: "decoded-and-response"
       })
@@ -145,7 +164,9 @@ const exportRange = Command.make("export", {
     }
   }).pipe(failIfInterrupted)).pipe(
     Command.withDescription("Write the messages of a range to standard output, as JSON lines or CSV"),
-    Command.withExamples([{ command: "emqttd ctl streams export home --since 7d --format csv > week.csv" }])
+    Command.withExamples([{ command: "emqttd ctl streams export home --since 7d --format csv > week.csv" }, {
+      command: "emqttd ctl streams export home --column 'home/hall#temperature' --decimal comma > hall.csv"
+    }])
   )
 
 const chartLines = ({ points, skipped, states = [] }: Chart): ReadonlyArray<string> =>

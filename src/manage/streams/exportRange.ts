@@ -3,13 +3,16 @@
 // After any other gap the response has all readable messages, but breaks off at its end, and the log says why.
 import { Effect, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { startsAsFormula, withoutInnerFormulas } from "../../platform/spreadsheetText.ts"
+import { withoutInnerFormulas } from "../../platform/spreadsheetText.ts"
 import { lossText } from "../../stream/reading/LogSource.ts"
 import type { CursorPage } from "../../stream/reading/StreamCursor.ts"
+import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import { missingHeaders } from "../server/jointResponse.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import type { ExportQuery, KeptMessage } from "./api.ts"
+import { openColumns } from "./exportColumns.ts"
+import { controlCharacter, textCell } from "./fieldTable.ts"
 import { openRange } from "./openRange.ts"
 import { writeMessages } from "./writeMessages.ts"
 
@@ -22,18 +25,25 @@ const gapOf = ({ losses: [loss], missing }: CursorPage, first: CursorPage): stri
   return absent && `${absent.node} does not respond: ${absent.reason}`
 }
 
+const openMessages = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ExportQuery) {
+  const { format = "jsonl" } = query
+  const { head, line } = exportFormats[format]
+  const write = (messages: ReadonlyArray<StreamMessage>) => runInSlices(node, () => writeMessages(messages, line))
+  return { cursor: yield* openRange(node, name, query), format, head, write }
+})
+
 /** The scope of the request ends with its response, so the cursor stays open while the response is sent. */
 export const exportRange = Effect.fnUntraced(
   function* (node: ManagedNode, name: string, query: ExportQuery, appendsGap: boolean) {
-    const { format = "jsonl" } = query
-    const { contentType, head, line } = exportFormats[format]
+    const isTable = (query.column ?? query.decimal ?? query.separator ?? query.time_zone) !== undefined
     const principal = yield* CurrentPrincipal
-    const cursor = yield* openRange(node, name, query)
+    const opened = isTable ? yield* openColumns(node, name, query) : yield* openMessages(node, name, query)
+    const { cursor, format, head } = opened
     const first = yield* cursor.next(messagesAtOnce)
     let reason: string | undefined
     const write = (page: CursorPage) => {
       reason ??= gapOf(page, first)
-      return runInSlices(node, () => writeMessages(page.messages, line))
+      return opened.write(page.messages, (gap) => reason ??= gap)
     }
     const finish = Effect.gen(function* () {
       if (reason === undefined) return new Uint8Array(0)
@@ -52,7 +62,7 @@ export const exportRange = Effect.fnUntraced(
       Stream.prepend<Uint8Array>([Buffer.from(head)])
     )
     return HttpServerResponse.stream(body, {
-      contentType,
+      contentType: exportFormats[format].contentType,
       headers: {
         "content-disposition": `attachment; filename="${name}.${format}"`,
         "transfer-encoding": "chunked",
@@ -69,18 +79,6 @@ interface ExportFormat {
   readonly head: string
   readonly line: (message: KeptMessage) => string
 }
-
-const signedNumber = /^[+-]\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
-
-/** A text that begins with an apostrophe gets one too, so a reader can always remove the first. */
-const textCell = (text: string): string => {
-  const needsApostrophe = text.startsWith("'") || (startsAsFormula(text) && !signedNumber.test(text))
-  const safe = withoutInnerFormulas(needsApostrophe ? `'${text}` : text)
-  return /[",;\s]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe
-}
-
-/** Programs that read CSV drop these characters, or stop at them. */
-const controlCharacter = /[^\P{Cc}\t\r\n]/u
 
 const payloadCells = ({ payload, payload_encoding }: KeptMessage): ReadonlyArray<string> =>
   payload_encoding === "text" && (controlCharacter.test(payload) || withoutInnerFormulas(payload) !== payload)

@@ -92,6 +92,8 @@ it("emqttd ctl streams shows, exports, reduces and clears a stream", async () =>
   assert.match(show?.stdout ?? "", /^filters +home\/#\nmax_age +7 d\n[^]*^NODE +MESSAGES/m)
   assert.match(csv?.stdout ?? "", /^time,topic,.*\r\n[\dT:.Z-]+,home\/yard,3,text,1,false,sensor,".*"\r\n$/)
   assert.match(chart?.stdout ?? "", /^FROM +MIN +MEAN +MAX +VALUES\n\S+ +3 +3 +3 +1\n$/)
+  const table = await ctl("export home --column home/yard --column home/yard#t --decimal comma --time-zone Asia/Tokyo")
+  assert.match(table.stdout, /"time \(Asia\/Tokyo\)";home\/yard;"home\/yard t";unix_ms\r\n[\d :-]{19};3;;\d+\r\n$/)
   assert.match((await ctl("clear home")).stdout, /^deleted messages: [34]\n$/)
   assert.match((await ctl("list")).stdout, /^home +0 +0 bytes +- +- +\d+ +home\/#$/m)
 })

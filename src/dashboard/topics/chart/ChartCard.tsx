@@ -19,6 +19,7 @@ import {
 } from "../address.ts"
 import { nameOf } from "../fields.ts"
 import { KeepHistory, streamOf } from "../KeepHistory.tsx"
+import { askToExport } from "./askToExport.tsx"
 import { axesOf, type Axis, type Curve, type Point, valueAtTime } from "./Curve.ts"
 import { LiveCurve, StreamCurve } from "./CurveSource.tsx"
 import { Plot, useUPlot } from "./Plot.tsx"
@@ -70,9 +71,22 @@ export const ChartCard = ({ fields, streams }: Props) => {
       : <StreamCurve key={key} {...field} report={report} stream={stream} range={range} />
   }
 
+  const exported = fields.map((field, at) => ({
+    ...field,
+    stream: streamOf(streams, field.topic)?.name,
+    curve: curves[at]
+  }))
+  const tools = (
+    <Tools
+      offered={offeredRanges(used)}
+      range={range}
+      onExport={() => askToExport(exported, range, span)}
+    />
+  )
+
   return (
     <div class="chart" ref={top}>
-      <Card title={t.title} tools={<Tools offered={offeredRanges(used)} range={range} />}>
+      <Card title={t.title} tools={tools}>
         {fields.map(sourceOf)}
         {[...new Set([library, ...curves].map(({ error }) => error))].map((error) => <Alert key={error} of={error} />)}
         <MissingNodes of={curves.find(({ missing = [] }) => missing.length > 0)?.missing} />
@@ -103,13 +117,20 @@ export const ChartCard = ({ fields, streams }: Props) => {
   )
 }
 
-const Tools = ({ offered, range }: { readonly offered: ReadonlyArray<string>; readonly range: string }) => (
+interface ToolsProps {
+  readonly offered: ReadonlyArray<string>
+  readonly range: string
+  readonly onExport: () => void
+}
+
+const Tools = ({ offered, onExport, range }: ToolsProps) => (
   <>
     <div class="switch" role="group" aria-label={t.range}>
       {offered.map((one) => (
         <button key={one} aria-pressed={one === range} onClick={() => chooseRange(one)}>{t.rangeName(one)}</button>
       ))}
     </div>
+    <button class="plain" onClick={onExport}>{t.export.open}</button>
     <button class="plain" onClick={() => chart([])}>{t.close}</button>
   </>
 )

@@ -5,12 +5,21 @@ import type { Missing } from "../../../manage/combining.ts"
 /** An interval of a stream, with its middle as time. A live value is its own minimum, mean and maximum. */
 export type Point = Omit<ChartPoint, "count">
 
+/** A value as it has arrived. The fields of one message have the same id. */
+export interface LiveValue {
+  readonly id: string
+  readonly time: number
+  readonly text: string
+}
+
 export interface Curve {
   readonly points: ReadonlyArray<Point>
   /** A curve with states has no points. The chart draws it in a lane of its own. */
   readonly states?: ReadonlyArray<ChartState>
   /** The present by the broker's clock, or the end of the range that the broker has read. */
   readonly until?: number
+  /** The values of a topic that no stream keeps, for the export. */
+  readonly live?: ReadonlyArray<LiveValue>
   readonly missing?: ReadonlyArray<Missing>
   readonly error?: string
 }

@@ -9,7 +9,7 @@ import { texts } from "../../texts.ts"
 import type { ChartedField } from "../address.ts"
 import { valueIn } from "../fields.ts"
 import { useValues } from "../useValues.ts"
-import type { Curve } from "./Curve.ts"
+import type { Curve, LiveValue } from "./Curve.ts"
 import { fixedSpan, rangeQuery } from "./ranges.ts"
 
 interface Props extends ChartedField {
@@ -22,13 +22,12 @@ const maxLivePoints = 20_000
 /** A live chart moves on at this pace while its topic is silent. */
 const tickMillis = 2_000
 
-interface LiveValue {
-  readonly time: number
+interface ChartedValue extends LiveValue {
   readonly number: number | undefined
   readonly state: string | undefined
 }
 
-const curveOf = (values: ReadonlyArray<LiveValue>): Curve =>
+const curveOf = (values: ReadonlyArray<ChartedValue>): Curve =>
   values.length > 0 && values.every(({ state }) => state !== undefined)
     ? { points: [], states: values.map(({ state = "", time }) => ({ time, seen: [state] })) }
     : {
@@ -39,7 +38,7 @@ const curveOf = (values: ReadonlyArray<LiveValue>): Curve =>
 
 export const LiveCurve = ({ field, report, topic }: Props) => {
   const { response: { error, value }, values } = useValues(topic, true)
-  const kept = useRef(new Map<string, LiveValue>()).current
+  const kept = useRef(new Map<string, ChartedValue>()).current
   /** How far the broker's clock is ahead of the browser's. Only a value that has just arrived shows it. */
   const clock = useRef<{ ahead: number; latest?: number }>({ ahead: 0 }).current
   useEffect(() => {
@@ -50,10 +49,11 @@ export const LiveCurve = ({ field, report, topic }: Props) => {
     for (const { at, content, id } of values.toReversed().filter(({ id }) => !kept.has(id))) {
       const found = valueIn(content, field)
       const [number, state] = [chartedNumber(found), chartedState(found)]
-      if ((number ?? state) !== undefined) kept.set(id, { time: at, number, state })
+      if ((number ?? state) !== undefined) kept.set(id, { id, time: at, text: String(found), number, state })
     }
     evictOldest(kept, maxLivePoints)
-    const curve = curveOf([...kept.values()].sort((one, other) => one.time - other.time))
+    const live = [...kept.values()].sort((one, other) => one.time - other.time)
+    const curve = { ...curveOf(live), live }
     const show = () =>
       report({
         ...curve,

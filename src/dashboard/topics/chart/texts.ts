@@ -3,5 +3,20 @@
 export const chartTexts = {
   noValueThen: "No value at this time.",
   alsoSeen: (states: ReadonlyArray<string>) => `also ${states.join(", ")}`,
-  otherStates: "(other)"
+  otherStates: "(other)",
+  export: {
+    open: "Export CSV",
+    verb: "Download",
+    title: "Export the chart as CSV",
+    effect: "The file has every value of this range, with one column for each field.",
+    style: "Numbers and columns",
+    styles: {
+      point: "1.5, with commas between columns",
+      comma: "1,5, with semicolons between columns",
+      semicolon: "1.5, with semicolons between columns"
+    },
+    source: "Fields (one file for each source)",
+    from: (stream: string | undefined, fields: ReadonlyArray<string>) =>
+      `${stream === undefined ? "Live" : `Stream ${stream}`}: ${fields.join(", ")}`
+  }
 } as const
