@@ -1,5 +1,6 @@
 // The streams, which keep the history of topics, and the form for one of them.
 import type { ListedStream, StreamsList } from "../manage/streams/api.ts"
+import { Delayed } from "./Delayed.tsx"
 import { commandText, nameFor } from "./format/names.ts"
 import { bytesText, spanText } from "./format/numbers.ts"
 import { useDraft } from "./forms/basis.tsx"
@@ -23,6 +24,7 @@ const usual = ["filters", "max_age", "max_bytes"]
 export const Streams = () => (
   <ListOrForm kind="streams" form={StreamForm}>
     <List />
+    <Delayed />
   </ListOrForm>
 )
 

@@ -41,6 +41,7 @@ export const ShownDelayed = Schema.Struct({
 export const DelayedCancelled = Schema.Struct({ cancelled: Schema.Int, missing })
 
 export type ListedDelayed = typeof ListedDelayed.Type
+export type DelayedPage = typeof DelayedPage.Type
 export type DelayedFilter = typeof DelayedFilter.Type
 export type ShownDelayed = typeof ShownDelayed.Type
 export type DelayedCancelled = typeof DelayedCancelled.Type
