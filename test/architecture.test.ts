@@ -65,6 +65,7 @@ const unboundedJson = /\bJSON\.parse\b|\.json\(\)|\b(?:fromJsonString|UnknownFro
 const readsOwnJson = [
   "platform/json/",
   // Records of the store, and its export.
+  "access/accounts/",
   "access/bans/Ban.ts",
   "access/keys/ApiKey.ts",
   "access/rules/RuleDatabase.ts",

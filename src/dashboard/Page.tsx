@@ -5,6 +5,7 @@ import { Access } from "./access/Access.tsx"
 import { Bridges } from "./Bridges.tsx"
 import { Clients } from "./clients/Clients.tsx"
 import { Saved } from "./forms/saveChange.tsx"
+import { LoginForm } from "./frame/LoginForm.tsx"
 import { Navigation } from "./frame/Navigation.tsx"
 import { StateLine } from "./frame/StateLine.tsx"
 import { Listeners } from "./listeners/Listeners.tsx"
@@ -12,7 +13,7 @@ import { MessageRules } from "./messageRules/MessageRules.tsx"
 import { Overview } from "./overview/Overview.tsx"
 import { Changes } from "./settings/Changes.tsx"
 import { Settings } from "./settings/Settings.tsx"
-import { logIn, login } from "./state/api.ts"
+import { login } from "./state/api.ts"
 import { type PartName, route } from "./state/route.ts"
 import { useShared } from "./state/Shared.ts"
 import { useKey } from "./state/useKey.ts"
@@ -23,9 +24,7 @@ import { Plugins } from "./system/Plugins.tsx"
 import { TestClient } from "./testClient/TestClient.tsx"
 import { texts } from "./texts.ts"
 import { Topics } from "./topics/Topics.tsx"
-import { Command } from "./widgets/Copy.tsx"
 import { Dialog } from "./widgets/Dialog.tsx"
-import { Field, Form } from "./widgets/Form.tsx"
 import { Alert, Toast } from "./widgets/notices.tsx"
 
 const parts: Readonly<Record<PartName, FunctionComponent>> = {
@@ -74,16 +73,3 @@ const Guarded = ({ children }: { readonly children: ComponentChildren }) => {
   const [defect] = useErrorBoundary(reportError)
   return <div class="part">{defect === undefined ? children : <Alert of={texts.page.defect(String(defect))} />}</div>
 }
-
-const LoginForm = () => (
-  <main class="login card">
-    <h1 class="brand">emqttd</h1>
-    <p>{texts.login.byLink}</p>
-    <Command text="emqttd ctl dashboard" />
-    <p>{texts.login.byKey}</p>
-    <Form verb={texts.login.logIn} run={(field) => logIn(field("name"), field("secret"))}>
-      <Field label={texts.login.name} name="name" autocomplete="username" required wide />
-      <Field label={texts.login.secret} name="secret" type="password" autocomplete="current-password" required wide />
-    </Form>
-  </main>
-)

@@ -5,6 +5,7 @@
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { RulesApi } from "./accessRules/api.ts"
+import { AccountsApi } from "./accounts/api.ts"
 import { ActivationApi } from "./activation/api.ts"
 import { BackupsApi } from "./backups/api.ts"
 import { BansApi } from "./bans/api.ts"
@@ -69,6 +70,7 @@ export const resources = [
   resource(RulesApi, () => import("./accessRules/handlers.ts")),
   resource(ActivationApi, () => import("./activation/handlers.ts")),
   resource(KeysApi, () => import("./keys/handlers.ts")),
+  resource(AccountsApi, () => import("./accounts/handlers.ts")),
   resource(FilesApi, () => import("./files/handlers.ts")),
   resource(MetricsApi, () => import("./metrics/handlers.ts")),
   resource(MessagesApi, () => import("./messages/handlers.ts")),

@@ -12,7 +12,7 @@ export type Role = (typeof roles)[number]
 export type PrincipalRole = Role | "user"
 
 export interface Principal {
-  /** The name in the log, such as "ctl", "key backend" or "user ann". */
+  /** The name in the log, such as "ctl", "key backend", "account bob" or "user ann". */
   readonly name: string
   readonly role: PrincipalRole
   /** The API key of the principal, if it has one. A key has a rate of its own for publishing. */

@@ -4,22 +4,22 @@
 // for its name from that address.
 import { Buffer } from "node:buffer"
 import { createHmac, randomBytes } from "node:crypto"
+import { type Logins, principalNameOf } from "../access/accounts/Logins.ts"
 import { FailureGuard } from "../access/authentication/FailureGuard.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"
-import type { LoginLinks } from "../access/keys/LoginLinks.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { HttpRequest } from "../http/parseRequest.ts"
 import type { LimitedPrincipal } from "../http/principalLimits.ts"
 import { networkKey } from "../platform/addresses.ts"
 import { BoundedMap } from "../std/BoundedMap.ts"
-import { secretInCookies } from "./loginLinksCookie.ts"
+import { loginsInCookies } from "./loginCookie.ts"
 import type { LoginTokens } from "./LoginTokens.ts"
 
 export interface KnownPrincipalsParts {
   readonly keys: ApiKeys
   readonly tokens: LoginTokens
-  readonly loginLinks: LoginLinks
+  readonly logins: Logins
   /** Returns the settings in force. */
   readonly settings: () => Settings
 }
@@ -47,13 +47,11 @@ export class KnownPrincipals {
 
   /** Returns undefined for a stranger. */
   recognize({ header }: Pick<HttpRequest, "header">, address: string): LimitedPrincipal | undefined {
-    const { keys, loginLinks, tokens } = this.parts
+    const { logins, tokens } = this.parts
     const authorization = header("authorization")
     if (authorization === undefined) {
-      const secret = secretInCookies(loginLinks, header("cookie") ?? "")
-      if (secret === undefined) return undefined
-      if (loginLinks.hasSession(secret)) return { name: "login link", role: "administrator" }
-      return holderOf(loginLinks.validKeyOf(secret, keys))
+      const [login] = loginsInCookies(logins, header)
+      return login && { name: principalNameOf(login.holder), role: login.holder.role }
     }
     const token = bearerToken(authorization)
     if (token !== undefined) return holderOf(tokens.find(token, Date.now()))

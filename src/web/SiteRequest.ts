@@ -1,4 +1,5 @@
 // A request to the HTTP listener and the services of the broker, as the parts of the site get them.
+import type { Logins } from "../access/accounts/Logins.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"
 import type { LoginLinks } from "../access/keys/LoginLinks.ts"
 import type { Settings } from "../config/Settings.ts"
@@ -28,6 +29,7 @@ export interface SiteServices {
   readonly keys: ApiKeys
   readonly log: EventLog
   readonly loginLinks: LoginLinks
+  readonly logins: Logins
   readonly node: ManagedNode
   /** Returns the settings in force. */
   readonly settings: () => Settings

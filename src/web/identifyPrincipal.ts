@@ -1,8 +1,10 @@
-// Finds out who sends an HTTP request: an API key or an MQTT user, both by Basic authentication. Every request needs
-// one of them, also on this machine, because behind a proxy every visitor looks local.
+// Finds out who sends an HTTP request: an API key or an MQTT user, both by Basic authentication, or a browser that is
+// logged in. Every request needs one of them, also on this machine, because behind a proxy every visitor looks
+// local.
 // No response says whether the name or the secret was wrong.
 import { Buffer } from "node:buffer"
 import { randomUUID } from "node:crypto"
+import { principalNameOf } from "../access/accounts/Logins.ts"
 import {
   type Authentication,
   type AuthenticationInForce,
@@ -20,7 +22,7 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
 import { getOrInsert } from "../std/collections.ts"
 import { basicCredentials, bearerToken, type KnownPrincipals, type KnownPrincipalsParts } from "./KnownPrincipals.ts"
-import { cookieOf, refuseCookie } from "./loginLinksCookie.ts"
+import { loginsOf, refuseCookie } from "./loginCookie.ts"
 import { errorResponse } from "./responses.ts"
 
 export interface IdentifyParts extends KnownPrincipalsParts {
@@ -46,7 +48,7 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
     return getOrInsert(checks, same, begin)
   }
   return async (request, remote, options) => {
-    const { authentication: { failurePauseMillis }, http: { usersOf } } = settings()
+    const { usersOf } = settings().http
     const haveUsers = usersMayCall(settings())
     const header = request.headers.get("authorization")
     if (header === null) {
@@ -86,11 +88,7 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
     }
     // Guesses over HTTP and MQTT count together, for each address.
     const chain = chainFor(authentication, usersOf)
-    if (chain.pauseOf(credentials) !== undefined) {
-      const seconds = Math.ceil(failurePauseMillis / 1000)
-      const message = `There were too many wrong passwords from this address. Try again in ${seconds} seconds.`
-      return errorResponse(429, "TooManyFailures", message, { "retry-after": String(seconds) })
-    }
+    if (chain.pauseOf(credentials) !== undefined) return tooManyFailures(settings(), "from this address")
     if (key !== undefined) return principalWithKey(key, remote)
     const user = keys.find(name) === undefined ? await check(chain, credentials) : undefined
     if (user === "busy") {
@@ -103,6 +101,12 @@ export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
     chain.countGuess(credentials, credentialsKey(credentials))
     return unauthorized("The name or the password is wrong, or the key has expired.", haveUsers)
   }
+}
+
+export const tooManyFailures = ({ authentication }: Settings, source: string): Response => {
+  const seconds = Math.ceil(authentication.failurePauseMillis / 1000)
+  const message = `There were too many wrong passwords ${source}. Try again in ${seconds} seconds.`
+  return errorResponse(429, "TooManyFailures", message, { "retry-after": String(seconds) })
 }
 
 /** False if no MQTT user can have a password that works here. */
@@ -126,21 +130,30 @@ const unauthorized = (message: string, haveUsers: boolean): Response => {
 /** The client id of a principal in access rules and in the log. */
 const httpClientId = (name: string): string => `http:${name}`
 
-/** Returns undefined if the request has no valid cookie. A session with a key ends with its key. */
+/** Returns undefined if the request has no valid cookie. */
 const principalWithCookie = (
-  { bans, keys, loginLinks }: IdentifyParts,
+  { bans, logins }: IdentifyParts,
   request: Request,
   remote: HttpRemote
 ): Principal | Response | undefined => {
-  const secret = cookieOf(loginLinks, request)
-  if (secret === undefined) return undefined
-  if (loginLinks.hasSession(secret)) {
-    const subject = { ...nobodyKnown("http:login-link"), address: remote.address, superuser: true }
-    return refuseCookie(secret, request) ?? { name: "login link", role: "administrator", subject, mountpoint: "" }
+  const [login] = loginsOf(logins, request)
+  if (login === undefined) return undefined
+  const { holder, secret } = login
+  const { address } = remote
+  const refusal = refuseCookie(secret, request)
+  if (holder.by === "key") return refusal ?? unlessBanned(bans, holder, remote)
+  const [name, role] = [principalNameOf(holder), holder.role]
+  if (holder.by === "link") {
+    const subject = { ...nobodyKnown("http:login-link"), address, superuser: true }
+    return refusal ?? { name, role, subject, mountpoint: "" }
   }
-  const key = loginLinks.validKeyOf(secret, keys)
-  return key && (refuseCookie(secret, request) ?? unlessBanned(bans, key, remote))
+  const subject = { ...nobodyKnown(httpClientId(name)), owner: name, address, superuser: true }
+  return refusal ?? refuseBannedAccount(bans, address) ?? { name, role, subject, mountpoint: "" }
 }
+
+/** Bans of addresses apply to accounts. The ban of an MQTT user with the same name does not. */
+export const refuseBannedAccount = (bans: IdentifyParts["bans"], address: string): Response | undefined =>
+  bans.refusal({ clientId: undefined, userName: undefined, address }) && banned()
 
 const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, remote: HttpRemote): Principal | Response => {
   const refusal = bans.refusal({ clientId: httpClientId(key.name), userName: key.name, address: remote.address })

@@ -143,6 +143,9 @@ describe("emqttd init", () => {
 
   it.each([
     [["--hosts", "a:8883"], 2, "--hosts: expected a host name"],
+    [["--account", "boss"], 2, "Add --account-password-file"],
+    [["--account-password-file", "missing"], 2, "needs --account"],
+    [["--account", "boss", "--account-password-file", "missing"], 2, "cannot read missing"],
     [["--set", "queue.capcity=1"], 2, "did you mean queue.capacity?"],
     [["--set", "store.durability=memory"], 78, "needs stored settings"]
   ])("refuses %j, and leaves no settings and no key behind", async (flags, exitCode, message) => {

@@ -140,6 +140,7 @@ describe("a join", () => {
     await addKey(f, "ours")
     await adminCall(f, "DELETE", "/api/v1/keys/ours")
     await addKey(f, "theirs")
+    await post(f, "accounts", { name: "stranger", password: "12345678" })
     await post(f, "certificates", { hosts: ["f"] })
     await f.durable("meter")
     for (const [from, to] of [[f, a], [a, f]] as const) {
@@ -156,7 +157,11 @@ describe("a join", () => {
       await prepare(f, false, join(f.folder, "missing", "archive")).catch((error) => error.message),
       "cannot write"
     )
-    assert.includeMembers(await prepare(f, false), ["  limits.message_rate = 200", "  API keys: theirs"])
+    assert.includeMembers(await prepare(f, false), [
+      "  limits.message_rate = 200",
+      "  API keys: theirs",
+      "  accounts: stranger"
+    ])
     assert.notInclude(readdirSync(join(f.folder, "files")).join(), "authority")
     f = await start("f@t")
     assert.strictEqual(await link(f, a), "")

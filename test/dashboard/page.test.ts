@@ -251,6 +251,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     await ui.confirm("Add key", { Name: "guest" })
     const [, secret] = (await ui.region("API keys").locator("code").textContent()).split(":")
     await ui.press("Log out")
+    await ui.press("Use an API key")
     await ui.fill(ui.page, { "Key name": "guest", Secret: "wrong" }, "Log in")
     await ui.sees("The name or the secret is wrong")
     await ui.checkAccessibility("login")
@@ -265,7 +266,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     await ui.sees("Only administrators can change settings")
     assert.strictEqual(await ui.page.getByRole("button", { name: /^(?:Save|Test|Remove)$/ }).count(), 0)
     await broker.api("DELETE", "keys/guest")
-    await ui.sees("Or log in with an API key")
+    await ui.sees("Use an API key")
   })
 
   it("works in a frame of a page that the settings name", async (context) => {

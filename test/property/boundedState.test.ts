@@ -150,7 +150,7 @@ describe("access control", () => {
       unused = [...unused, made.at(-1)].slice(-100)
       const link = random.one(made)
       const works = unused.includes(link) && time < link.end
-      same(links.open(link.token) !== undefined, works, "the success of a login")
+      same(links.use(link.token), works, "the success of a login")
       if (works) unused = unused.filter((one) => one !== link)
     }
   }, { seeds: 6, steps: 400 })

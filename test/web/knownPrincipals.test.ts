@@ -4,8 +4,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { connect, type Socket } from "node:net"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
-import { hashSecret } from "../../src/access/keys/ApiKey.ts"
-import { LoginLinks } from "../../src/access/keys/LoginLinks.ts"
 import { type HttpBroker, httpPort, startHttpBroker } from "../http/httpBroker.ts"
 import { adminCall } from "../support/adminCall.ts"
 
@@ -101,16 +99,4 @@ describe("known principals", () => {
     for (const status of expected) assert.strictEqual(await open(request, credentials, body), status)
     assert.strictEqual(await open(request, long, body), 200)
   })
-})
-
-it("a key that logs in again and again displaces only its own logins", () => {
-  const keyOf = (name: string, role: "administrator" | "viewer") =>
-    ({ name, role, secretHash: hashSecret(name), topics: [], since: 0, expiresAt: null }) as const
-  const links = new LoginLinks()
-  const [boss, board] = [keyOf("boss", "administrator"), keyOf("board", "viewer")]
-  const [ofBoss, ofBoard] = [links.openWithKey(boss), links.openWithKey(board)]
-  for (let count = 0; count < 300; count++) links.openWithKey(keyOf("hog", "viewer"))
-  assert.strictEqual(links.validKeyOf(ofBoard, { find: () => board }), board)
-  for (let count = 0; count < 300; count++) links.openWithKey(keyOf(`viewer${count}`, "viewer"))
-  assert.strictEqual(links.validKeyOf(ofBoss, { find: () => boss }), boss)
 })

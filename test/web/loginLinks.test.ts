@@ -10,26 +10,23 @@ import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 const minutes = 60_000
 
 describe("login links", () => {
-  it("work once, within ten minutes; the session ends after twelve hours", () => {
+  it("work once, within ten minutes", () => {
     let now = 0
     const links = new LoginLinks(() => now)
     const [first, second] = [links.makeLink(), links.makeLink()]
     now = 10 * minutes - 1
-    const session = links.open(first) ?? ""
-    assert.isTrue(links.hasSession(session))
-    assert.isUndefined(links.open(first))
+    assert.isTrue(links.use(first))
+    assert.isFalse(links.use(first))
     now = 10 * minutes
-    assert.isUndefined(links.open(second))
-    now += 12 * 60 * minutes - 1
-    assert.isFalse(links.hasSession(session))
-    assert.isFalse(links.hasSession(""))
+    assert.isFalse(links.use(second))
+    assert.isFalse(links.use(""))
   })
 
   it("are limited: the oldest one goes first", () => {
     const links = new LoginLinks(() => 0)
     const all = Array.from({ length: 101 }, () => links.makeLink())
-    assert.isUndefined(links.open(all[0] ?? ""))
-    assert.isDefined(links.open(all[1] ?? ""))
+    assert.isFalse(links.use(all[0] ?? ""))
+    assert.isTrue(links.use(all[1] ?? ""))
   })
 
   it("are refused without HTTP, with the settings that help", async () => {

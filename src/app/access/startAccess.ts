@@ -2,6 +2,8 @@
 // `[authentication]`, and bans.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
+import { Accounts } from "../../access/accounts/Accounts.ts"
+import { Logins } from "../../access/accounts/Logins.ts"
 import { Bans } from "../../access/bans/Bans.ts"
 import { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
@@ -62,19 +64,19 @@ export const startAccess = Effect.fn("startAccess")(function* (
     yield* Effect.catch(authentication.reload(next), ({ errors }) => refuse("authentication", errors))
   }))
   live.onChange((_, { next }) => bans.change(next.bans))
-  return { rules, builtIn, authentication, bans, replaceRules }
+  return { rules, builtIn: { ...builtIn, passwords: authentication.passwords }, authentication, bans, replaceRules }
 })
 
 /**
- * Reads the node's own users, access rules (the rule source "built_in"), API keys, uploads and bans from the store at
- * the start.
+ * Reads the node's own users, access rules (the rule source "built_in"), API keys, accounts, logins, uploads and
+ * bans from the store at the start.
  */
 const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   { log, settings }: Foundation,
   store: DurableStore,
   inForce: InForce,
   bans: Bans
-): Effect.fn.Return<BuiltInAccess, StoreFailure> {
+): Effect.fn.Return<Omit<BuiltInAccess, "passwords">, StoreFailure> {
   const { journal } = store
   let inUse = settings
   const rules = new RuleDatabase(journal, () => inUse.authorization.maxBuiltInRules, (changed) => {
@@ -83,15 +85,21 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   })
   const users = new UserDatabase(journal, () => inUse.auth_users.maxUsers)
   const keys = new ApiKeys(journal)
+  const accounts = new Accounts(journal)
+  const logins = new Logins(journal, { accounts, keys })
   const uploads = new Uploads(settings.node, journal, log)
   const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
-  const state = recordState(store, loadersOf(rules, users, keys, scram, uploads, bans))
+  const state = recordState(store, loadersOf(rules, users, keys, accounts, scram, uploads, bans))
   yield* state.restore
+  // A lost login gives nobody a right, so it does not lock the node.
+  yield* recordState(store, loadersOf(logins)).restore
   inForce.authorization = inForce.authorization.replacing(rules.set)
   return {
     rules,
     users,
     keys,
+    accounts,
+    logins,
     uploads,
     scram,
     state,

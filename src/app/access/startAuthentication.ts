@@ -73,6 +73,7 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
   yield* Effect.addFinalizer(() => made.close)
   return {
     inForce,
+    passwords,
     /** Clears the results that the chains remember, because users have changed. */
     forget: () => {
       for (const chain of [made.chain, ...made.byListener.values()]) chain.forget()

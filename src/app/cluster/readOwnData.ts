@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { createHash } from "node:crypto"
 import { join } from "node:path"
+import { accountKind } from "../../access/accounts/Account.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { userKind } from "../../access/users/User.ts"
@@ -32,13 +33,13 @@ import type { ReplicatedParts } from "./startReplication.ts"
 type Reader = Pick<Engine, "readRecords">
 
 const emptyStore: Reader = { readRecords: () => Effect.succeed([]) }
-const accessKinds = [userKind, ruleKind, keyKind]
+const accessKinds = [userKind, ruleKind, keyKind, accountKind]
 
 /** Returns undefined if the cluster consists of the workers of one node. */
 export const readOwnData = Effect.fnUntraced(function* (
   settings: Settings,
   store: DurableStore,
-  { keys, revisions, rules, users }: ReplicatedParts
+  { accounts, keys, revisions, rules, users }: ReplicatedParts
 ): Effect.fn.Return<OwnData | undefined, StoreFailure> {
   const { engine = emptyStore, journal } = store
   const { name, worker } = settings.node
@@ -55,7 +56,7 @@ export const readOwnData = Effect.fnUntraced(function* (
     belongs: provenance === undefined ? worker <= 1 : provenance.accepts !== undefined,
     // While the number of workers changes, they run in one process under their former names.
     family: worker === 0 ? [] : [nodeOf(name), `${process.pid} ${performance.timeOrigin}`],
-    hasData: () => users.size + keys.size > 0 || revisions.all.length + rules.list.length > 0
+    hasData: () => users.size + keys.size + accounts.size > 0 || revisions.all.length + rules.list.length > 0
   }
 })
 

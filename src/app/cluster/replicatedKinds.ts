@@ -1,4 +1,6 @@
 // The kinds of records that all nodes of a cluster share.
+import { accountKind } from "../../access/accounts/Account.ts"
+import { loginKind } from "../../access/accounts/Logins.ts"
 import { banRecords } from "../../access/bans/Bans.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
@@ -12,6 +14,8 @@ import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 export const replicatedKinds = [
   { kind: userKind, part: "users", isMergedByKey: true },
   { kind: keyKind, part: "keys", isMergedByKey: true },
+  { kind: accountKind, part: "accounts", isMergedByKey: true },
+  { kind: loginKind, part: "logins", isMergedByKey: false },
   { kind: ruleKind, part: "rules", isMergedByKey: false },
   { kind: scramKind, part: "scram", isMergedByKey: true },
   { kind: uploadKind, part: "uploads", isMergedByKey: true },

@@ -1,6 +1,6 @@
 // Starts the replication of data that is the same on every node of the cluster: retained messages, users, access rules,
-// API keys, stored settings, uploads, bans and orders for bridges. Their timestamps are read from the store before the
-// first link is up. An entry without a timestamp counts as older than the entries of other nodes.
+// API keys, accounts, logins, stored settings, uploads, bans and orders for bridges. Their timestamps are read from the
+// store before the first link is up. An entry without a timestamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
 import { RecordReplica, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
@@ -8,6 +8,7 @@ import { RetainedReplica, retainedTimeKind } from "../../cluster/replicas/Retain
 import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
 import { connectionRecordKind } from "../../cluster/sessions/reconcile/ConnectionRecords.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
+import { recordsBarrier } from "../../manage/cluster/awaitReplicas.ts"
 import type { PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Revisions } from "../../manage/config/stored/Revisions.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
@@ -53,7 +54,7 @@ export const makeReplicas = (
 }
 
 export const startReplication = Effect.fnUntraced(function* (
-  { cluster, reconciler, records, retained }: RestoredNode,
+  { cluster, reconciler, records, requests, retained }: RestoredNode,
   { journal, retainer }: ConnectionServices,
   store: RecordSource
 ): Effect.fn.Return<void, StoreFailure> {
@@ -76,6 +77,7 @@ export const startReplication = Effect.fnUntraced(function* (
   }
   for (const topic of retainer.topics()) retained.adopt(topic)
   cluster.add(retained, records)
+  requests.serve(recordsBarrier, () => true)
   retainer.replicas = retained
   journal.onRecord = (kind, key, value) => records.recorded(kind, key, value)
 })

@@ -292,8 +292,8 @@ export const openHttpListener = Effect.fnUntraced(function* (
  * memory on it.
  */
 export const lazySite = (node: ManagedNode): HttpSite => {
-  const { builtIn: { keys }, loginLinks, services } = node
-  const parts = { node, keys, loginLinks, settings: () => node.currentSettings }
+  const { builtIn: { keys, logins }, loginLinks, services } = node
+  const parts = { node, keys, loginLinks, logins, settings: () => node.currentSettings }
   const tokens = new LoginTokens(keys)
   const known = new KnownPrincipals({ ...parts, tokens })
   const load = async () => {

@@ -1,4 +1,5 @@
 // Counts the content of an export that earlier releases import without an error, but never use. For `emqttd store export`.
+import { accountKind } from "../../access/accounts/Account.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
@@ -16,6 +17,7 @@ const after2 = (content: string) => `release 0.2.0 and earlier cannot use ${cont
 const after1 = (content: string) => `release 0.1.0 cannot use ${content}`
 
 const ofRecords = new Map([
+  [accountKind, after2("accounts for the dashboard")],
   [delayedKind, after2("delayed messages")],
   [logKind, after2("logs of streams")],
   [revisionKind, after2("revisions of stored settings, with their authentication and access rules")],

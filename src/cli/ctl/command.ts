@@ -6,6 +6,7 @@ import { Command } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { aclCommand } from "../../manage/accessRules/ctl.ts"
+import { accountsCommand } from "../../manage/accounts/ctl.ts"
 import { bansCommand } from "../../manage/bans/ctl.ts"
 import { bridgesCommand } from "../../manage/bridges/ctl.ts"
 import { certificatesCommand } from "../../manage/certificates/ctl.ts"
@@ -65,6 +66,7 @@ const subcommands = [
   usersCommand,
   aclCommand,
   keysCommand,
+  accountsCommand,
   filesCommand,
   publishCommand,
   clusterCommand,

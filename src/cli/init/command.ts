@@ -10,6 +10,12 @@ import type { SharedFlags } from "./newFiles.ts"
 export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>
   Command.make("init", {
     user: textFlag("user", "NAME", "Name the first user, and ask for nothing but its password"),
+    account: textFlag("account", "NAME", "Make an administrator's account for the dashboard"),
+    accountPasswordFile: textFlag(
+      "account-password-file",
+      "FILE",
+      "Read the password of the account from the first line of this file (default: ask in a terminal)"
+    ),
     hosts: textFlag(
       "hosts",
       "LIST",
@@ -22,7 +28,7 @@ export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) 
       yield* failIfInterrupted(init(flags, yield* shared))
     })).pipe(
       Command.withDescription(
-        "Set up a broker with a first user and TLS. The command writes a short settings file and the certificate that clients have to trust, and stores the rest, also --port and --set. " +
+        "Set up a broker with a first user, an account for the dashboard and TLS. The command writes a short settings file and the certificate that clients have to trust, and stores the rest, also --port and --set. " +
           "It overwrites nothing. It asks for the password, or reads the first line of standard input."
       ),
       Command.withShortDescription("Set up a broker with a first user and TLS"),

@@ -1,8 +1,8 @@
-// `emqttd init`: sets up a broker that does not run yet, with a first user, a certificate and its first stored
-// settings. It overwrites nothing. User, certificate and settings reach the store in one commit, which is the last
-// step.
+// `emqttd init`: sets up a broker that does not run yet, with a first user, an account, a certificate and its first
+// stored settings. It overwrites nothing. They all reach the store in one commit, which is the last step.
 import { Clock, Console, Effect, Record, Result, type Schema } from "effect"
 import * as path from "node:path"
+import { accountKind, storedAccount } from "../../access/accounts/Account.ts"
 import { type Upload, uploadRecord } from "../../access/uploads/Upload.ts"
 import { makeUser, userError } from "../../access/users/makeUser.ts"
 import { storedUser, userKind } from "../../access/users/User.ts"
@@ -16,11 +16,13 @@ import { errorLine, fixedAt, valuesInEffect, withStored } from "../../config/sto
 import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
 import { issueCertificate } from "../../listener/certificates/issueCertificate.ts"
 import { planForAccessRules, planForUsers } from "../../manage/activation/plans.ts"
-import { askLine, hasPerson } from "../../terminal/askLine.ts"
+import { hasPerson } from "../../terminal/askLine.ts"
 import { askPassword } from "../../terminal/askPassword.ts"
-import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
+import { askOrEnd, badUsage } from "./askOrEnd.ts"
+import { type AccountFlags, accountFlagsError, firstAccount } from "./firstAccount.ts"
 import { createFile, createUploadFile, prepareSettingsFile, type SharedFlags } from "./newFiles.ts"
 import { openIdleStore } from "./openIdleStore.ts"
 
@@ -53,12 +55,14 @@ const prepareTls = Effect.fnUntraced(
 const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags) {
   yield* checkFlags(flags)
   const { base, file, given, isNew, startFlags } = yield* prepareSettingsFile(shared)
-  const { engine, ruleCount, uploads, userNames } = yield* openIdleStore(base)
+  const { accountNames, engine, ruleCount, uploads, userNames } = yield* openIdleStore(base)
   const hasTls = "listeners.tls.certificate" in given || base.settings.listeners.some(({ type }) => type === "tls")
   const { hosts, password, user } = yield* getAnswers({ ...flags, noTls: flags.noTls || hasTls })
   if (userNames.includes(user)) {
     return yield* exitWith(ExitCode.Refused, [`emqttd: there is a user ${plain(user)} already. Choose another name.`])
   }
+
+  const account = yield* firstAccount(flags, accountNames, flags.user === undefined && base.settings.http.enabled)
 
   const tls = hosts.length === 0 ? undefined : yield* prepareTls(base, uploads, hosts)
   const { settings, stored } = yield* tryValues(base, { ...given, ...tls?.set })
@@ -72,7 +76,11 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
   yield* storeSettings(engine, base, {
     author: "emqttd init",
     set: Record.filter(wanted, (_, key) => isFree(key)),
-    records: [{ kind: userKind, key: user, value: firstUser }, ...tls?.uploads.map(uploadRecord) ?? []]
+    records: [
+      { kind: userKind, key: user, value: firstUser },
+      ...account === undefined ? [] : [{ kind: accountKind, key: account.name, value: storedAccount(account) }],
+      ...tls?.uploads.map(uploadRecord) ?? []
+    ]
   })
 
   const plans = ruleCount > 0 ? [forUsers, forRules] : [forUsers]
@@ -81,7 +89,17 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
     const origin = fixedAt(base, key)
     return origin === undefined ? [] : [{ key, origin, value: tomlValue(shownValue(key, value)) }]
   })
-  return reportOf({ file, isNewFile: isNew, settings, user, certificate: tls, consequences, blocked, startFlags })
+  return reportOf({
+    file,
+    isNewFile: isNew,
+    settings,
+    user,
+    account: account?.name,
+    certificate: tls,
+    consequences,
+    blocked,
+    startFlags
+  })
 })
 
 export const init = (flags: InitFlags, shared: SharedFlags) =>
@@ -98,13 +116,11 @@ export const init = (flags: InitFlags, shared: SharedFlags) =>
     )
   )
 
-interface InitFlags {
+interface InitFlags extends AccountFlags {
   readonly user: string | undefined
   readonly hosts: string | undefined
   readonly noTls: boolean
 }
-
-const badUsage = (message: string) => exitWith(ExitCode.Usage, [`emqttd: ${plain(message)}`])
 
 const hostsIn = (list: string) => readHosts(list.split(/[\s,]+/).filter((host) => host !== ""))
 
@@ -112,19 +128,16 @@ const hostsOfFlag = (list: string) =>
   Effect.catch(Effect.fromResult(hostsIn(list)), (error) => badUsage(`--hosts: ${error}`))
 
 /** Runs before anything is written. */
-const checkFlags = Effect.fnUntraced(function* ({ hosts, noTls, user }: InitFlags) {
+const checkFlags = Effect.fnUntraced(function* (flags: InitFlags) {
+  const { hosts, noTls, user } = flags
   if (user === undefined && !hasPerson()) {
     return yield* badUsage("there is no terminal for questions. Run: emqttd init --user NAME < password.txt")
   }
   if (hosts !== undefined && noTls) return yield* badUsage("--hosts and --no-tls do not fit. Remove one of the two.")
   if (hosts !== undefined) yield* hostsOfFlag(hosts)
+  const error = accountFlagsError(flags)
+  if (error !== undefined) return yield* badUsage(error)
 })
-
-const askOrEnd = (question: string): Effect.Effect<string, ExitWith> =>
-  Effect.flatMap(
-    askLine(question),
-    (line) => line === undefined ? badUsage("the input has ended. Nothing was changed.") : Effect.succeed(line)
-  )
 
 const askHosts = Effect.gen(function* () {
   printNotice(
@@ -156,6 +169,7 @@ interface Outcome {
   readonly isNewFile: boolean
   readonly settings: Settings
   readonly user: string
+  readonly account: string | undefined
   readonly certificate: Effect.Success<ReturnType<typeof prepareTls>> | undefined
   readonly consequences: ReadonlyArray<string>
   /** The keys that could not be stored, because their location `origin` sets them. `value` is in TOML. */
@@ -180,6 +194,7 @@ const reportOf = (outcome: Outcome): string => {
       ["settings", isNewFile ? file : `${file} (it existed, and stays as it is)`],
       ["data", path.resolve(node.dataDir)],
       ["user", user],
+      ...outcome.account === undefined ? [] : [["account", `${outcome.account} (logs in to the dashboard)`]],
       ...certificateRows(outcome),
       ["listeners", ports.join(", ")]
     ]),

@@ -1,6 +1,7 @@
 // Opens the store of a node for `emqttd init`, and reads what it has already. It fails for a node that runs or has
 // stored settings, because `emqttd ctl` changes those.
 import { Effect } from "effect"
+import { accountKind } from "../../access/accounts/Account.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { type Upload, uploadOf } from "../../access/uploads/Upload.ts"
 import { userKind } from "../../access/users/User.ts"
@@ -56,13 +57,15 @@ export const openIdleStore = Effect.fnUntraced(function* (base: LoadedSettings) 
     return yield* refuse(`the broker in ${settings.node.dataDir} is set up already: it has stored settings.`)
   }
   const userNames: Array<string> = []
+  const accountNames: Array<string> = []
   const uploads: Array<Upload> = []
   let ruleCount = 0
   yield* eachRecord(engine, userKind, ({ key }) => userNames.push(key))
+  yield* eachRecord(engine, accountKind, ({ key }) => accountNames.push(key))
   yield* eachRecord(engine, ruleKind, () => ruleCount++)
   yield* eachRecord(engine, uploadKind, ({ key, value }) => {
     const upload = uploadOf(key, value)
     if (upload !== undefined) uploads.push(upload)
   })
-  return { engine, userNames, uploads, ruleCount }
+  return { engine, userNames, accountNames, uploads, ruleCount }
 })

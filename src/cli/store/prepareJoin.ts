@@ -5,6 +5,7 @@
 import { Clock, Effect } from "effect"
 import { rmSync } from "node:fs"
 import { join } from "node:path"
+import { accountKind } from "../../access/accounts/Account.ts"
 import { banRecords } from "../../access/bans/Bans.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
@@ -94,7 +95,10 @@ export const onFile = <A>(action: "create" | "read" | "write", file: string, wor
     catch: (error) => storeFailure("other", `cannot ${action} ${file}: ${fileErrorReason(error)}`)
   })
 
-const titles = [[userKind, "users"], [keyKind, "API keys"], [uploadKind, "uploads"], [banRecords, "bans"]] as const
+const titles = [[userKind, "users"], [keyKind, "API keys"], [accountKind, "accounts"], [uploadKind, "uploads"], [
+  banRecords,
+  "bans"
+]] as const
 const maxNames = 20
 
 const contentOf = Effect.fnUntraced(function* (store: Pick<Engine, "readRecords">) {

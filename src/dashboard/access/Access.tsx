@@ -1,13 +1,14 @@
-// Shows users, access rules and their test, bans, and API keys.
+// Shows users, access rules and their test, bans, accounts and API keys.
 import { useState } from "preact/hooks"
 import type { AccessResult } from "../../manage/accessRules/api.ts"
-import { ask, withQuery } from "../state/api.ts"
+import { ask, mayChange, withQuery } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Field, type Fields, Form } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
 import { AccessRules } from "./AccessRules.tsx"
+import { Accounts } from "./Accounts.tsx"
 import { Bans } from "./Bans.tsx"
 import { Keys } from "./Keys.tsx"
 import { Users } from "./Users.tsx"
@@ -21,6 +22,7 @@ export const Access = () => (
     <div class="part">
       <AccessTest />
       <Bans />
+      {mayChange() && <Accounts />}
       <Keys />
     </div>
   </div>

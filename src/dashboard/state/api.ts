@@ -3,6 +3,7 @@
 import type { KeyError, Refused } from "../../manage/errors.ts"
 import type { Login } from "../../web/dashboard/login.ts"
 import { toBase64 } from "../format/payload.ts"
+import { loginTexts } from "../frame/texts.ts"
 import { texts } from "../texts.ts"
 import { Shared } from "./Shared.ts"
 
@@ -34,11 +35,13 @@ interface Options {
   readonly body?: unknown
   readonly signal?: AbortSignal
   readonly headers?: Readonly<Record<string, string>>
+  /** The message for the status 401. */
+  readonly wrong?: string
 }
 
 /** Fails with a message for people, unless the status means success. */
 export const request = async (method: string, path: string, options: Options = {}): Promise<Response> => {
-  const { body, headers, signal = null } = options
+  const { body, headers, signal = null, wrong = texts.login.wrong } = options
   const response = await fetch(path, {
     method,
     signal,
@@ -51,7 +54,7 @@ export const request = async (method: string, path: string, options: Options = {
   if (response.ok) return response
   if (response.status === 401) {
     login.set(null)
-    throw new Error(texts.login.wrong)
+    throw new Error(wrong)
   }
   // A login in another tab replaces the cookie, and with it the token.
   if (response.status === 403 && method !== "GET" && login.value) await loadLogin()
@@ -86,12 +89,19 @@ export const loadLogin = async (): Promise<void> =>
     await request("GET", "dashboard/login").then((response) => response.json()).catch(() => login.value ?? null)
   )
 
-export const logIn = async (name: string, secret: string): Promise<void> => {
-  const credentials = toBase64(new TextEncoder().encode(`${name.trim()}:${secret.trim()}`))
-  await request("POST", "login", { headers: { authorization: `Basic ${credentials}` } })
+const logIn = async (options: Options): Promise<void> => {
+  await request("POST", "login", options)
   await loadLogin()
   if (login.value === null) throw new Error(texts.login.noCookie)
 }
+
+export const logInWithKey = (name: string, secret: string): Promise<void> => {
+  const credentials = toBase64(new TextEncoder().encode(`${name.trim()}:${secret.trim()}`))
+  return logIn({ headers: { authorization: `Basic ${credentials}` } })
+}
+
+export const logInWithPassword = (name: string, password: string): Promise<void> =>
+  logIn({ body: { name: name.trim(), password }, wrong: loginTexts.wrong })
 
 export const logOut = async (): Promise<void> => {
   await request("POST", "logout")

@@ -2,6 +2,9 @@
 // stands here because the broker starts the management API, so the handlers cannot import the broker.
 // A request that only reads takes plain values and never waits for an actor. A change is a message.
 import { Effect } from "effect"
+import type { Accounts } from "../../access/accounts/Accounts.ts"
+import type { Logins } from "../../access/accounts/Logins.ts"
+import type { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
@@ -61,6 +64,10 @@ export interface BuiltInAccess {
   readonly scram: Scram
   readonly rules: RuleDatabase
   readonly keys: ApiKeys
+  readonly accounts: Accounts
+  readonly logins: Logins
+  /** The queue that all checks of passwords share. */
+  readonly passwords: PasswordChecks
   /** The certificates and keys that stored settings name. */
   readonly uploads: Uploads
   readonly state: StoredState

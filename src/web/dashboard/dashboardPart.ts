@@ -11,7 +11,7 @@ import { errorResponse } from "../responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { dashboardFiles, type PackedFiles } from "./dashboardFiles.ts"
 import { liveResponses } from "./liveResponses.ts"
-import { describeLogin, logInWithKey, logOut, openLink } from "./login.ts"
+import { describeLogin, logInWithKey, logInWithPassword, logOut, openLink } from "./login.ts"
 import { testClient } from "./testClient.ts"
 
 type Handler = (asked: SiteRequest) => Response | Promise<Response>
@@ -43,11 +43,12 @@ export const dashboardPart = (parts: SiteServices): SitePart => {
     const body = await request.arrayBuffer()
     return parts.api(new Request(target, { method, headers, body: body.byteLength === 0 ? null : body }), principal)
   })
+  const withKey = only(readers, (asked, principal) => logInWithKey(parts, asked, principal))
   const paths = new Map<string, Readonly<Record<string, Handler>>>([
     ["/", { GET: page, HEAD: page }],
     ["/login", {
       GET: (asked) => openLink(parts, asked),
-      POST: only(readers, (asked, principal) => logInWithKey(parts, asked, principal))
+      POST: async (asked) => await logInWithPassword(parts, asked) ?? withKey(asked)
     }],
     ["/logout", { POST: only(readers, (asked) => logOut(parts, asked)) }],
     ["/dashboard/page.js", { GET: ({ request }) => fileResponse("page.js", request) }],

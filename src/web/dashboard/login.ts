@@ -1,11 +1,17 @@
-// Logs browsers in and out. A login needs a one-time link or an API key.
+// Logs browsers in and out. A login needs the password of an account, a one-time link or an API key.
+import { Effect } from "effect"
+import { linkHolder, type LoginHolder, loginMillis, principalNameOf } from "../../access/accounts/Logins.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import type { Principal, PrincipalRole } from "../../manage/Principal.ts"
 import { showsPayloads } from "../../manage/server/ManagedNode.ts"
+import { isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
 import { html, htmlPage } from "../htmlPage.ts"
-import { cookieHeader, cookieOf, tokenOf } from "../loginLinksCookie.ts"
+import { cookieHeader, loginsOf, tokenOf } from "../loginCookie.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
+import { checkPassword } from "./checkPassword.ts"
 
 /** The information that the page needs before it asks the API. */
 export interface Login {
@@ -20,9 +26,31 @@ export interface Login {
   readonly paths: Readonly<Record<string, string>>
 }
 
-export const openLink = ({ log, loginLinks }: SiteServices, asked: SiteRequest): Response => {
-  const secret = loginLinks.open(asked.url.searchParams.get("token") ?? "")
-  if (secret === undefined) {
+/**
+ * Waits until a login or a logout is on disk and on the other nodes, because the next request may reach any of them.
+ * It also works while the store fails: then the operator needs the dashboard most.
+ */
+const settle = async ({ log, node: { clusteredNode, services: { journal } } }: SiteServices): Promise<void> => {
+  const stored = awaitBatch(journal, journal.barrier()).pipe(Effect.timeout(2_000), Effect.isSuccess)
+  const [isStored] = await Promise.all([Effect.runPromise(stored), awaitReplicas(clusteredNode)])
+  if (!isStored) log.warning("a login or logout is in force but not on disk yet", {})
+}
+
+/** Returns the headers with the cookie of a new login. It replaces the former logins of this browser. */
+const openLogin = async (services: SiteServices, asked: SiteRequest, holder: LoginHolder) => {
+  const { log, logins } = services
+  for (const { secret } of loginsOf(logins, asked.request)) logins.end(secret)
+  const { displaced, secret } = logins.open(holder, Date.now())
+  if (displaced !== undefined) {
+    log.warning("oldest login ended: too many", { of: principalNameOf({ by: holder.by, name: displaced }) })
+  }
+  await settle(services)
+  return { "set-cookie": cookieHeader(secret, loginMillis[holder.by], asked) }
+}
+
+export const openLink = async (services: SiteServices, asked: SiteRequest): Promise<Response> => {
+  const { log, loginLinks } = services
+  if (!loginLinks.use(asked.url.searchParams.get("token") ?? "")) {
     return htmlPage(
       "emqttd: the link does not work",
       html`
@@ -37,27 +65,46 @@ export const openLink = ({ log, loginLinks }: SiteServices, asked: SiteRequest):
   // A redirect would not work: if the link was on a page of another site, the browser would not send the cookie.
   return htmlPage("emqttd", html`<p>You are logged in. <a href="./">Go on</a></p>`, {
     head: html`<meta http-equiv="refresh" content="0;url=./">`,
-    headers: { "set-cookie": cookieHeader(loginLinks, secret, asked) }
+    headers: await openLogin(services, asked, linkHolder)
   })
 }
 
-export const logInWithKey = ({ keys, log, loginLinks }: SiteServices, asked: SiteRequest, principal: Principal) => {
+/** Strangers send this body, so only a short one is parsed. */
+const maxLoginBytes = 8_192
+
+/** Returns undefined if the body has no password. */
+export const logInWithPassword = async (services: SiteServices, asked: SiteRequest): Promise<Response | undefined> => {
+  const bytes = new Uint8Array(await asked.request.arrayBuffer())
+  const body = bytes.length > maxLoginBytes ? undefined : jsonOfBody(bytes)
+  if (!isObject(body) || !("password" in body)) return undefined
+  const { name, password } = body
+  if (typeof name !== "string" || typeof password !== "string") {
+    return errorResponse(400, "Invalid", "Expected a name and a password as text.")
+  }
+  const account = await checkPassword(services, { name, password }, asked.remote.address)
+  if (account instanceof Response) return account
+  services.log.info("login with a password", { account: name, peer: asked.remote.address })
+  return new Response(null, { status: 204, headers: await openLogin(services, asked, { by: "account", ...account }) })
+}
+
+export const logInWithKey = async (services: SiteServices, asked: SiteRequest, principal: Principal) => {
+  const { keys, log } = services
   // A cookie or a token must not be able to prolong itself.
   const hasSecret = /^basic /i.test(asked.request.headers.get("authorization") ?? "")
   const key = hasSecret ? keys.find(principal.keyName ?? "") : undefined
   if (key === undefined) return errorResponse(403, "Forbidden", "A login needs the name and the secret of an API key.")
   log.info("login with a key", { key: key.name, peer: asked.remote.address })
-  const cookie = cookieHeader(loginLinks, loginLinks.openWithKey(key), asked)
-  return new Response(null, { status: 204, headers: { "set-cookie": cookie } })
+  return new Response(null, { status: 204, headers: await openLogin(services, asked, { by: "key", ...key }) })
 }
 
-export const logOut = ({ loginLinks }: SiteServices, asked: SiteRequest): Response => {
-  loginLinks.endSession(cookieOf(loginLinks, asked.request) ?? "")
-  return new Response(null, { status: 204, headers: { "set-cookie": cookieHeader(loginLinks, undefined, asked) } })
+export const logOut = async (services: SiteServices, asked: SiteRequest): Promise<Response> => {
+  for (const { secret } of loginsOf(services.logins, asked.request)) services.logins.end(secret)
+  await settle(services)
+  return new Response(null, { status: 204, headers: { "set-cookie": cookieHeader("", 0, asked) } })
 }
 
 export const describeLogin = (
-  { loginLinks, node, settings }: SiteServices,
+  { logins, node, settings }: SiteServices,
   { request }: SiteRequest,
   { name, role }: Principal
 ): Response => {
@@ -65,7 +112,7 @@ export const describeLogin = (
   const login: Login = {
     name,
     role,
-    token: tokenOf(cookieOf(loginLinks, request) ?? ""),
+    token: tokenOf(loginsOf(logins, request)[0]?.secret ?? ""),
     payloads: showsPayloads(node, role),
     anonymous: links.includes("anonymous") ? access.anonymous : null,
     paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""]))

@@ -1,6 +1,7 @@
 // The hand-overs of the kinds of state that all nodes share. Replication moves them, so a hand-over only verifies that
 // one receiver has committed each entry. A member of an earlier release confirms the entries, but not their commit.
 import { Effect } from "effect"
+import { loginKind } from "../../../access/accounts/Logins.ts"
 import type { Peer } from "../../../cluster/Bus.ts"
 import type { Replica } from "../../../cluster/replicas/Replica.ts"
 import { bucketCount, type Timestamp, winsOver } from "../../../cluster/replicas/Timestamps.ts"
@@ -101,6 +102,7 @@ export const replicaHandOvers = (
     retained: handOverOf(retained, () => true),
     // A member may keep a revision that this node has deleted.
     settings: handOverOf(records, ([key, { deleted }]) => isSetting(key) && !deleted),
-    access: handOverOf(records, ([key]) => !isSetting(key))
+    // A member of an earlier release takes no logins. They are no reason to stay.
+    access: handOverOf(records, ([key]) => !isSetting(key) && !key.startsWith(loginKind))
   }
 }

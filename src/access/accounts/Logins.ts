@@ -1,0 +1,135 @@
+// The browsers that are logged in: with an account, an API key or a link. The records are stored and replicated, so a
+// login survives restarts and works on every node.
+// Invariants: a record has only hashes of its cookie. A login counts only while its password or key is unchanged.
+// The key of a record is one of a fixed number of slots. So the tombstones of a cluster are bounded too.
+import { Result, Schema } from "effect"
+import { createHmac, randomInt } from "node:crypto"
+import { increment } from "../../std/collections.ts"
+import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { formatPasswordHash } from "../authentication/passwords/PasswordHash.ts"
+import { type ApiKey, makeSecret } from "../keys/ApiKey.ts"
+import type { ApiKeys } from "../keys/ApiKeys.ts"
+import { hashOf } from "../keys/LoginLinks.ts"
+import type { Account } from "./Account.ts"
+import type { Accounts } from "./Accounts.ts"
+
+export const loginKind = "login"
+
+/** Who is logged in. */
+export type LoginHolder =
+  | { readonly by: "link"; readonly name: ""; readonly role: "administrator" }
+  | { readonly by: "key" } & ApiKey
+  | { readonly by: "account" } & Account
+
+export const linkHolder: LoginHolder = { by: "link", name: "", role: "administrator" }
+
+/** The name in the log, and for the shares of limits. */
+export const principalNameOf = ({ by, name }: Pick<Login, "by" | "name">): string =>
+  by === "link" ? "login link" : `${by} ${name}`
+
+const hourMillis = 3_600_000
+export const loginMillis = { link: 12 * hourMillis, key: 12 * hourMillis, account: 7 * 24 * hourMillis } as const
+
+/** Each role has this many slots, so viewers cannot displace the login of an administrator. */
+const slotCounts = { link: 100, key: 100, account: 500 } as const
+
+const Login = Schema.Struct({
+  by: Schema.Literals(["link", "key", "account"]),
+  name: Schema.String,
+  cookie_sha256: Schema.String,
+  /** Binds the login to the password or the key with which it began. */
+  proof: Schema.String,
+  /** In ms since 1970. */
+  expires_at: Schema.Finite
+})
+type Login = typeof Login.Type
+
+const decode = Schema.decodeUnknownResult(Schema.fromJsonString(Login))
+
+/** The cookie is the key of the HMAC, so the record is no help in guessing a short secret of `http.keys_file`. */
+const proofOf = (secret: string, holder: LoginHolder): string => {
+  const hmac = createHmac("sha256", secret)
+  if (holder.by === "key") hmac.update(holder.secretHash)
+  if (holder.by === "account") hmac.update(formatPasswordHash(holder.passwordHash))
+  return hmac.digest("base64")
+}
+
+/** A login from a clock that was far ahead would last too long. The clocks of nodes may differ by less than an hour. */
+const isCurrent = ({ by, expires_at }: Login, now: number): boolean =>
+  now < expires_at && expires_at - now <= loginMillis[by] + hourMillis
+
+interface Holders {
+  readonly accounts: Pick<Accounts, "find">
+  readonly keys: Pick<ApiKeys, "find">
+}
+
+/** Each `now` is in ms since 1970. `secret` is the value of a cookie. */
+export class Logins extends ReplicatedRecords<Login> {
+  private readonly holders: Holders
+
+  constructor(journal: RecordJournal, holders: Holders) {
+    super(journal, {
+      kind: loginKind,
+      decode: (_, value) => Result.getOrUndefined(decode(new TextDecoder().decode(value))),
+      encode: (login) => new TextEncoder().encode(JSON.stringify(login))
+    })
+    this.holders = holders
+  }
+
+  /** If all slots are taken, the holder with the most logins loses its oldest one. `displaced` is its name. */
+  open(holder: LoginHolder, now: number): { readonly secret: string; readonly displaced: string | undefined } {
+    for (const [slot, login] of this.entries) if (!isCurrent(login, now)) this.erase(slot)
+    const { by, name, role } = holder
+    const slots = Array.from({ length: slotCounts[by] }, (_, index) => `${by} ${role} ${index}`)
+    const free = slots.filter((slot) => !this.entries.has(slot))
+    // Two nodes that choose at the same moment rarely take the same slot. If they do, one browser logs in again.
+    const slot = free[randomInt(free.length || 1)] ?? this.slotToReuse(slots, name)
+    const displaced = this.entries.get(slot)?.name
+    const secret = makeSecret()
+    const proof = proofOf(secret, holder)
+    this.write(slot, { by, name, cookie_sha256: hashOf(secret), proof, expires_at: now + loginMillis[by] })
+    return { secret, displaced }
+  }
+
+  /** Returns undefined if there is no such login, or if it has ended. */
+  holderOf(secret: string, now: number): LoginHolder | undefined {
+    const [, login] = this.entryOf(secret) ?? []
+    if (login === undefined || !isCurrent(login, now)) return undefined
+    const holder = this.findHolder(login, now)
+    return holder !== undefined && proofOf(secret, holder) === login.proof ? holder : undefined
+  }
+
+  end(secret: string): void {
+    const [slot] = this.entryOf(secret) ?? []
+    if (slot !== undefined) this.erase(slot)
+  }
+
+  private entryOf(secret: string): readonly [slot: string, login: Login] | undefined {
+    const hash = hashOf(secret)
+    for (const entry of this.entries) if (entry[1].cookie_sha256 === hash) return entry
+    return undefined
+  }
+
+  private findHolder({ by, name }: Login, now: number): LoginHolder | undefined {
+    if (by === "link") return linkHolder
+    if (by === "account") {
+      const account = this.holders.accounts.find(name)
+      return account && { by, ...account }
+    }
+    const key = this.holders.keys.find(name)
+    return key !== undefined && now < (key.expiresAt ?? Infinity) ? { by, ...key } : undefined
+  }
+
+  private slotToReuse(slots: ReadonlyArray<string>, newcomer: string): string {
+    const taken = slots.flatMap((slot) => {
+      const login = this.entries.get(slot)
+      return login === undefined ? [] : [{ slot, ...login }]
+    })
+    const counts = new Map([[newcomer, 1]])
+    for (const { name } of taken) increment(counts, name)
+    const countOf = ({ name }: Login): number => counts.get(name) ?? 0
+    return taken.reduce((one, other) =>
+      (countOf(other) - countOf(one) || one.expires_at - other.expires_at) > 0 ? other : one
+    ).slot
+  }
+}

@@ -1,0 +1,62 @@
+// The accounts with which people log in here. Only administrators see them.
+import type { AccountsPage } from "../../manage/accounts/api.ts"
+import { inPath, withQuery } from "../state/api.ts"
+import { change, useLive } from "../state/live.ts"
+import { texts } from "../texts.ts"
+import { Card } from "../widgets/Card.tsx"
+import { ctl } from "../widgets/Copy.tsx"
+import { Action } from "../widgets/Dialog.tsx"
+import { Field, type Fields } from "../widgets/Form.tsx"
+import { Pager, Table, usePages } from "../widgets/Table.tsx"
+import { accountTexts as t } from "./accountTexts.ts"
+
+const c = texts.columns
+const perPage = 20
+
+const Password = () => (
+  <Field label={c.password} name="password" type="password" autocomplete="new-password" required wide />
+)
+
+const add = (field: Fields) =>
+  change("POST", "accounts", { name: field("name"), password: field("password"), role: field("role") })
+
+export const Accounts = () => {
+  const pages = usePages()
+  const response = useLive<AccountsPage>(withQuery("accounts", { limit: perPage, after: pages.after }))
+  const adding = (
+    <Action words={t.add} run={add}>
+      <Field label={c.name} name="name" required wide />
+      <Password />
+      <Field label={texts.keys.role} name="role" options={["administrator", "viewer"]} />
+    </Action>
+  )
+  return (
+    <Card title={t.title} count={response.value?.total} command={ctl("accounts", "list")} tools={adding}>
+      <Table
+        response={response}
+        rows={response.value?.accounts}
+        keyOf={(row) => row.name}
+        empty={t.none}
+        columns={[{ title: c.name, cell: (row) => row.name }, { title: texts.keys.role, cell: (row) => row.role }]}
+        actions={({ name }) => (
+          <>
+            <Action
+              words={t.password}
+              subject={name}
+              run={(field) => change("PUT", `accounts/${inPath(name)}/password`, { password: field("password") })}
+            >
+              <Password />
+            </Action>
+            <Action
+              words={t.remove}
+              subject={name}
+              isDangerous
+              run={() => change("DELETE", `accounts/${inPath(name)}`)}
+            />
+          </>
+        )}
+      />
+      <Pager pages={pages} next={response.value?.next} />
+    </Card>
+  )
+}

@@ -1,0 +1,15 @@
+export const accountTexts = {
+  title: "Dashboard accounts",
+  none: "There is no account. With one, you log in here by name and password.",
+  add: {
+    verb: "Add account",
+    title: "Add an account",
+    effect: "It opens only this dashboard. The password has at least 8 characters."
+  },
+  password: {
+    verb: "Set password",
+    title: "Set a new password",
+    effect: "All browsers with this account have to log in again."
+  },
+  remove: { verb: "Delete", title: "Delete this account?", effect: "All browsers with this account are logged out." }
+} as const

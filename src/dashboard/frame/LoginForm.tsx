@@ -1,0 +1,29 @@
+// Logs in with an account or an API key. It does not reveal whether the broker has accounts.
+import { useState } from "preact/hooks"
+import { logInWithKey, logInWithPassword } from "../state/api.ts"
+import { texts } from "../texts.ts"
+import { Command } from "../widgets/Copy.tsx"
+import { Field, Form } from "../widgets/Form.tsx"
+import { loginTexts as t } from "./texts.ts"
+
+export const LoginForm = () => {
+  const [usesKey, setUsesKey] = useState(false)
+  const [logIn, name, secret] = usesKey
+    ? [logInWithKey, texts.login.name, texts.login.secret]
+    : [logInWithPassword, t.name, t.password]
+  return (
+    <main class="login card">
+      <h1 class="brand">emqttd</h1>
+      <Form key={name} verb={texts.login.logIn} run={(field) => logIn(field("name"), field("secret"))}>
+        <Field label={name} name="name" autocomplete="username" required wide />
+        <Field label={secret} name="secret" type="password" autocomplete="current-password" required wide />
+      </Form>
+      <button onClick={() => setUsesKey(!usesKey)}>{usesKey ? t.useAccount : t.useKey}</button>
+      <p>{t.noAccount}</p>
+      <Command text="emqttd ctl accounts add NAME" />
+      <Command text="emqttd ctl accounts password NAME" />
+      <p>{t.byLink}</p>
+      <Command text="emqttd ctl dashboard" />
+    </main>
+  )
+}

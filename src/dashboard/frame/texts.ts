@@ -1,0 +1,9 @@
+export const loginTexts = {
+  name: "Name",
+  password: "Password",
+  wrong: "The name or the password is wrong. The password of an MQTT user does not work here.",
+  useKey: "Use an API key",
+  useAccount: "Use an account",
+  noAccount: "No account, or password forgotten? Run one of these on the broker's machine.",
+  byLink: "This one prints a link that logs you in."
+} as const

@@ -1,0 +1,52 @@
+// The endpoints for the accounts of operators. All nodes of a cluster have the same ones.
+// No response contains a password or its hash.
+import { Schema } from "effect"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { accountRoles } from "../../access/accounts/accountRoles.ts"
+import { alone } from "../combining.ts"
+import { changeByName, endpoint, group } from "../endpoint.ts"
+import { Invalid, Refused } from "../errors.ts"
+import { pageFields, pageQuery, paging } from "../pages.ts"
+
+const ListedAccount = Schema.Struct({ name: Schema.String, role: Schema.Literals(accountRoles), since: Schema.Finite })
+export const AccountsPage = Schema.Struct({ ...pageFields, accounts: Schema.Array(ListedAccount) })
+export type AccountsPage = typeof AccountsPage.Type
+
+const NewAccount = Schema.Struct({
+  name: Schema.String,
+  password: Schema.String,
+  role: Schema.optional(Schema.Literals(accountRoles))
+})
+
+export const AccountsApi = group("accounts", {
+  prefix: "/api/v1/accounts",
+  summary: "Accounts",
+  description: "The names and passwords with which people log in to the dashboard. They are separate from MQTT users."
+}, [
+  endpoint(HttpApiEndpoint.get("list", "/", { query: pageQuery, success: AccountsPage, error: Invalid }), {
+    summary: "List the accounts",
+    description: `No response contains a password. ${paging}`,
+    combining: alone,
+    roles: ["administrator"]
+  }),
+  endpoint(
+    HttpApiEndpoint.post("add", "/", { payload: NewAccount, success: HttpApiSchema.NoContent, error: Refused }),
+    {
+      summary: "Add an account",
+      description: "The password has at least 8 characters. role is administrator by default.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.put("password", "/:name/password", {
+      payload: Schema.Struct({ password: Schema.String }),
+      ...changeByName
+    }),
+    { summary: "Change the password of an account", description: "All logins of the account end.", combining: alone }
+  ),
+  endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
+    summary: "Delete an account",
+    description: "All logins of the account end.",
+    combining: alone
+  })
+])

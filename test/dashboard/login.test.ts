@@ -1,0 +1,47 @@
+// The account of `emqttd init` in Chromium: its login survives a restart, and the local ctl resets its password.
+import { assert, it } from "@effect/vitest"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { FreshNode } from "./FreshNode.ts"
+import { openPage, patient } from "./openPage.ts"
+import { chromiumMissing, startBrowser } from "./startBrowser.ts"
+
+it("an operator logs in with a password, and stays logged in through a restart", patient, async (context) => {
+  context.skip(chromiumMissing !== undefined, chromiumMissing)
+  const [node, browser] = [await FreshNode.make(), await startBrowser()]
+  context.onTestFinished(() => Promise.all([browser.close(), node.remove()]))
+  fs.writeFileSync(path.join(node.folder, "password"), "for péople\n")
+  const account = ["--account", "ann", "--account-password-file", "password"]
+  await node.run(["init", "--user", "ann", "--no-tls", ...account], "for devices\n")
+  await node.start(node.portFlags)
+
+  const ui = await openPage(browser, node.url)
+  await ui.fill(ui.page, { Name: "ann", Password: "for devices" }, "Log in")
+  await ui.sees("The name or the password is wrong")
+  await ui.checkAccessibility("login", { isNarrow: true })
+  await ui.fill(ui.page, { Password: "for péople" }, "Log in")
+  await ui.sees("Healthy")
+
+  await node.stop()
+  await ui.sees("No connection")
+  await node.start(node.portFlags)
+  await ui.sees("Healthy")
+  await ui.page.reload()
+  await ui.open("Access")
+  await ui.press("Add account")
+  await ui.page.getByRole("dialog").getByLabel("Role").selectOption("viewer")
+  await ui.confirm("Add account", { Name: "wall", Password: "on the wall" })
+  await ui.sees("wall", ui.region("Dashboard accounts"))
+  assert.match(await node.ask("accounts", "list"), /ann +administrator.*\nwall +viewer/)
+
+  await node.run(["ctl", "accounts", "passwd", "ann"], "a new password\n")
+  await ui.sees("Use an API key")
+  await ui.fill(ui.page, { Name: "ann", Password: "a new password" }, "Log in")
+  await ui.press("Delete", ui.region("Dashboard accounts"))
+  await ui.press("Delete", ui.page.getByRole("dialog"))
+  await ui.sees("Use an API key")
+  await ui.fill(ui.page, { Name: "wall", Password: "on the wall" }, "Log in")
+  await ui.region("API keys").waitFor()
+  assert.strictEqual(await ui.region("Dashboard accounts").count(), 0)
+  await ui.close()
+})

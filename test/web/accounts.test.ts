@@ -1,0 +1,132 @@
+// Accounts and their logins over HTTP: rights, guesses, the end of a login, and a cluster.
+import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { type IncomingMessage, request } from "node:http"
+import { text } from "node:stream/consumers"
+import { ApiClient, withHttp } from "../cluster/ApiClient.ts"
+import { BrokerCluster } from "../cluster/BrokerCluster.ts"
+import { adminCall } from "../support/adminCall.ts"
+import { basic, type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
+
+const password = "sécret: 12345"
+
+/** fetch sends neither Cookie nor Origin as a caller wants them. */
+const begin = (method: string, url: string, headers = {}, body?: unknown) =>
+  new Promise<IncomingMessage>((resolve, reject) =>
+    request(url, { method, headers: { "content-type": "application/json", ...headers }, agent: false }, resolve)
+      .on("error", reject).end(body === undefined ? undefined : JSON.stringify(body))
+  )
+
+const send = async (...args: Parameters<typeof begin>) => {
+  const response = await begin(...args)
+  return { status: response.statusCode, text: await text(response), cookie: response.headers["set-cookie"]?.[0] }
+}
+
+const tryLogin = (url: string, name: unknown, password: unknown) => send("POST", `${url}/login`, {}, { name, password })
+
+/** Returns the headers that the page sends. `next` gets the first request after the login. */
+const logIn = async (url: string, name: string, given = password, next = url) => {
+  const cookie = (await tryLogin(url, name, given)).cookie?.split(";")[0] ?? ""
+  const login = await send("GET", `${next}/dashboard/login`, { cookie })
+  assert.strictEqual(login.status, 200)
+  return { cookie, origin: next, "emqttd-token": JSON.parse(login.text).token }
+}
+
+const statusAt = async (url: string, { cookie }) => (await send("GET", `${url}/api/v1/status`, { cookie })).status
+
+describe("accounts", { timeout: 120_000 }, () => {
+  let broker: HttpBroker
+  const add = (name: string, role?: string, given = password) =>
+    adminCall(broker, "POST", "/api/v1/accounts", { name, password: given, role })
+  beforeAll(async () => {
+    broker = await startHttpBroker()
+    await add("boss")
+    await add("wall", "viewer")
+  }, 120_000)
+  afterAll(() => broker.stop())
+
+  it("are managed by administrators only", async () => {
+    const { url } = broker
+    const statuses = async (headers: object) => [
+      (await send("GET", `${url}/api/v1/accounts`, headers)).status,
+      (await send("POST", `${url}/api/v1/accounts`, headers, { name: "new", password })).status,
+      (await send("PUT", `${url}/api/v1/accounts/new/password`, headers, { password })).status,
+      (await send("DELETE", `${url}/api/v1/accounts/new`, headers)).status
+    ]
+    const { administrator, ...others } = broker.as
+    for (const headers of [...Object.values(others), await logIn(url, "wall")]) {
+      assert.deepStrictEqual(await statuses(headers), [403, 403, 403, 403])
+    }
+    assert.deepStrictEqual(await statuses({}), [401, 401, 401, 401])
+    for (const headers of [administrator, await logIn(url, "boss")]) {
+      assert.deepStrictEqual(await statuses(headers), [200, 204, 204, 204])
+    }
+    const { accounts } = (await adminCall(broker, "GET", "/api/v1/accounts")).body
+    assert.deepStrictEqual(accounts.map((one) => ({ ...one, since: 0 })), [
+      { name: "boss", role: "administrator", since: 0 },
+      { name: "wall", role: "viewer", since: 0 }
+    ])
+  })
+
+  it("refuse bad names, short passwords and a second account of a name", async () => {
+    for (const name of ["", "..", "a b", "boss"]) assert.strictEqual((await add(name)).status, 409, name)
+    assert.strictEqual((await add("new", "viewer", "1234567")).status, 409)
+    assert.strictEqual((await add("new", "publisher")).status, 400)
+    assert.strictEqual((await tryLogin(broker.url, "boss", 1)).status, 400)
+  })
+
+  it("are separate from MQTT users, and cost the same hash if they do not exist", async () => {
+    const { counters } = broker.broker.services
+    const before = counters.password_checks_total
+    const wrong = await tryLogin(broker.url, "boss", "wrong")
+    assert.deepInclude(wrong, { status: 401, cookie: undefined })
+    assert.deepStrictEqual(await tryLogin(broker.url, "ann", "secret"), wrong)
+    assert.strictEqual(counters.password_checks_total, before + 2)
+    assert.strictEqual((await send("POST", `${broker.url}/login`, broker.as.user)).status, 403)
+    assert.strictEqual((await send("GET", `${broker.url}/api/v1/status`, basic(`boss:${password}`))).status, 401)
+    await logIn(broker.url, "boss", password.normalize("NFD"))
+  })
+
+  it("lose their logins and event streams at a logout, a new password and a deletion", async () => {
+    const { url } = broker
+    await Promise.all([add("changed"), add("deleted")])
+    const [stays, ...ending] = await Promise.all(["wall", "wall", "changed", "deleted"].map((name) => logIn(url, name)))
+    const streams = await Promise.all(ending.map((one) => begin("POST", `${url}/dashboard/live`, one, ["load"])))
+    const ended = streams.map((one) =>
+      new Promise((resolve) => one.on("error", () => {}).on("close", resolve).resume())
+    )
+    assert.deepStrictEqual(streams.map(({ statusCode }) => statusCode), [200, 200, 200])
+    await send("POST", `${url}/logout`, ending[0])
+    await adminCall(broker, "PUT", "/api/v1/accounts/changed/password", { password: "another one" })
+    await adminCall(broker, "DELETE", "/api/v1/accounts/deleted")
+    assert.deepStrictEqual(await Promise.all([stays, ...ending].map((one) => statusAt(url, one))), [200, 401, 401, 401])
+    assert.strictEqual((await tryLogin(url, "changed", password)).status, 401)
+    await logIn(url, "changed", "another one")
+    await Promise.all(ended)
+  })
+
+  it.for(["failuresPerAddress", "failuresPerClientId"])("pause guesses by %s", async (limit, context) => {
+    const own = await startHttpBroker((all) => ({ ...all, authentication: { ...all.authentication, [limit]: 2 } }))
+    context.onTestFinished(own.stop)
+    await adminCall(own, "POST", "/api/v1/accounts", { name: "boss", password })
+    const before = await logIn(own.url, "boss")
+    const burst = await Promise.all(["a", "b", "c"].map((guess) => tryLogin(own.url, "boss", guess)))
+    assert.sameMembers(burst.map(({ status }) => status), [401, 401, 429])
+    assert.strictEqual((await tryLogin(own.url, "boss", password)).status, 429)
+    assert.strictEqual(await statusAt(own.url, before), 200)
+  })
+
+  it("log in and out on all nodes at once, and stay logged in through a crash of all", async (context) => {
+    const cluster = new BrokerCluster(withHttp)
+    context.onTestFinished(() => cluster.stop())
+    const start = async () => (await cluster.start("a", "b")).map(({ broker }) => new ApiClient(broker))
+    const [a, b] = await start()
+    await a.call("POST", "/api/v1/accounts", { body: { name: "boss", password } })
+    const [stays, leaves] = [await logIn(b.url, "boss", password, a.url), await logIn(a.url, "boss", password, b.url)]
+    await send("POST", `${b.url}/logout`, leaves)
+    assert.strictEqual(await statusAt(a.url, leaves), 401)
+    await Promise.all([cluster.kill("a"), cluster.kill("b")])
+    for (const { url } of await start()) {
+      assert.deepStrictEqual([await statusAt(url, stays), await statusAt(url, leaves)], [200, 401])
+    }
+  })
+})
