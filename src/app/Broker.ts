@@ -49,6 +49,7 @@ import { type Core, type CoreParts, startCore } from "./startCore.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
 import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
+import { AdoptedAt } from "./store/StoredClock.ts"
 
 /**
  * `message` is one line for the operator. The process ends with `exitCode`: 69 for an address, 74 for a file or a disk,
@@ -260,9 +261,14 @@ export class Broker {
       const run = yield* runTree(core.root)
       const broker = new Broker({ ...parts, core, extensions, http, listeners, run, shutdown, state, stored })
       core.root.startChild(clientRecheck(broker, live))
-      recordersOf(broker)
+      const { curves } = recordersOf(broker)
       started = broker
       clusteredNode?.serveApi(broker.settingsPeers.serve(lazyApi(broker, "refuse")))
+      // A broker that adopts a store must not go on with the curves of the dead node.
+      if (store.engine !== undefined && (yield* AdoptedAt) === undefined) {
+        yield* curves.restore(store.engine, store.journal)
+      }
+      shutdown.onBegin = () => clusteredNode?.state !== "left" && curves.save()
       yield* broker.catchUp.run(broker)
       yield* listeners.startAll
       store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))

@@ -14,6 +14,8 @@ export class Shutdown {
   hasBegun = false
   /** The start sets this before it opens the first listener. */
   listeners: Listeners | undefined
+  /** Records changes for the last commit. It runs before the clients are disconnected. */
+  onBegin = (): void => {}
   /** The open event streams of the HTTP API. */
   readonly streams = new Set<{ readonly end: (reason: string) => void }>()
   private readonly services: ConnectionServices
@@ -35,6 +37,7 @@ export class Shutdown {
     this.isAnnounced = true
     if (listeners !== undefined) yield* Effect.sleep(shutdownDelayMillis)
     this.hasBegun = true
+    this.onBegin()
     for (const stream of this.streams) stream.end("the broker stops")
     yield* listeners?.stopAccepting ?? Effect.void
     const drained = clusteredNode?.prepareStop() ?? Effect.void

@@ -6,6 +6,7 @@ import { Editor } from "./forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "./forms/Fields.tsx"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "./forms/ListOrForm.tsx"
 import { Steps, Tester } from "./forms/Tester.tsx"
+import { PartFigures } from "./overview/Figures.tsx"
 import { inPath } from "./state/api.ts"
 import { change, useLive } from "./state/live.ts"
 import { Counts, State } from "./system/State.tsx"
@@ -33,30 +34,33 @@ export const Bridges = () => (
 const List = () => {
   const response = useLive<BridgesList>("bridges")
   return (
-    <Card
-      title={texts.parts.bridges}
-      count={response.value?.bridges.length}
-      command={ctl("bridges", "list")}
-      tools={<AddButton verb={t.add} />}
-    >
-      <Table
-        stacks
-        response={response}
-        rows={response.value?.bridges}
-        keyOf={(row) => row.name}
-        empty={t.none}
-        columns={[
-          { title: c.name, cell: (row) => <FormLink name={row.name} /> },
-          { title: c.state, cell: (row) => <State {...row} /> },
-          { title: c.address, kind: "minor", cell: (row) => row.address },
-          { title: t.out, kind: "number minor", cell: (row) => row.out_per_second },
-          { title: t.in, kind: "number minor", cell: (row) => row.in_per_second },
-          { title: c.waiting, kind: "number", cell: (row) => row.queued_messages },
-          { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> }
-        ]}
-        actions={actionFor}
-      />
-    </Card>
+    <>
+      <Card
+        title={texts.parts.bridges}
+        count={response.value?.bridges.length}
+        command={ctl("bridges", "list")}
+        tools={<AddButton verb={t.add} />}
+      >
+        <Table
+          stacks
+          response={response}
+          rows={response.value?.bridges}
+          keyOf={(row) => row.name}
+          empty={t.none}
+          columns={[
+            { title: c.name, cell: (row) => <FormLink name={row.name} /> },
+            { title: c.state, cell: (row) => <State {...row} /> },
+            { title: c.address, kind: "minor", cell: (row) => row.address },
+            { title: t.out, kind: "number minor", cell: (row) => row.out_per_second },
+            { title: t.in, kind: "number minor", cell: (row) => row.in_per_second },
+            { title: c.waiting, kind: "number", cell: (row) => row.queued_messages },
+            { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> }
+          ]}
+          actions={actionFor}
+        />
+      </Card>
+      <PartFigures kind="bridge" of={response.value?.bridges} />
+    </>
   )
 }
 

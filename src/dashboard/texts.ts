@@ -29,7 +29,7 @@ export const texts = {
     traffic: "Traffic",
     setUp: "Set up",
     system: "System",
-    concerns: (count: number) => `${counted(count, "thing")} to look at`
+    concerns: (count: number) => counted(count, "alert")
   },
   page: {
     parts: "Parts of the dashboard",
@@ -107,22 +107,8 @@ export const texts = {
     dark: "Dark mode",
     logOut: "Log out"
   },
-  figures: {
-    title: "Load",
-    history: "History of the load",
-    names: {
-      clients: "Clients connected",
-      in_per_second: "Messages in / s",
-      out_per_second: "Messages out / s",
-      dropped_per_second: "Dropped / s"
-    },
-    peak: (value: string) => `peak ${value}`,
-    span: (span: string) => `Last ${span} ·`,
-    asTable: "Show as table",
-    noHistory: "The first values come ten seconds after the start."
-  },
   attention: {
-    title: "Needs a look",
+    title: "Alerts",
     since: "since",
     all: "Show all",
     fewer: "Show fewer",
@@ -153,7 +139,7 @@ export const texts = {
   },
   clients: {
     connected: "Connected",
-    away: "Away",
+    away: "Offline",
     search: "Search by client id, user or address",
     searchAway: "Search by client id",
     none: "No client is connected.",
@@ -163,7 +149,7 @@ export const texts = {
   },
   client: {
     connected: "Connected",
-    away: "Away",
+    away: "Offline",
     gone: "Not connected",
     watch: "Watch",
     packets: "Live packets",
@@ -251,6 +237,8 @@ export const texts = {
         counted(most, "message")
       } came in a second. Use a narrower filter, or the topic tree.`
   },
+  /** The labels of the states whose names in the API are not the usual ones. */
+  states: new Map([["troubled", "failing"], ["faulty", "invalid"]]),
   plugins: {
     none: `There is no plugin. "emqttd plugin new NAME" writes one.`,
     calls: "Calls",
@@ -263,6 +251,8 @@ export const texts = {
     memory: "Memory",
     uptime: "Uptime",
     alone: "This node is in no cluster.",
+    add: "Add a node",
+    invite: "Run this command on the machine of this node. It prints a line that you paste on the new machine.",
     noMajority: "This node sees at most half of the members.",
     unreachable: (address: string, reason: string) => `This node cannot reach ${address}: ${reason}`
   },

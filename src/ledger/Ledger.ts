@@ -58,14 +58,18 @@ export class Ledger {
     return this.users.size > 0 && this.users.has(`user ${name}`)
   }
 
-  /** The part of a quota that holds in this process. Infinity: there is none. */
-  quotaOf(quota: Quota, owner: Owner): number {
+  /** The quota as the settings have it. Infinity: there is none. */
+  wholeQuotaOf(quota: Quota, owner: Owner): number {
     if (!this.hasQuota[quota] || owner === noOwner) return Infinity
     const user = this.users.get(owner)
     const own = user?.[quota] ?? "default"
-    const whole = own !== "default" ? own : user?.exempt === true ? 0 : this.defaults[quota]
-    if (whole === 0) return Infinity
-    return seenByAllWorkers.has(quota) ? whole : Math.ceil(whole / this.workers)
+    return (own !== "default" ? own : user?.exempt === true ? 0 : this.defaults[quota]) || Infinity
+  }
+
+  /** The part of a quota that holds in this process. Infinity: there is none. */
+  quotaOf(quota: Quota, owner: Owner): number {
+    const whole = this.wholeQuotaOf(quota, owner)
+    return whole === Infinity || seenByAllWorkers.has(quota) ? whole : Math.ceil(whole / this.workers)
   }
 
   /** Returns the name of the quota that `amount` more would exceed, for the log. */

@@ -18,6 +18,9 @@ export const stateKinds = [
   "access"
 ] as const
 
+/** The records of manage/overview/Curves.ts. They only describe the node, so no hand-over moves them. */
+export const curveKind = "curve"
+
 export type StateKind = (typeof stateKinds)[number]
 
 /** The part of the contract that the budget for disk space uses. */

@@ -48,7 +48,7 @@ topics = [{ filter = "up/#" }]`)
 
   it("finds a client that keeps reconnecting, and the reason", async () => {
     for (let round = 0; round < 4; round++) await broker.connect("pump-7")
-    await ui.press("pump-7", ui.region("Needs a look"))
+    await ui.press("pump-7", ui.region("Alerts"))
     await ui.sees("the same client id connected from 127.0.0.1", ui.details)
   })
 

@@ -105,7 +105,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
       await ui.checkAccessibility(ui.page.url(), { isNarrow: views++ % 2 === 0 })
     }
     const showing = {
-      Overview: ["Needs a look"],
+      Overview: ["Alerts"],
       Clients: ["Clients"],
       Topics: ["Topics"],
       "Try it": ["Messages"],
@@ -125,7 +125,7 @@ bridges.cloud = { addresses = ["mqtt://127.0.0.1:${await freePort()}"], start = 
     await ui.sees(`${marked}: "${marked}"`, ui.details)
     await check("Details")
     await ui.show(`clients?open=a${encodeURIComponent(hostile)}`)
-    await ui.press("Away")
+    await ui.press("Offline")
     await ui.sees("Next messages for the client")
     await check("Clients", "Details")
     await ui.show(`clients?open=${encodeURIComponent(hostile)}`)

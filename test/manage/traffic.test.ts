@@ -1,5 +1,6 @@
 // Counting for the topic tree and the load, with a clock that the test moves.
 import { assert, it } from "@effect/vitest"
+import { Curves } from "../../src/manage/overview/Curves.ts"
 import { LoadRecorder } from "../../src/manage/overview/LoadRecorder.ts"
 import { TrafficWatch } from "../../src/manage/topicTree/TrafficWatch.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
@@ -92,7 +93,7 @@ it("a full tree counts what it leaves out, and starts anew after ten minutes", (
 
 it("the history has the load of one hour, and a reason for drops goes after five quiet minutes", () => {
   const { pass, services } = setUp()
-  const recorder = new LoadRecorder(services)
+  const recorder = new LoadRecorder(services, new Curves({ behind: 0 }, console), () => ({ broker: {}, parts: [] }))
   pass(3_700, () => services.counters.messages_received_qos1_total += 2)
   pass(30, () => services.counters.deliveries_dropped_queue_full_total++)
   const { dropped_per_second: dropped, in_per_second: received } = recorder.history

@@ -13,7 +13,7 @@ export const patch = (node: Node, change: unknown) => adminCall(node, "PATCH", "
 
 export const get = async (node: Node, path: string) => (await adminCall(node, "GET", `/api/v1/${path}`)).body
 
-/** The entries about settings under "Needs a look". */
+/** The entries about settings under "Alerts". */
 export const concerns = async (node: Node): Promise<ReadonlyArray<string>> =>
   (await get(node, "attention")).concerns.filter(({ kind }: { kind: string }) => kind === "settings")
     .map(({ message, subject }: Record<string, string>) => `${subject}: ${message}`)

@@ -6,6 +6,8 @@ import { useLive } from "../state/live.ts"
 
 export interface Entrance {
   readonly url: string
+  /** The URL without a user. */
+  readonly address: string
   /** The flags for mosquitto_sub and mosquitto_pub. */
   readonly flags: ReadonlyArray<string>
   readonly isWebSocket: boolean
@@ -30,14 +32,16 @@ const entranceOf = ({ address, name, port, type }: ListenerStatus): Entrance => 
     ...type === "tls" ? ["--cafile", "ca.crt"] : [],
     ...needsUser ? ["-u", "USER", "-P", "PASSWORD"] : []
   ]
-  return { url, flags, isWebSocket, needsUser }
+  return { url, address: `${schemes.get(type)}://${endpoint}`, flags, isWebSocket, needsUser }
 }
 
-/** Undefined while no listener with a port is known. */
-export const useEntrance = (): Entrance | undefined => {
+/** The simplest comes first. */
+export const useEntrances = (): ReadonlyArray<Entrance> => {
   const open = useLive<JointStatus>("status").value?.listeners.filter(({ port, state }) =>
     state === "running" && port > 0
   )
-  const [listener] = [...schemes.keys()].flatMap((type) => open?.filter((one) => one.type === type) ?? [])
-  return listener && entranceOf(listener)
+  return [...schemes.keys()].flatMap((type) => open?.filter((one) => one.type === type) ?? []).map(entranceOf)
 }
+
+/** Undefined while no listener with a port is known. */
+export const useEntrance = (): Entrance | undefined => useEntrances()[0]

@@ -2,6 +2,7 @@
 import type { Config } from "../../manage/config/api.ts"
 import type { ListedMessageRule, MessageRulesList } from "../../manage/messageRules/api.ts"
 import { AddButton, FormLink, ListOrForm } from "../forms/ListOrForm.tsx"
+import { PartFigures } from "../overview/Figures.tsx"
 import { inPath } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
@@ -83,6 +84,7 @@ const Lists = () => {
           actions={actionFor}
         />
       </Card>
+      <PartFigures kind="message_rule" of={rules} />
       <Card
         title={texts.sinks.title}
         count={sinks?.length}

@@ -3,12 +3,13 @@ import { useEffect, useState } from "preact/hooks"
 import type { Config } from "../../manage/config/api.ts"
 import type { CurrentLoad } from "../../manage/overview/api.ts"
 import { commandText } from "../format/names.ts"
-import { type Entrance, useEntrance } from "../listeners/useEntrance.ts"
+import { type Entrance, useEntrances } from "../listeners/useEntrance.ts"
 import { loadLogin } from "../state/api.ts"
 import { useLive, useResponses } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { Badge } from "../widgets/notices.tsx"
+import { overviewTexts } from "./texts.ts"
 
 const t = texts.firstStart
 
@@ -33,7 +34,8 @@ export const FirstStart = () => {
       if (before === "unknown") return value.connects === 0 ? "waiting" : "closed"
       return before === "waiting" && value.connects > 0 ? "connected" : before
     }))
-  const entrance = useEntrance()
+  const entrances = useEntrances()
+  const [entrance] = entrances
   if (phase === "unknown" || phase === "closed" || entrance === undefined) return null
   return (
     <section class={`card first ${phase}`} aria-label={t.title}>
@@ -44,6 +46,12 @@ export const FirstStart = () => {
         </span>
         <button class="plain" onClick={() => setPhase("closed")}>{texts.page.close}</button>
       </header>
+      <div class="step">
+        <span>{overviewTexts.addresses}</span>
+        <ul class="addresses">
+          {[...new Set(entrances.map(({ address }) => address))].map((one) => <li key={one}>{one}</li>)}
+        </ul>
+      </div>
       {commandsFor(entrance).map(([label, text]) => (
         <div key={label} class="step">
           <span>{label}</span>

@@ -9,6 +9,8 @@ import { AddUser } from "../access/Users.tsx"
 import { mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { go, type PartName } from "../state/route.ts"
+import { Shared, useShared } from "../state/Shared.ts"
+import { storage } from "../state/theme.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Icon } from "../widgets/Icon.tsx"
@@ -16,13 +18,24 @@ import { Paragraph } from "../widgets/Text.tsx"
 import { Attention } from "./Attention.tsx"
 import { Figures } from "./Figures.tsx"
 import { FirstStart } from "./FirstStart.tsx"
+import { QueueOwners } from "./QueueOwners.tsx"
+import { overviewTexts } from "./texts.ts"
+
+const storageKey = "emqttd-set-up-dismissed"
+const isDismissed = new Shared(storage()?.getItem(storageKey) === "true")
+
+const dismiss = (): void => {
+  isDismissed.set(true)
+  storage()?.setItem(storageKey, "true")
+}
 
 export const Overview = () => (
   <>
+    <FirstStart />
     <Figures />
     <Attention />
-    <FirstStart />
-    <SetUp />
+    <QueueOwners />
+    {!useShared(isDismissed) && <SetUp />}
   </>
 )
 
@@ -31,7 +44,7 @@ const t = texts.setUp
 const namesOr = (list: ReadonlyArray<{ readonly name: string }> | undefined, hint: string): string | undefined =>
   list && (list.map(({ name }) => name).join(", ") || hint)
 
-/** Says in one line each what is set up, and leads to the form for more. */
+/** Says in one line each what is set up, and leads to the form for more. It leaves when all lines are done. */
 const SetUp = () => {
   const listeners = useLive<ReadonlyArray<ListenerStatus>>("listeners").value?.filter(({ state }) =>
     state === "running"
@@ -42,8 +55,9 @@ const SetUp = () => {
   const streams = useLive<StreamsList>("streams").value?.streams
   const lacksTls = listeners?.every(({ type }) => type === "tcp" || type === "ws")
   const ports = listeners?.map(({ address, port, type }) => `${type} ${port || address}`).join(", ")
+  if (!lacksTls && ![users, bridges?.length, rules?.length, streams?.length].includes(0)) return null
   return (
-    <Card title={t.title}>
+    <Card title={t.title} tools={<button class="plain" onClick={dismiss}>{overviewTexts.dismiss}</button>}>
       <ul class="setup">
         <Line part="access" text={users === undefined ? undefined : t.users(users)}>
           <AddUser />

@@ -8,7 +8,7 @@ const storageKey = "emqttd-dark"
 export const isDark = new Shared(false)
 
 /** Browsers may deny the storage to a page in a frame. */
-const storage = (): Storage | undefined => tryOr(() => localStorage, undefined)
+export const storage = (): Storage | undefined => tryOr(() => localStorage, undefined)
 
 const show = (dark: boolean): void => {
   document.documentElement.dataset["theme"] = dark ? "dark" : "light"

@@ -6,7 +6,7 @@ import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { ctl } from "../widgets/Copy.tsx"
+import { Command, ctl } from "../widgets/Copy.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Paragraph } from "../widgets/Text.tsx"
 import { State } from "./State.tsx"
@@ -14,7 +14,20 @@ import { State } from "./State.tsx"
 const t = texts.cluster
 const c = texts.columns
 
-export const Cluster = () => {
+export const Cluster = () => (
+  <>
+    <Nodes />
+    <Card title={t.add}>
+      {/* An invitation gives all rights in the cluster, so the HTTP API makes none. */}
+      <div class="invite">
+        <p class="quiet">{t.invite}</p>
+        <Command text={ctl("cluster", "invite")} />
+      </div>
+    </Card>
+  </>
+)
+
+const Nodes = () => {
   const response = useLive<JointStatus>("status")
   const { status: code, value: cluster } = useLive<ClusterStatus>("cluster")
   const nodes = response.value && (response.value.nodes ?? [response.value])

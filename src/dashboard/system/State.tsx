@@ -16,7 +16,7 @@ export const State = (
   { reason, since, state }: { readonly state: string; readonly reason?: string; readonly since?: number }
 ) => (
   <>
-    <Badge tone={toneOf(state)}>{state}</Badge> {since !== undefined && (
+    <Badge tone={toneOf(state)}>{texts.states.get(state) ?? state}</Badge> {since !== undefined && (
       <span class="quiet">
         {texts.attention.since} <Time at={since} />
       </span>

@@ -120,16 +120,22 @@ export const Search = ({ initial = "", label, onSearch }: SearchProps) => {
   )
 }
 
-interface SwitchProps {
-  readonly options: ReadonlyArray<readonly [boolean, string]>
-  readonly chosen: boolean
-  readonly choose: (key: boolean) => void
+interface SwitchProps<Key> {
+  readonly options: ReadonlyArray<readonly [Key, string]>
+  readonly chosen: Key
+  readonly choose: (key: Key) => void
 }
 
-export const Switch = ({ choose, chosen, options }: SwitchProps) => (
+export const Switch = <Key extends boolean | string>({ choose, chosen, options }: SwitchProps<Key>) => (
   <div class="switch">
     {options.map(([key, label]) => (
-      <button key={label} aria-pressed={key === chosen} onClick={() => choose(key)}>{label}</button>
+      <button
+        key={label}
+        aria-pressed={key === chosen}
+        onClick={() => choose(key)}
+      >
+        {label}
+      </button>
     ))}
   </div>
 )

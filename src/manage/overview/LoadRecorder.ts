@@ -1,8 +1,11 @@
-// Reads the counters once a second, and keeps the load of the last hour and the reasons of dropped messages.
+// Reads the counters once a second, and keeps the present load and the reasons of dropped messages. Every ten seconds
+// it adds a sample to the curves.
 // Time and memory do not depend on the number of clients or messages.
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { CurrentLoad, Load, LoadHistory } from "./api.ts"
+import { curveNames, type CurveRange, curveRanges, type SubjectKind } from "./curveNames.ts"
+import type { Curves, Sample } from "./Curves.ts"
 
 export type DropCounter = Extract<keyof Counters, `${"deliveries" | "forward"}_dropped_${string}`>
 
@@ -13,6 +16,12 @@ export interface Drops {
   readonly count: number
 }
 
+/** The figures besides the load. In place of a rate, a part gives the total of its counter. */
+export interface NodeFigures {
+  readonly broker: Sample["figures"]
+  readonly parts: ReadonlyArray<Sample>
+}
+
 interface Reading {
   readonly at: number
   readonly received: number
@@ -20,8 +29,9 @@ interface Reading {
   readonly dropped: number
 }
 
-const stepMillis = 10_000
-const steps = 360
+const { stepMillis, steps } = curveRanges.hour
+/** Each save is a write to the disk, which may be a memory card. */
+const saveMillis = 5 * 60_000
 /** Six readings span five seconds. */
 const readingsKept = 6
 const dropPauseMillis = 5 * 60_000
@@ -35,14 +45,22 @@ export class LoadRecorder {
   private readonly dropTotals: Map<DropCounter, number>
   private readonly services: Services
   private readonly readings: Array<Reading> = []
-  private readonly loads: Array<Load> = []
+  private readonly curves: Curves
+  private readonly readFigures: () => NodeFigures
+  private readonly startedAt: number
+  /** The figures of the last step, by kind and name. */
+  private totals = new Map<string, Sample["figures"]>()
+  private savedAt: number
   private stepStart: Reading
   private stepEnd: number
 
-  constructor(services: Services) {
+  constructor(services: Services, curves: Curves, readFigures: () => NodeFigures) {
     this.services = services
+    this.curves = curves
+    this.readFigures = readFigures
     this.dropTotals = new Map(Object.keys(services.counters).filter(isDropCounter).map((name) => [name, 0]))
     this.stepStart = this.read()
+    this.savedAt = this.startedAt = this.stepStart.at
     this.stepEnd = this.stepStart.at + stepMillis
     this.onTimer()
   }
@@ -52,8 +70,15 @@ export class LoadRecorder {
     return { ...load, connects: this.services.counters.clients_connected_total }
   }
 
+  curvesOf(kind: SubjectKind, name: string, range: CurveRange): ReturnType<Curves["read"]> {
+    return this.curves.read(kind, name, range, this.stepEnd - 1.5 * stepMillis)
+  }
+
+  /** The steps since the start, which have no gaps. */
   get history(): LoadHistory {
-    const series = (name: keyof Load) => this.loads.map((load) => load[name])
+    const { curves } = this.curvesOf("broker", "", "hour")
+    const first = Math.max(0, steps + 1 - Math.round((this.stepEnd - this.startedAt) / stepMillis))
+    const series = (name: keyof Load) => curves[name]?.slice(first).map((one) => Math.round(10 * (one ?? 0)) / 10) ?? []
     return {
       until: Math.round(this.services.scheduler.clock.toSystemTime(this.stepEnd - stepMillis)),
       step_seconds: stepMillis / 1000,
@@ -67,15 +92,43 @@ export class LoadRecorder {
   onTimer(): void {
     const reading = this.read()
     if (this.readings.push(reading) > readingsKept) this.readings.shift()
-    if (reading.at >= this.stepEnd) {
-      // After a pause of the whole process, several steps have ended.
-      const ended = Math.floor((reading.at - this.stepEnd) / stepMillis) + 1
-      this.loads.push(...new Array<Load>(Math.min(ended, steps)).fill(this.between(this.stepStart, reading)))
-      this.loads.splice(0, this.loads.length - steps)
-      this.stepStart = reading
-      this.stepEnd += ended * stepMillis
-    }
     this.services.wheel.schedule(reading.at + 1_000, this)
+    if (reading.at >= this.stepEnd) this.endStep(reading)
+  }
+
+  private endStep(reading: Reading): void {
+    const samples = this.samplesUntil(reading)
+    // After a pause of the whole process, several steps have ended.
+    const ended = Math.floor((reading.at - this.stepEnd) / stepMillis) + 1
+    this.stepStart = reading
+    this.stepEnd += ended * stepMillis
+    for (let age = Math.min(ended, steps); age > 0; age--) {
+      this.curves.add(this.stepEnd - (age + 0.5) * stepMillis, samples)
+    }
+    if (reading.at - this.savedAt < saveMillis) return
+    this.savedAt = reading.at
+    this.curves.save()
+  }
+
+  private samplesUntil({ at, dropped, received, sent }: Reading): ReadonlyArray<Sample> {
+    const { broker, parts } = this.readFigures()
+    const load = { clients: this.clients, in_per_second: received, out_per_second: sent, dropped_per_second: dropped }
+    const all: ReadonlyArray<Sample> = [{ kind: "broker", name: "", figures: { ...broker, ...load } }, ...parts]
+    const { totals } = this
+    this.totals = new Map(all.map(({ figures, kind, name }) => [`${kind} ${name}`, figures]))
+    return all.map(({ figures, kind, name }) => {
+      const rates = curveNames[kind].filter((curve) => curve.endsWith("_per_second")).map((curve) => {
+        const [total = 0, before = 0] = [figures[curve], totals.get(`${kind} ${name}`)?.[curve]]
+        // A counter begins again when its part is replaced.
+        return [curve, (total < before ? total : total - before) * 1000 / (at - this.stepStart.at)]
+      })
+      return { kind, name, figures: { ...figures, ...Object.fromEntries(rates) } }
+    })
+  }
+
+  private get clients(): number {
+    const { counters } = this.services
+    return counters.clients_connected_total - counters.clients_disconnected_total
   }
 
   private read(): Reading {
@@ -95,11 +148,10 @@ export class LoadRecorder {
   }
 
   private between(first: Reading, last: Reading): Load {
-    const { counters } = this.services
     const rate = (name: keyof Reading) =>
       Math.round((last[name] - first[name]) * 10_000 / Math.max(1_000, last.at - first.at)) / 10
     return {
-      clients: counters.clients_connected_total - counters.clients_disconnected_total,
+      clients: this.clients,
       in_per_second: rate("received"),
       out_per_second: rate("sent"),
       dropped_per_second: rate("dropped")

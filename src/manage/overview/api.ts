@@ -1,9 +1,10 @@
 // The endpoints that say how the broker is doing: its load, and what needs attention.
-import { Schema } from "effect"
+import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sumOf } from "../../std/collections.ts"
+import { sum, sumOf } from "../../std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
+import { curveNames, curveRanges, rounded } from "./curveNames.ts"
 
 export const Load = Schema.Struct({
   clients: Schema.Finite,
@@ -28,6 +29,24 @@ export const LoadHistory = Schema.Struct({
   dropped_per_second: Series,
   missing
 })
+
+export const CurvesResponse = Schema.Struct({
+  /** The end of the last step. That step may still be running. */
+  until: Schema.Finite,
+  step_seconds: Schema.Int,
+  /** Each curve has the mean of each step, the oldest first. Null: the broker was down, or does not know the figure. */
+  curves: Schema.Record(Schema.String, Schema.Array(Schema.NullOr(Schema.Finite))),
+  /** The number of bridges, message rules and streams that have no curves, because there are too many. */
+  left_out: Schema.Int,
+  missing
+})
+
+const curvesQuery = {
+  range: Schema.optional(Schema.Literals(Record.keys(curveRanges))),
+  kind: Schema.optional(Schema.Literals(Record.keys(curveNames))),
+  /** The name of the bridge, message rule or stream. */
+  name: Schema.optional(Schema.String)
+}
 
 /** The most urgent kind comes first. */
 export const concernKinds = [
@@ -63,6 +82,7 @@ export const Attention = Schema.Struct({ concerns: Schema.Array(Concern), missin
 export type Load = typeof Load.Type
 export type CurrentLoad = typeof CurrentLoad.Type
 export type LoadHistory = typeof LoadHistory.Type
+export type CurvesResponse = typeof CurvesResponse.Type
 export type Concern = typeof Concern.Type
 export type FoundConcern = Omit<Concern, "node" | "since"> & { readonly since?: number }
 export type Attention = typeof Attention.Type
@@ -90,6 +110,31 @@ export const combinedHistory = (all: All<LoadHistory>): LoadHistory => {
   }
 }
 
+/** Each node has all retained messages. Workers share a disk, and the store with the least room is full first. */
+const joinValues = (curve: string, values: ReadonlyArray<number>): number =>
+  curve === "retained_messages" ? Math.max(...values) : curve === "store_room_bytes" ? Math.min(...values) : sum(values)
+
+/**
+ * A node can be one step ahead of another, so the result ends with the last step that all have. A larger distance means
+ * that the clocks differ. Such curves are aligned at their last values.
+ */
+const combinedCurves = (all: All<CurvesResponse>): CurvesResponse => {
+  const [{ curves, step_seconds, until }] = all
+  const leads = all.map((one) => Math.round((one.until - until) / step_seconds / 1000))
+    .map((lead) => Math.abs(lead) > 1 ? 0 : lead)
+  const least = Math.min(...leads)
+  return {
+    until: until + least * step_seconds * 1000,
+    step_seconds,
+    curves: Record.map(curves, (own, name) =>
+      own.map((_, step) => {
+        const values = all.flatMap((one, node) => one.curves[name]?.[step + least - (leads[node] ?? 0)] ?? [])
+        return values.length === 0 ? null : rounded(joinValues(name, values))
+      })),
+    left_out: Math.max(...all.map(({ left_out }) => left_out))
+  }
+}
+
 /** If several nodes report the same subject, the first report counts. */
 export const combinedAttention = (all: All<Attention>): Attention => {
   const reports = Map.groupBy(all.flatMap(({ concerns }) => concerns), ({ kind, subject }) => `${kind} ${subject}`)
@@ -113,6 +158,12 @@ export const OverviewApi = group("overview", {
     summary: "Show the load of the last hour",
     description: "Returns a value for every ten seconds, the oldest first.",
     combining: merged("members", combinedHistory)
+  }),
+  endpoint(HttpApiEndpoint.get("curves", "/load/curves", { query: curvesQuery, success: CurvesResponse }), {
+    summary: "Show the curves of the last hour, day or week",
+    description:
+      "Returns the curves of the broker, or with kind and name those of a bridge, a message rule or a stream. They survive restarts. The default range is hour. An unknown name has no values.",
+    combining: merged("members", combinedCurves)
   }),
   endpoint(HttpApiEndpoint.get("attention", "/attention", { success: Attention }), {
     summary: "List what needs attention",

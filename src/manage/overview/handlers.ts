@@ -18,13 +18,18 @@ import type { Handlers } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
 import { atMost } from "../server/pageResponse.ts"
 import { type LostConnection, recordersOf } from "../server/recorders.ts"
-import { type Concern, concernKinds, type FoundConcern, type OverviewApi } from "./api.ts"
+import { type Concern, concernKinds, type CurvesResponse, type FoundConcern, type OverviewApi } from "./api.ts"
 import type { DropCounter } from "./LoadRecorder.ts"
 
 export const handlers: Handlers<typeof OverviewApi> = (node) => ({
   load: () => Effect.succeed(recordersOf(node).load.current),
-  // This response bypasses the schema, which would check each of the 1,440 numbers.
+  // These two responses bypass the schema, which would check thousands of numbers.
   history: () => Effect.succeed(HttpServerResponse.jsonUnsafe(recordersOf(node).load.history)),
+  curves: ({ query: { kind = "broker", name = "", range = "hour" } }) => {
+    const { curves, load } = recordersOf(node)
+    const response: CurvesResponse = { ...load.curvesOf(kind, name, range), left_out: curves.leftOut }
+    return Effect.succeed(HttpServerResponse.jsonUnsafe(response))
+  },
   attention: () => Effect.map(findConcerns(node), (concerns) => ({ concerns }))
 })
 

@@ -1,7 +1,7 @@
-// The endpoint that lists the largest owners (ledger/Owner.ts) with what they hold.
+// The endpoints that list the largest owners (ledger/Owner.ts) with what they hold.
 import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { ascending, sum } from "../../std/collections.ts"
+import { ascending, sum, sumOf } from "../../std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { pageQuery } from "../pages.ts"
@@ -42,6 +42,27 @@ const mergeOwners = (all: All<Owners>): Owners => {
   return { sort, limit, truncated, owners: owners.slice(0, limit) }
 }
 
+const QueueOwner = Schema.Struct({
+  owner: Schema.String,
+  queued_bytes: Schema.Finite,
+  /** `quotas.queued_bytes`, which holds on each node. Null if the owner has none. */
+  quota_bytes: Schema.NullOr(Schema.Finite),
+  /** The used part of the quota, on the node or worker where it is highest. 1 is all of it. */
+  quota_used: Schema.Finite
+})
+
+const QueueOwners = Schema.Struct({ owners: Schema.Array(QueueOwner), missing })
+export type QueueOwners = typeof QueueOwners.Type
+
+export const maxQueueOwners = 10
+
+const mergeQueueOwners = (all: All<QueueOwners>): QueueOwners => ({
+  owners: Array.from(Map.groupBy(all.flatMap(({ owners }) => owners), ({ owner }) => owner).values(), (rows) => ({
+    ...rows.reduce((one, other) => other.quota_used > one.quota_used ? other : one),
+    queued_bytes: sumOf(rows, ({ queued_bytes }) => queued_bytes)
+  })).sort((one, other) => other.queued_bytes - one.queued_bytes).slice(0, maxQueueOwners)
+})
+
 const query = {
   sort: Schema.optional(Owners.fields.sort),
   limit: pageQuery.limit,
@@ -58,5 +79,11 @@ export const OwnersApi = group("owners", {
     description:
       `The owner with the most sessions comes first by default. limit is 1,000 by default and at most 10,000. Each node adds the amounts of its own first owners, so a sum can be too low if truncated is true. owner selects one owner, such as "user ann", with exact sums.`,
     combining: merged<Owners>("members", mergeOwners)
+  }),
+  endpoint(HttpApiEndpoint.get("queued", "/queued", { success: QueueOwners }), {
+    summary: "List the largest owners of queued data",
+    description:
+      "Returns the ten owners for whom most bytes wait, with their quotas. Each node adds the amounts of its own first ten.",
+    combining: merged<QueueOwners>("members", mergeQueueOwners)
   })
 ])

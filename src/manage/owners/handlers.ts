@@ -11,12 +11,33 @@ import type { Handlers } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Amount, amountNames, noAmounts } from "./amounts.ts"
-import type { Owners, OwnersApi } from "./api.ts"
+import { maxQueueOwners, type Owners, type OwnersApi, type QueueOwners } from "./api.ts"
 
 export const handlers: Handlers<typeof OwnersApi> = (node) => ({
   list: ({ query: { limit, owner, sort = "sessions" } }) =>
-    runInSlices(node, () => largestOwners(node, sort, withinLimit(limit), owner))
+    runInSlices(node, () => largestOwners(node, sort, withinLimit(limit), owner)),
+  queued: () => runInSlices(node, () => largestQueueOwners(node))
 })
+
+/** The overview repeats this request, so it reads only the ledger and no session. */
+function* largestQueueOwners({ services: { ledger } }: ManagedNode): Work<QueueOwners> {
+  const { byOwner } = ledger.held.queued_bytes
+  const { rows } = yield* makePage({ limit: maxQueueOwners }, {
+    entries: atMost(byOwner.size, byOwner),
+    nameOf: ([owner]) => owner,
+    keyOf: ([, bytes]) => -bytes,
+    rowOf: ([owner, bytes]) => {
+      const quota = ledger.wholeQuotaOf("queued_bytes", owner)
+      return {
+        owner,
+        queued_bytes: bytes,
+        quota_bytes: quota === Infinity ? null : quota,
+        quota_used: bytes / ledger.quotaOf("queued_bytes", owner)
+      }
+    }
+  })
+  return { owners: rows }
+}
 
 /** The cost of one step (otp/inSlices.ts). */
 const costOfEntry = 2

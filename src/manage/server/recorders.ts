@@ -1,7 +1,9 @@
 // The parts of the management API that have to watch the node from its start. All others wait for the first request.
 import { ClientEvents, type EventInfo } from "../../metrics/ClientEvents.ts"
 import { processMetrics } from "../metrics/processMetrics.ts"
+import { Curves } from "../overview/Curves.ts"
 import { LoadRecorder } from "../overview/LoadRecorder.ts"
+import { readFigures } from "../overview/readFigures.ts"
 import { oncePerNode } from "./ManagedNode.ts"
 
 /** The broker calls this when it has started. */
@@ -17,7 +19,9 @@ export const recordersOf = oncePerNode((node) => {
     }
   }
   const startedAt = scheduler.refresh()
-  return { startedAt, load: new LoadRecorder(node.services), lost, traced, metrics: processMetrics(node) }
+  const curves = new Curves(scheduler.clock, log)
+  const load = new LoadRecorder(node.services, curves, () => readFigures(node))
+  return { startedAt, curves, load, lost, traced, metrics: processMetrics(node) }
 })
 
 export interface LostConnection {

@@ -2,13 +2,14 @@
 import { Effect } from "effect"
 import { eachRecord, eachRetained, eachSession } from "../eachRecord.ts"
 import { type Engine, growingChanges, type StoreFailure } from "../Engine.ts"
+import { curveKind } from "../StoredState.ts"
 import { provenanceKind, storedMemberKind } from "../workers/storedMember.ts"
 
-/** A store that only knows its own name and cluster counts as empty. */
+/** A store that only knows its own name, cluster and curves counts as empty. */
 export const isEmpty = Effect.fnUntraced(function* (
   store: Pick<Engine, "readRetained" | "readSessions" | "recordKinds">
 ): Effect.fn.Return<boolean, StoreFailure> {
-  return (yield* store.recordKinds).every((kind) => kind === storedMemberKind || kind === provenanceKind) &&
+  return (yield* store.recordKinds).every((kind) => [storedMemberKind, provenanceKind, curveKind].includes(kind)) &&
     (yield* store.readSessions(0, 1)).length === 0 &&
     (yield* store.readRetained("", 1)).length === 0
 })
