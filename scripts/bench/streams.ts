@@ -1,5 +1,5 @@
-// `make bench WHAT=streams`: ranges, charts, replay, memory and disk of a large stream, and what keeping costs.
-// Environment: MESSAGES=10000000 TOPICS=10000 RUNS=3 SECS=3, ONLY=reading,keeping,disk. The exit code is 1 if a figure
+// `make bench WHAT=streams`: ranges, charts, replay, topic tree, memory and disk of a large stream, and what keeping costs.
+// Environment: MESSAGES=10000000 TOPICS=10000 RUNS=3 SECS=3, ONLY=reading,topics,keeping,disk. The exit code is 1 if a figure
 // misses its goal.
 // Invariant: each measurement checks that it has got all of its messages, so a loss cannot look like speed.
 import * as fs from "node:fs"
@@ -8,6 +8,7 @@ import * as path from "node:path"
 import { setTimeout as sleep } from "node:timers/promises"
 import { generate } from "mqtt-packet"
 import type { Chart, MessagesPage, StreamsList } from "../../src/manage/streams/api.ts"
+import type { Branches } from "../../src/manage/topicTree/api.ts"
 import { FrameReader } from "../../src/mqtt/FrameReader.ts"
 import { noMaximumPacketSize, PacketType } from "../../src/mqtt/Packet.ts"
 import { freePort, residentBytes, type RunningBroker, scratchFolder, startEmqttd } from "./brokers.ts"
@@ -47,6 +48,8 @@ interface Stage extends RunningBroker {
   readonly data: string
   /** Returns the response at this path below /api/v1/streams. */
   readonly get: <A>(path: string) => Promise<A>
+  /** The stage before must not be used any more. */
+  readonly restart: () => Promise<Stage>
 }
 
 /** With `maxBytes`, the broker has the stream "all", which keeps every topic. */
@@ -56,15 +59,20 @@ const withBroker = async <A>(maxBytes: number | undefined, use: (stage: Stage) =
   fs.writeFileSync(keys, `bench:${secret}\n`, { mode: 0o600 })
   const stream = maxBytes === undefined ? [] : ["[streams.all]", 'filters = ["#"]', `max_bytes = ${maxBytes}`]
   const more = ["[http]", `port = ${httpPort}`, `keys_file = ${JSON.stringify(keys)}`, ...stream]
-  const broker = await startEmqttd({ data, more })
+  let broker = await startEmqttd({ data, more })
   const get: Stage["get"] = async (path) => {
     const headers = { authorization: `Basic ${btoa(`bench:${secret}`)}` }
     const response = await fetch(`http://127.0.0.1:${httpPort}/api/v1/streams${path}`, { headers })
     if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
     return response.json()
   }
+  const restart = async (): Promise<Stage> => {
+    await broker.stop()
+    broker = await startEmqttd({ data, more })
+    return { ...broker, data, get, restart }
+  }
   try {
-    return await use({ ...broker, data, get })
+    return await use({ ...broker, data, get, restart })
   } finally {
     await broker.stop()
     fs.rmSync(folder, { recursive: true, force: true })
@@ -169,6 +177,44 @@ const reading = async (): Promise<void> => {
   })
 }
 
+/** The topic tree after a restart. One sensor has been silent since the first message of the stream. */
+const tree = (): Promise<void> =>
+  withBroker(1_000 * messages + 64 * mebibyte, async (first) => {
+    const silent = {
+      cmd: "publish",
+      topic: "silent",
+      payload: "1",
+      qos: 1,
+      messageId: 1,
+      dup: false,
+      retain: false
+    } as const
+    await publish(first, generate(silent, { protocolVersion: 5 }), 1)
+    await publish(first, roundOf(topics), rounds)
+    const { get, pid, port } = await first.restart()
+    const ask = (query: string) => get<Branches>(`/../topics/tree?${query}`)
+    const before = residentBytes(pid)
+    const wait = await longestWait(port, async () => {
+      reportMillis("the first response of the tree after a restart", await millisOf(() => ask("")), 1_000)
+      const rest = await millisOf(async () => {
+        while ((await ask("")).streams_unread) await sleep(100)
+      })
+      report("from then until the whole stream is read", `${grouped(rest)} ms`)
+      const totals = {
+        "parent=plant": topics,
+        "search=silent": 1,
+        "search=clim": topics,
+        "search=%2B/%2B/climate": topics
+      }
+      for (const [query, total] of Object.entries(totals)) {
+        const times = await repeated(runs, () => millisOf(async () => expect(query, (await ask(query)).total, total)))
+        reportMillis(`the tree with ${decodeURIComponent(query)}, slowest`, Math.max(...times), 1_000)
+      }
+    })
+    reportMillis("longest wait of another client meanwhile", wait, 30)
+    report("memory that this has added", `${grouped((residentBytes(pid) - before) / mebibyte)} MiB`)
+  })
+
 const keeping = async (): Promise<void> => {
   buildLoadGenerator()
   const load = `pubsub --pubs 100 --subs 100 --qos 0 --outstanding 20 --warmup 1.5 --secs ${seconds}`.split(" ")
@@ -215,7 +261,7 @@ const disk = (): Promise<void> => {
   })
 }
 
-const parts = new Map([["reading", reading], ["keeping", keeping], ["disk", disk]])
+const parts = new Map([["reading", reading], ["topics", tree], ["keeping", keeping], ["disk", disk]])
 
 console.log("| figure | result | goal |\n|---|---:|---|")
 for (const name of process.env["ONLY"]?.split(",") ?? parts.keys()) {

@@ -16,6 +16,7 @@ import type { Engine, StoreFailure } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 import { type Loss, lossKind, readLoss } from "../store/Loss.ts"
 import { awaitBatch } from "../store/whenCommitted.ts"
+import { KeptTopics } from "./KeptTopics.ts"
 import { BlockStore } from "./log/BlockStore.ts"
 import { blockKind, logKind, parseKey, partKey, runKind, seenLossKind, segmentKind } from "./log/records.ts"
 import { readLogRecords, type RestoredLogs, restoreLogs } from "./log/restoreLogs.ts"
@@ -50,6 +51,7 @@ export class Streams {
   readonly local: LocalSource
   readonly sources: Sources
   readonly readers: ReaderCounts
+  readonly topics: KeptTopics
   /** The logs that are being copied into this store, by their ids. */
   readonly arriving = new Map<string, StreamLog>()
   private readonly options: StreamsOptions
@@ -73,6 +75,7 @@ export class Streams {
     })
     this.sources = new Sources(node, this.local, fork, options.memoryLimit)
     this.readers = new ReaderCounts(options.ledger.held.stream_readers)
+    this.topics = new KeptTopics({ fork, log, segments, steadyNow, streams: () => this.all() })
     journal.beforeBatch = (needsAll) => {
       let isHeldBack = false
       for (const stream of this.byName.values()) if (stream.recordRun(needsAll)) isHeldBack = true
@@ -137,7 +140,8 @@ export class Streams {
   })
 
   /** Takes the settings of the start or of a reload. When it returns, the streams get all matching messages. */
-  readonly apply = Effect.fnUntraced({ self: this }, function* (this: Streams, { node, streams }: Settings) {
+  readonly apply = Effect.fnUntraced({ self: this }, function* (this: Streams, { http, node, streams }: Settings) {
+    this.topics.maxBytes = http.topicTreeMemory
     this.declared = streams
     for (const settings of streams) {
       this.streamOf(settings.name).declare(settings, Math.max(1, node.workers))
@@ -179,6 +183,7 @@ export class Streams {
       stream.expire()
       if (stream.settings === undefined && stream.logs.size + stream.readers === 0) this.byName.delete(stream.name)
     }
+    this.topics.onSecond()
     this.sources.remote?.onSecond()
     for (const cursor of this.cursors) cursor.onSecond()
     const { engine, fork, journal, log } = this.options

@@ -1,5 +1,5 @@
 // The topic tree and the retained messages, with the values of the open topic beside them. The chart stands above.
-import { useState } from "preact/hooks"
+import { useLayoutEffect, useState } from "preact/hooks"
 import type { StreamsList } from "../../manage/streams/api.ts"
 import { login } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
@@ -42,7 +42,15 @@ export const Topics = () => {
 
 const TopicList = ({ current }: { readonly current: string | undefined }) => {
   const [isTree, setTree] = useState(true)
-  const [search, setSearch] = useState("")
+  // A link may bring a search. It stays when the address changes for an open topic or a chart.
+  const linked = useShared(route).parameters.get("search")
+  const [search, setSearch] = useState(linked ?? "")
+  const [links, setLinks] = useState(0)
+  useLayoutEffect(() => {
+    if (linked === null || linked === search) return
+    setSearch(linked)
+    setLinks(links + 1)
+  }, [linked])
   const [filter, setFilter] = useState("")
   return (
     <Card
@@ -53,7 +61,7 @@ const TopicList = ({ current }: { readonly current: string | undefined }) => {
       tools={<Switch options={[[true, t.tree], [false, t.retained]]} chosen={isTree} choose={setTree} />}
     >
       {isTree
-        ? <Search key="tree" label={t.search} initial={search} onSearch={setSearch} />
+        ? <Search key={links} label={t.search} initial={search} onSearch={setSearch} />
         : <Search key="retained" label={t.filter} initial={filter} onSearch={setFilter} />}
       {isTree ? <Tree search={search} current={current} /> : <Retained filter={filter || "#"} current={current} />}
     </Card>

@@ -4,14 +4,15 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks"
 import type { Branch, Branches } from "../../manage/topicTree/api.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { hasWildcard, validateTopicFilter } from "../../mqtt/Topic.ts"
-import { numberText } from "../format/numbers.ts"
+import { numberText, timeText } from "../format/numbers.ts"
 import { withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "../widgets/notices.tsx"
 import { MissingNodes } from "../widgets/Table.tsx"
-import { Text, Time } from "../widgets/Text.tsx"
+import { Text } from "../widgets/Text.tsx"
 import { openTopic } from "./address.ts"
+import { Age } from "./Age.tsx"
 
 const t = texts.topics
 
@@ -58,6 +59,7 @@ export const Tree = ({ current, search }: { readonly search: string; readonly cu
     <>
       <MissingNodes of={value.missing} />
       {value.left_out > 0 && <p class="note warn">{t.leftOut(value.left_out)}</p>}
+      {value.streams_unread && <p class="note">{t.streamsUnread}</p>}
       {value.total === 0 ? <p class="empty">{whyEmpty(search)}</p> : (
         <ul
           ref={tree}
@@ -159,7 +161,7 @@ const Item = (
         <span class="rate quiet" aria-hidden>
           {messages_per_second > 0
             ? t.rate(numberText(messages_per_second))
-            : last_at !== null && <Time at={last_at} />}
+            : last_at !== null && <Age at={last_at} recent={timeText(last_at)} />}
         </span>
         {/* A new key starts the animation again. */}
         <span key={last_at} class={last_at === firstSeen.current ? "pulse" : "pulse glow"} />

@@ -12,6 +12,7 @@ import { Json, Payload, save, type ShowField } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Code, Name, NameLink, Time } from "../widgets/Text.tsx"
 import { chart, type ChartedField, chartedFields, isCharted, maxFields, removeFromChart } from "./address.ts"
+import { Age } from "./Age.tsx"
 import { fieldAt } from "./fields.ts"
 import { type FollowedValues, loadPayload, unpack, type Value } from "./useValues.ts"
 
@@ -61,7 +62,15 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
       <SparkplugNotes of={value.content} />
       <Properties
         of={[
-          [c.time, <Time at={value.at} />],
+          [
+            c.time,
+            <>
+              <Time at={value.at} />{" "}
+              <span class="quiet">
+                <Age at={value.at} />
+              </span>
+            </>
+          ],
           [
             t.publisher,
             value.publisher && <NameLink of={value.publisher} open={() => go("clients", value.publisher)} />

@@ -13,7 +13,8 @@ export const topicTexts = {
     noMatch: "No topic contains this text.",
     noFilterMatch: "No topic matches this filter.",
     badFilter: "In a topic filter, + and # are whole levels, and # is the last one.",
-    hint: "The broker counts messages while somebody looks. Retained topics are always listed.",
+    hint: "The broker counts messages while somebody looks. Retained topics and those in streams are always listed.",
+    streamsUnread: "The broker still reads its streams. Topics with only old messages may be missing.",
     rate: (rate: string) => `${rate}/s`,
     more: (count: number) => `At least ${numberText(count)} more. Use the search to find them.`,
     leftOut: (count: number) =>

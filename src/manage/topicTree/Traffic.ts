@@ -3,6 +3,7 @@
 // Invariant: topics and publishers are added only while their estimated memory is below the limit.
 import type { Message } from "../../mqtt/Message.ts"
 import type { MessageCounter } from "../../publish/MessageHooks.ts"
+import { longestName, maxLevels, shortValueBytes } from "../../stream/KeptTopics.ts"
 
 const windowMillis = 5_000
 
@@ -65,10 +66,6 @@ export class Publisher extends Meter {
 /** The estimated sizes of a topic with a short value, and of a publisher. The size of the name comes on top. */
 const nodeBytes = 450
 const publisherBytes = 250
-/** Each topic keeps this much of its last payload. Longer values may take a quarter of the memory. */
-export const shortValueBytes = 80
-const longestName = 1_024
-const maxLevels = 32
 const topicsOfPublisher = 8
 /** An unsettled message keeps the whole buffer of its socket in memory. */
 const maxUnsettled = 128
@@ -82,6 +79,7 @@ const openedMillis = 30_000
 const exactPerSecond = 20_000
 const sampleWeight = 32
 
+/** Values that are longer than `shortValueBytes` may take a quarter of the memory. */
 const extraBytes = (sample: Sample | undefined): number => Math.max(0, (sample?.start.length ?? 0) - shortValueBytes)
 
 export class Traffic implements MessageCounter {
@@ -203,7 +201,7 @@ export class Traffic implements MessageCounter {
 
 export type Sample = Readonly<ReturnType<typeof sampleOf>>
 
-const sampleBytes = 4_096
+export const sampleBytes = 4_096
 /** Nine samples a second and the latest message make ten copies. */
 const perSecond = 9
 const kept = 19

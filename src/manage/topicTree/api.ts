@@ -1,5 +1,5 @@
-// The endpoints for the topics on which messages are published. Each node counts the messages of its own publishers,
-// and all have the same retained messages.
+// The endpoints for the topics on which messages are published. Each node counts the messages of its own publishers
+// and has its own part of each stream. All have the same retained messages.
 // The size of a response is limited, however many topics and messages there are.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
@@ -33,6 +33,8 @@ export const Branches = Schema.Struct({
    * long.
    */
   left_out: Schema.Int,
+  /** Present while a node has not read all of its streams. Topics with only old messages may be missing then. */
+  streams_unread: Schema.optional(Schema.Literal(true)),
   missing
 })
 
@@ -51,7 +53,9 @@ export const TopicValue = Schema.Struct({
   retain: Schema.Boolean,
   /** At most the first 4 KiB, in base64. `payload_bytes` is the size of the whole payload. */
   payload: Schema.String,
-  payload_bytes: Schema.Int
+  payload_bytes: Schema.Int,
+  /** Present if the value was read from this stream. */
+  stream: Schema.optional(Schema.String)
 })
 
 export const TopicValues = Schema.Struct({
@@ -104,19 +108,23 @@ export const combinedBranches = (all: All<Branches>): Branches => {
     total: Math.max(byTopic.size, ...all.map(({ total }) => total)),
     branches: [...byTopic.values()].map((same) => same.reduce(combinedBranch))
       .sort((one, other) => ascending(one.topic, other.topic)).slice(0, maxBranches),
-    left_out: sumOf(all, ({ left_out }) => left_out)
+    left_out: sumOf(all, ({ left_out }) => left_out),
+    ...(all.some(({ streams_unread }) => streams_unread) && { streams_unread: true })
   }
 }
 
 export const combinedValues = (all: All<TopicValues>): TopicValues => {
-  // Nodes that have counted no message respond with their copy of the retained message.
+  // Nodes that have counted no message respond with their copy of the retained message, or from a stream.
   const counting = all.filter(({ messages }) => messages > 0)
   const births = all.flatMap(({ birth_at }) => birth_at ?? [])
+  const byTime = (one: TopicValue, other: TopicValue) => one.at - other.at
+  const seen = counting.length === 0 ? all[0].values : counting.flatMap(({ values }) => values).sort(byTime)
+  const kept = all.flatMap(({ values }) => values).filter(({ stream }) => stream !== undefined).sort(byTime).at(-1)
   return {
     messages: sumOf(counting, ({ messages }) => messages),
-    values: counting.length === 0
-      ? all[0].values
-      : counting.flatMap(({ values }) => values).sort((one, other) => one.at - other.at),
+    values: kept === undefined || kept.at <= (seen.at(-1)?.at ?? 0)
+      ? seen
+      : [...counting.length === 0 ? [] : seen, kept],
     ...(births.length > 0 && { birth_at: Math.max(...births) })
   }
 }
@@ -132,13 +140,13 @@ export const TopicTreeApi = group("topicTree", {
   endpoint(HttpApiEndpoint.get("branches", "/tree", { query: BranchesQuery.fields, success: Branches }), {
     summary: "List one level of the topic tree",
     description:
-      "Returns at most 200 topics directly below parent. With search it responds with topics at any depth that contain this text. If search has + or #, it is a topic filter, and the response has the topics that match it. The node counts messages for two minutes after each request. Retained topics are always there.",
+      "Returns at most 200 topics directly below parent. With search it responds with topics at any depth that contain this text. If search has + or #, it is a topic filter, and the response has the topics that match it. The node counts messages for two minutes after each request. Retained topics and those that a stream holds are always there.",
     combining: merged("members", combinedBranches)
   }),
   endpoint(HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues }), {
     summary: "Show the last values of a topic",
     description:
-      "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It responds with the last 20 of them, and always with the latest one.",
+      "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It responds with the last 20 of them, and always with the latest one. That may come from a stream.",
     showsPayloads: true,
     combining: merged("members", combinedValues)
   }),
@@ -158,7 +166,7 @@ export const TopicTreeApi = group("topicTree", {
     {
       summary: "Download a whole payload",
       description:
-        "id names a value of the topic. The node has the retained message, and the latest message since the values were requested.",
+        "id names a value of the topic. The node has the retained message, the last one in a stream, and the latest message since the values were requested.",
       showsPayloads: true,
       combining: holder
     }

@@ -5,8 +5,8 @@ import { aligned, plain } from "../../terminal/render.ts"
 import { askAndPrint } from "../ctl/subcommand.ts"
 import type { Branches } from "./api.ts"
 
-const branchLines = ({ branches, total }: Branches): ReadonlyArray<string> =>
-  aligned([
+const branchLines = ({ branches, streams_unread, total }: Branches): ReadonlyArray<string> => [
+  ...aligned([
     ["TOPIC", "BELOW", "MESSAGES/S", "RETAINED", "VALUE"],
     ...branches.map((one) => [
       plain(one.topic),
@@ -16,7 +16,9 @@ const branchLines = ({ branches, total }: Branches): ReadonlyArray<string> =>
       plain(one.preview ?? "")
     ]),
     ...total > branches.length ? [[`${total - branches.length} more: use --search`]] : []
-  ])
+  ]),
+  ...streams_unread ? ["The broker still reads its streams, so topics may be missing. Run the command again."] : []
+]
 
 export const topicTreeCommand = Command.make("tree", {
   parent: optionalArgument("topic", "Show the level below this topic"),

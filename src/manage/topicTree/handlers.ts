@@ -1,4 +1,5 @@
-// Responds from two trees: the counted messages, and the retained ones. Each request makes the node count for a while.
+// Responds from three trees: the counted messages, the retained ones, and those that streams keep. Each request makes
+// the node count for a while.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { Buffer } from "node:buffer"
@@ -7,18 +8,21 @@ import type { Message } from "../../mqtt/Message.ts"
 import { hasWildcard, splitLevels, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { RetainedNode } from "../../retain/RetainedTree.ts"
+import { type KeptTopic, type KeptValue, shortValueBytes } from "../../stream/KeptTopics.ts"
+import { clockStepMillis } from "../../stream/log/StreamLog.ts"
 import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
 import { runInSlices } from "../server/ManagedNode.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Branch, maxBranches, type TopicTreeApi } from "./api.ts"
-import { type Sample, sampleOf, shortValueBytes, type TopicNode } from "./Traffic.ts"
+import { type Sample, sampleBytes, sampleOf, type TopicNode } from "./Traffic.ts"
 import { trafficWatchOf } from "./TrafficWatch.ts"
 
-/** A topic in both trees. The root has no topic. */
+/** A topic in all trees. The root has no topic. */
 interface TopicEntry {
   readonly topic: string | undefined
   readonly counted: TopicNode | undefined
   readonly retained: RetainedNode | undefined
+  readonly kept: KeptTopic | undefined
 }
 
 /** The cost of one row of the response (otp/inSlices.ts). */
@@ -31,10 +35,10 @@ const download = {
 }
 
 export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
-  const { publish: { hooks }, retainer, scheduler, settings } = node.services
+  const { publish: { hooks }, retainer, scheduler, settings, streams } = node.services
   const watch = trafficWatchOf(node)
   const timeOf = (at: number) => Math.round(scheduler.clock.toSystemTime(at))
-  const idOf = ({ at, number }: Sample) => `${settings.node.name}:${Math.round(at)}:${number}`
+  const idOf = ({ at, number }: Pick<Sample, "at" | "number">) => `${settings.node.name}:${Math.round(at)}:${number}`
   const retainedAt = ({ retained }: TopicEntry): Message | undefined =>
     retained !== undefined && (retained.expiresAt === 0 || retained.expiresAt > scheduler.now)
       ? retained.message
@@ -47,22 +51,50 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
     return retained === undefined || retained.receivedAt <= (last?.at ?? 0) ? last : sampleOf(retained, 0, maxBytes)
   }
 
-  const childOf = ({ counted, retained, topic }: TopicEntry, level: string): TopicEntry => ({
+  /** Returns undefined if the store cannot give the message. */
+  const readKept = (topic: string, value: KeptValue) =>
+    Effect.catch(
+      streams.topics.read(topic, value),
+      ({ message: reason }) =>
+        Effect.sync(() =>
+          void streams.parts.log.warning("stream: cannot be read", { stream: value.of.stream.name, reason })
+        )
+    )
+
+  const keptSample = Effect.fnUntraced(function* (topic: string, value: KeptValue) {
+    const { at, offset: number, of: { stream } } = value
+    const message = yield* readKept(topic, value)
+    if (message === undefined) return undefined
+    const { payload, publisher, qos, retain } = message
+    const start = payload.toString("latin1", 0, sampleBytes)
+    return { number, at, publisher, qos, retain, start, bytes: payload.length, stream: stream.name }
+  })
+
+  const childOf = ({ counted, kept, retained, topic }: TopicEntry, level: string): TopicEntry => ({
     topic: topic === undefined ? level : `${topic}/${level}`,
     counted: counted?.children?.get(level),
-    retained: (topic === undefined && level === "$SYS" ? retainer.systemRoot : retained)?.child(level)
+    retained: (topic === undefined && level === "$SYS" ? retainer.systemRoot : retained)?.child(level),
+    kept: kept?.child(level)
   })
 
   const find = (topic: string | undefined): TopicEntry =>
-    (topic?.split("/") ?? []).reduce(childOf, { topic: undefined, counted: watch.look().root, retained: retainer.root })
+    (topic?.split("/") ?? []).reduce(childOf, {
+      topic: undefined,
+      counted: watch.look().root,
+      retained: retainer.root,
+      kept: streams.topics.root
+    })
 
   /** Yields undefined for a step that found nothing new. */
   function* childrenOf(entry: TopicEntry): Generator<TopicEntry | undefined, void> {
     const counted = entry.counted?.children
     for (const level of atMost(counted?.size ?? 0, counted?.keys() ?? [])) yield childOf(entry, level)
-    for (const tree of entry.topic === undefined ? [entry.retained, retainer.systemRoot] : [entry.retained]) {
-      for (const level of atMost(tree?.childCount ?? 0, tree?.levels() ?? [])) {
-        yield counted?.has(level) === true ? undefined : childOf(entry, level)
+    const { kept, retained, topic } = entry
+    for (const tree of topic === undefined ? [kept, retained, retainer.systemRoot] : [kept, retained]) {
+      if (tree === undefined) continue
+      for (const level of atMost(tree.childCount, tree.levels())) {
+        const isListed = counted?.has(level) === true || (tree !== kept && kept?.child(level) !== undefined)
+        yield isListed ? undefined : childOf(entry, level)
       }
     }
   }
@@ -86,7 +118,8 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   function* filteredBelow(root: TopicEntry, filter: string): Iterable<TopicEntry | undefined> {
     const levels = splitLevels(filter)
     const { topics } = watch.look()
-    const isTopic = (entry: TopicEntry) => topics.has(entry.topic ?? "") || retainedAt(entry) !== undefined
+    const isTopic = (entry: TopicEntry) =>
+      entry.kept?.values !== undefined || topics.has(entry.topic ?? "") || retainedAt(entry) !== undefined
     const path: Array<Iterator<TopicEntry | undefined>> = [[root].values()]
     for (let level = path.at(-1); level !== undefined; level = path.at(-1)) {
       const { done, value: entry } = level.next()
@@ -116,15 +149,16 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   function* rowsOf(entries: ReadonlyArray<TopicEntry>, withPayloads: boolean): Work<ReadonlyArray<Branch>> {
     const rows: Array<Branch> = []
     for (const entry of entries) {
-      const last = lastAt(entry, shortValueBytes)
-      const at = Math.max(entry.counted?.lastAt ?? 0, last?.at ?? 0)
+      const seen = lastAt(entry, shortValueBytes)
+      const last = keptAfter(entry, seen) ?? seen
+      const at = Math.max(entry.counted?.lastAt ?? 0, entry.kept?.lastAt ?? 0, last?.at ?? 0)
       const count = childCountOf(entry)
-      const isInBoth = entry.counted?.children !== undefined && (entry.retained?.childCount ?? 0) > 0
-      const compares = isInBoth && count <= maxBranches
+      const isInSeveral = childCountsOf(entry).filter(Boolean).length > 1
+      const compares = isInSeveral && count <= maxBranches
       rows.push({
         topic: entry.topic ?? "",
         children: compares ? [...childrenOf(entry)].filter(Boolean).length : count,
-        children_exact: compares || !isInBoth,
+        children_exact: compares || !isInSeveral,
         messages_per_second: watch.rateOf(entry.counted),
         last_at: at === 0 ? null : timeOf(at),
         retained: retainedAt(entry) !== undefined,
@@ -150,6 +184,7 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
     branches: Effect.fnUntraced(function* ({ query: { parent, search = "" } }) {
       const withPayloads = yield* maySeePayloads(node)
       yield* runInSlices(node, () => watch.addKnownNames())
+      const isCurrent = yield* streams.topics.refresh
       const { entries, ...wanted } = listing(parent, search)
       const { rows, total } = yield* runInSlices(node, () =>
         makePage({ limit: maxBranches, ...wanted }, {
@@ -158,17 +193,27 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
           rowOf: (child) => child
         }))
       const branches = yield* runInSlices(node, () => rowsOf(rows, withPayloads))
-      return HttpServerResponse.jsonUnsafe({ total, branches, left_out: watch.look().leftOut })
+      return HttpServerResponse.jsonUnsafe({
+        total,
+        branches,
+        left_out: watch.look().leftOut + streams.topics.leftOut,
+        ...(!isCurrent && { streams_unread: true })
+      })
     }),
-    values: ({ query: { topic } }) => {
+    values: Effect.fnUntraced(function* ({ query: { topic } }) {
+      yield* streams.topics.refresh
       const entry = find(topic)
       const traffic = watch.look()
       const counted = entry.counted ?? (entry.retained === undefined ? undefined : traffic.add(topic))
       if (counted !== undefined) traffic.open(counted)
       const last = lastAt(entry)
-      const samples = counted?.samples?.latest !== undefined ? counted.samples.all : last === undefined ? [] : [last]
+      const isLive = counted?.samples?.latest !== undefined
+      const kept = isLive ? undefined : keptAfter(entry, last)
+      const latest = (kept && (yield* keptSample(topic, kept))) ?? last
+      const samples: ReadonlyArray<Sample & { readonly stream?: string }> =
+        (isLive ? counted?.samples?.all : latest && [latest]) ?? []
       const birth = hooks.births?.of(topic)
-      return Effect.succeed({
+      return {
         ...(birth && { birth_at: birth.at }),
         messages: counted?.messages ?? 0,
         values: samples.map((sample) => ({
@@ -178,24 +223,40 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
           qos: sample.qos,
           retain: sample.retain,
           payload: btoa(sample.start),
-          payload_bytes: sample.bytes
+          payload_bytes: sample.bytes,
+          ...(sample.stream !== undefined && { stream: sample.stream })
         }))
-      })
-    },
+      }
+    }),
     birth: ({ query: { topic } }) => {
       const birth = hooks.births?.of(topic)
       return Effect.succeed(HttpServerResponse.jsonUnsafe({ at: birth?.at ?? null, metrics: birth?.names.all ?? [] }))
     },
-    payload: ({ query }) =>
-      orNotFound(payloadOf(query.topic, query.id), "the broker has only the start of this message. Try a newer one.")
-        .pipe(Effect.map((bytes) => HttpServerResponse.uint8Array(bytes, download)))
+    payload: Effect.fnUntraced(function* ({ query: { id, topic } }) {
+      const kept = find(topic).kept?.last
+      const isKept = kept !== undefined && idOf({ at: kept.at, number: kept.offset }) === id
+      const whole = isKept ? (yield* readKept(topic, kept))?.payload : payloadOf(topic, id)
+      const bytes = yield* orNotFound(whole, "the broker has only the start of this message. Try a newer one.")
+      return HttpServerResponse.uint8Array(bytes, download)
+    })
   }
 }
 
-const childCountOf = ({ counted, retained }: TopicEntry): number =>
-  Math.max(counted?.children?.size ?? 0, retained?.childCount ?? 0)
+const childCountsOf = (
+  { counted, kept, retained }: TopicEntry
+): ReadonlyArray<number> => [counted?.children?.size ?? 0, retained?.childCount ?? 0, kept?.childCount ?? 0]
 
-const previewOf = ({ bytes, start }: Sample): string => {
+const childCountOf = (entry: TopicEntry): number => Math.max(...childCountsOf(entry))
+
+/** The last value in a stream, if it is a later message than `seen`. The stream's time of one message differs a little. */
+const keptAfter = ({ kept }: TopicEntry, seen: Sample | undefined): KeptValue | undefined => {
+  const last = kept?.last
+  if (last === undefined || seen === undefined) return last
+  const isAlike = last.bytes === seen.bytes && seen.start.startsWith(last.start)
+  return last.at >= seen.at + (isAlike ? clockStepMillis : 0) ? last : undefined
+}
+
+const previewOf = ({ bytes, start }: Pick<Sample, "bytes" | "start">): string => {
   const first = Buffer.from(start.slice(0, shortValueBytes), "latin1")
   // The cut may have split the last character.
   const text = bytes > first.length ? `${first.toString().replace(/\ufffd$/, "")}…` : first.toString()

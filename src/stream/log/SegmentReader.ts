@@ -109,7 +109,8 @@ export class SegmentReader {
     })
   }
 
-  private read(log: StreamLog, segment: Segment, from: number, count: number) {
+  /** Reads blocks without the cache. */
+  read(log: StreamLog, segment: Segment, from: number, count: number) {
     const reading = Effect.suspend(() => this.blocks.read(log.id, segment.first, from, count))
     return log.sealedIn <= this.journal.committed
       ? reading

@@ -97,6 +97,15 @@ export class Items {
     return choice.matchesAt(this.buffer, from.offset - size, from.offset)
   }
 
+  haveSameTopic(one: number, other: number): boolean {
+    const { buffer, reader } = this
+    const size = this.fromTopic(one).skipShortText()
+    const end = reader.offset
+    if (this.fromTopic(other).skipShortText() !== size) return false
+    for (let back = 1; back <= size; back++) if (buffer[end - back] !== buffer[reader.offset - back]) return false
+    return true
+  }
+
   copy(at: number, to: RecordWriter): void {
     to.range(this.buffer, at, this.end(at))
   }
