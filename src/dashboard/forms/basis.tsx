@@ -7,6 +7,7 @@ import type { Fetched } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "../widgets/notices.tsx"
 import { type Basis, type Draft, freeName, textIn } from "./draft.ts"
+import { useKept } from "./useKept.ts"
 
 interface Loaded extends Basis {
   readonly isWritable: boolean
@@ -29,10 +30,19 @@ const load = async (): Promise<Basis> => {
   return { tables: declared.tables, config, inForce }
 }
 
+const renewals = new Set<() => Promise<void>>()
+
+/** Makes the open lists and forms show a change that was made elsewhere on the page. */
+export const renewForms = () => Promise.all([...renewals].map((renew) => renew()))
+
 export const WithBasis = ({ children }: { readonly children: ComponentChildren }) => {
   const [{ error, value }, setResponse] = useState<Fetched<Basis>>({})
   const renew = async () => setResponse({ value: await load() })
   useEffect(() => void renew().catch((thrown) => setResponse({ error: messageOf(thrown) })), [])
+  useEffect(() => {
+    renewals.add(renew)
+    return () => void renewals.delete(renew)
+  }, [])
   if (error !== undefined) return <Alert of={error} />
   if (value === undefined) return <p class="empty" aria-busy>{texts.page.loading}</p>
   const isWritable = mayChange() && value.config.writable
@@ -69,8 +79,8 @@ export const useDraft = (
   propose: (entered: Draft["entries"]) => Proposal = () => ({})
 ): OpenDraft => {
   const basis = useBasis()
-  const [entered, setEntered] = useState<Draft["entries"]>({})
-  const [typedName, rename] = useState<string>()
+  const [entered, setEntered] = useKept<Draft["entries"]>(`${kind}.${name} entries`, {})
+  const [typedName, rename] = useKept<string | undefined>(`${kind}.${name} name`, undefined)
   const table = basis.tables.find((one) => one.name === kind)
   if (table === undefined) throw new Error(`The broker has no table [${kind}].`)
   const proposal = name === undefined ? propose(entered) : {}

@@ -8,8 +8,9 @@ import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { type Question, question } from "../widgets/Dialog.tsx"
-import { Badge, type Tone } from "../widgets/notices.tsx"
+import { Badge, showError, type Tone } from "../widgets/notices.tsx"
 import { Name, Paragraph, Text } from "../widgets/Text.tsx"
+import { renewForms } from "./basis.tsx"
 import { Differences } from "./Differences.tsx"
 
 const t = texts.outcome
@@ -47,7 +48,7 @@ export const saveChange = async (wanted: ConfigChange, { asks, onSaved }: Saving
     run,
     children: (
       <div class="wide preview">
-        {wanted.restore !== undefined && <Differences of={dryRun.difference} />}
+        {(wanted.restore ?? wanted.undo) !== undefined && <Differences of={dryRun.difference} />}
         <Effects of={dryRun} />
       </div>
     )
@@ -99,11 +100,17 @@ export const Effects = ({ of: { dry_run, nodes, warnings } }: { readonly of: Con
 /** Shows the outcome of the last change, until the user goes elsewhere. */
 export const Saved = () => {
   const outcome = useShared(saved)
-  const close = <button class="plain" onClick={() => saved.set(undefined)}>{texts.page.close}</button>
+  const undo = (revision: number) => saveChange({ undo: revision }, { onSaved: renewForms }).catch(showError)
+  const tools = (
+    <>
+      {outcome && outcome.difference.length > 0 && <button onClick={() => undo(outcome.revision)}>{t.undo}</button>}
+      <button class="plain" onClick={() => saved.set(undefined)}>{texts.page.close}</button>
+    </>
+  )
   return (
     <div class={`saved ${outcome?.nodes.some(({ state }) => state === "failed") ? "bad" : "good"}`} role="status">
       {outcome && (
-        <Card title={outcome.difference.length === 0 ? t.same : t.saved(outcome.revision)} tools={close}>
+        <Card title={outcome.difference.length === 0 ? t.same : t.saved(outcome.revision)} tools={tools}>
           <Effects of={outcome} />
         </Card>
       )}

@@ -43,6 +43,7 @@ export const formTexts = {
   outcome: {
     confirm: { verb: "Save anyway", title: "Save this change?" },
     saved: (revision: number) => `Saved as revision ${revision}`,
+    undo: "Undo",
     same: "The settings were like this already",
     noEffect: "interrupts nothing",
     removed: "removed",
@@ -132,8 +133,11 @@ export const formTexts = {
     targets: { sink: (name: string) => `the sink ${name}`, newSink: "a new sink", topic: "another topic" },
     table: "Table",
     propose: "Propose a table",
-    tableHint: "Create this table in your database, unless it exists. The types follow from recent messages.",
+    tableHint: "The columns and their types follow from recent messages. Create the table, unless it exists.",
     guessed: (columns: ReadonlyArray<string>) => `No message has a value for ${columns.join(", ")}, so check the type.`,
+    splits: "A column for each JSON field",
+    create: "Create the table",
+    created: (table: string) => `The table ${table} is created.`,
     useTemplate: "Use the template for this table",
     location: (line: number, column: number, message: string) => `Line ${line}, column ${column}: ${message}`
   },

@@ -1,6 +1,6 @@
 // Sends a dry run, which is a request that changes nothing, whenever the user pauses in typing (debouncing).
 import { useEffect, useState } from "preact/hooks"
-import { send } from "../state/api.ts"
+import { Refusal, send } from "../state/api.ts"
 
 export interface DryRun<A> {
   readonly value?: A
@@ -10,6 +10,8 @@ export interface DryRun<A> {
 }
 
 const pauseMillis = 350
+/** A request that has not reached the broker, as during a restart, is sent again after this time. */
+const retryMillis = 2_000
 
 /** Without a body there is no request. With `repeatMillis` the request is repeated while the page is visible. */
 export const useDryRun = <A>(
@@ -24,12 +26,14 @@ export const useDryRun = <A>(
     if (body === undefined) return
     let isWanted = true
     const run = async () => {
+      let nextMillis = repeatMillis
       if (!document.hidden || repeatMillis === undefined) {
         const result = await send<A>(method, path, body).then((value) => ({ value }), (error: unknown) => ({ error }))
         if (!isWanted) return
         setLast({ asked, ...result })
+        if ("error" in result && !(result.error instanceof Refusal)) nextMillis = retryMillis
       }
-      if (repeatMillis !== undefined) timer = setTimeout(run, repeatMillis)
+      if (nextMillis !== undefined) timer = setTimeout(run, nextMillis)
     }
     let timer = setTimeout(run, pauseMillis)
     return () => {

@@ -108,6 +108,8 @@ export const ConfigChange = Schema.Struct({
   revision: Schema.optional(RevisionName),
   /** Returns to the stored settings of this revision. It cannot go together with `set` or `unset`. */
   restore: Schema.optional(RevisionName),
+  /** Takes back the changes of this revision, and keeps later ones. It cannot go together with another change. */
+  undo: Schema.optional(RevisionName),
   /** Keys, or whole tables such as "bridges.cloud". They are removed before `set` applies. */
   unset: Schema.optional(Lines),
   /** A value may be a table, which sets each of its keys. A secret that is sent back as ******** stays as it is. */

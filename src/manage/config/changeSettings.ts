@@ -8,6 +8,7 @@ import { http } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
 import { differenceOf } from "../../config/stored/shownValues.ts"
+import { undoneValues } from "../../config/stored/undoneValues.ts"
 import { admitsBy, isWithin, networksOf } from "../../platform/network.ts"
 import { unknownAddress } from "../../platform/Tcp.ts"
 import { Invalid, type KeyError, NotFound, Refused } from "../errors.ts"
@@ -35,6 +36,9 @@ export const changeSettings = Effect.fnUntraced(function* (
   if (change.restore !== undefined && (change.set !== undefined || change.unset !== undefined)) {
     return yield* new Invalid({ message: "a request with restore cannot have set or unset" })
   }
+  if (change.undo !== undefined && (change.restore ?? change.set ?? change.unset) !== undefined) {
+    return yield* new Invalid({ message: "a request with undo cannot have restore, set or unset" })
+  }
   for (let left = retries.times; left > 0; left--) {
     const changed = yield* attempt(node, change)
     if (changed !== undefined) return changed
@@ -45,6 +49,16 @@ export const changeSettings = Effect.fnUntraced(function* (
   return yield* new Refused({ message, code: "outdated" })
 })
 
+/** Returns the values that replace all stored ones, if the change goes back. */
+const restoredValues = Effect.fnUntraced(function* (node: ManagedNode, { restore, undo }: ConfigChange) {
+  if (restore !== undefined) return (yield* revisionNamed(node, restore)).values
+  if (undo === undefined) return undefined
+  const undone = yield* revisionNamed(node, undo)
+  const parent = yield* revisionNamed(node, undone.parent || undone.id)
+  const values = undoneValues(parent.values, undone.values, node.nodeSettings.revisions.latest.values)
+  return yield* Effect.mapError(Effect.fromResult(values), (errors) => refused("outdated", errors))
+})
+
 /** Returns undefined if another change has come first. */
 const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigChange) {
   yield* requireWritable(node)
@@ -52,11 +66,11 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   const { revisions } = nodeSettings
   // Before a merge, the latest revision lacks the changes of one side. Undoing one of them would seem to change nothing.
   if (revisions.unmerged.length > 0) yield* nodeSettings.applyLatest()
-  const restored = change.restore === undefined ? undefined : yield* revisionNamed(node, change.restore)
+  const restored = yield* restoredValues(node, change)
   if (change.revision !== undefined && revisions.find(change.revision) !== revisions.latest) {
     return yield* outdated(change.revision, revisions.latest)
   }
-  const draft = yield* draftChange(node, change, restored?.values)
+  const draft = yield* draftChange(node, change, restored)
   const { after, before, parent, values } = draft
   const principal = yield* CurrentPrincipal
   if (principal !== ctlPrincipal) {
