@@ -80,6 +80,8 @@ export interface Sink {
   readonly probe: Effect.Effect<string, SinkFailed>
   /** The template "" stands for the default of this type. */
   readonly writer: (template: string) => Parsed<Writer>
+  /** Only SQL databases have it. Runs a statement without parameters. */
+  readonly execute?: (sql: string) => Effect.Effect<void, SinkFailed>
 }
 
 export interface SinkHost {

@@ -123,9 +123,13 @@ describe("the forms of the dashboard", patient, () => {
     await ui.confirm("Discard")
   })
 
-  it("says where the password of an address belongs", async () => {
+  it("moves the password of a pasted URL into its own field", async () => {
     await ui.show("rules?form=new&table=sinks")
-    await ui.enter({ URL: "postgres://ann:opensesame@127.0.0.1/plant" })
+    await ui.enter({ URL: "mysql://ann:open%2Fses@me@127.0.0.1/plant" })
+    const values = ["Type", "URL", "Password"].map((label) => form.getByLabel(label, { exact: true }).inputValue())
+    assert.deepStrictEqual(await Promise.all(values), ["mysql", "mysql://ann@127.0.0.1/plant", "open/ses@me"])
+    await form.getByLabel("Type").selectOption("http")
+    await ui.enter({ URL: "http://ann:opensesame@127.0.0.1/plant" })
     await ui.sees(`put it into the setting "password"`, errorAt("URL"))
     await ui.press("Cancel")
     await ui.confirm("Discard")

@@ -33,7 +33,7 @@ const outline = (steps: ReadonlyArray<DryRunStep>) =>
   steps.map(({ ok, step }) => ok ? step : `${step} failed`).join(", ")
 
 it("only administrators may try anything", async () => {
-  for (const kind of ["bridge", "sink", "rule", "table"]) {
+  for (const kind of ["bridge", "sink", "rule", "table", "create-table"]) {
     for (const [role, credentials] of Object.entries(broker.as)) {
       const headers = { ...credentials, "content-type": "application/json" }
       const response = await fetch(`${broker.url}/api/v1/trials/${kind}`, { method: "POST", headers, body: "{}" })

@@ -1,23 +1,26 @@
 // The form for a message rule. It shows the results for recent messages while the user types, makes a new sink in the
 // same change, and proposes the table and the template for a database.
+import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
 import type { ListedMessageRule } from "../../manage/messageRules/api.ts"
 import type { ProposedTable, RuleDryRun, RuleRemark } from "../../manage/trials/api.ts"
 import { nameFor } from "../format/names.ts"
 import { type OpenDraft, useBasis, useDraft } from "../forms/basis.tsx"
 import type { ControlProps } from "../forms/ControlProps.ts"
-import { namesOf } from "../forms/draft.ts"
+import { changeOf, namesOf } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
 import { FieldRow, Fields, MoreFields, NameField, SettingField } from "../forms/Fields.tsx"
 import type { FormProps } from "../forms/ListOrForm.tsx"
 import { type DryRun, useDryRun } from "../forms/useDryRun.ts"
+import { useKept } from "../forms/useKept.ts"
 import { inPath, mayChange, messageOf } from "../state/api.ts"
-import { useLive } from "../state/live.ts"
+import { change, useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
 import { RuleState } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { plainText } from "../widgets/Form.tsx"
+import { Alert } from "../widgets/notices.tsx"
 import { Sql, SqlInput } from "../widgets/Sql.tsx"
 import { type Example, remarkText, Results, Warnings } from "./Results.tsx"
 import { SinkFields, SinkTest, useSink } from "./SinkForm.tsx"
@@ -55,29 +58,36 @@ export const RuleForm = ({ name }: FormProps) => {
   const sinks = namesOf(useBasis(), "sinks")
   const filter = route.value.parameters.get("filter") ?? "sensors/#"
   const typed = useDraft("message_rules", name, () => ({ name: nameFor(filter), entries: { sql: sqlFor(filter) } }))
-  const [target, setTarget] = useState(typed.isNew ? sinks[0] ?? newSink : typed.text("sink") || anotherTopic)
+  const [target, setTarget] = useKept("target", typed.isNew ? sinks[0] ?? newSink : typed.text("sink") || anotherTopic)
   const [fresh, present] = [useSink(undefined), useSink(target)]
   const sink = target === newSink ? fresh : target === anotherTopic ? undefined : present
   const type = sink?.text("type")
   const isDatabase = type === "postgres" || type === "mysql"
 
   const [example, setExample] = useState<Example>()
-  const [wantsTable, setWantsTable] = useState(typed.isNew)
+  const [wantsTable, setWantsTable] = useKept("wants table", typed.isNew)
   const proposesTable = isDatabase && wantsTable && mayChange()
-  const [typedTable, setTable] = useState<string>()
+  const [typedTable, setTable] = useKept<string | undefined>("table", undefined)
   const table = typedTable ?? typed.name.toLowerCase().replaceAll("-", "_")
   const tried = { sql: typed.text("sql"), messages: example ? [example] : [] }
-  const proposal = useDryRun<ProposedTable>(
+  const [splits, setSplits] = useKept("splits", true)
+  const latest = useDryRun<ProposedTable>(
     "POST",
     "trials/table",
-    proposesTable ? { ...tried, type, table } : undefined,
+    proposesTable ? { ...tried, type, table, split_payload: splits } : undefined,
     repeatMillis
   )
+  // Later messages may have other fields, but the template has to fit the table that was created.
+  const subject = JSON.stringify([tried.sql, target, sink?.text("url"), table, splits])
+  const [created, setCreated] = useKept<{ subject: string; value: ProposedTable } | undefined>("created", undefined)
+  const isCreated = created?.subject === subject
+  const proposal: DryRun<ProposedTable> = isCreated ? { value: created.value, isStale: false } : latest
 
   // The template of a new message rule follows the proposal until the user changes it.
   const template = typed.isNew && isDatabase ? proposal.value?.template : undefined
   const entries = { ...template === undefined ? {} : { template }, ...typed.entries, sink: sink?.name ?? "" }
   const rule: OpenDraft = { ...typed, entries }
+  const isProposing = proposesTable && typed.entries["template"] === undefined
   const isProposed = typed.entries["template"] === undefined && template !== undefined
   const templateText = isProposed ? template : typed.text("template")
   const dryRun = useDryRun<RuleDryRun>(
@@ -115,7 +125,7 @@ export const RuleForm = ({ name }: FormProps) => {
       drafts={sink === fresh ? [rule, fresh] : [rule]}
       removal={t.remove}
       testers={testers}
-      isWaiting={typed.isNew && proposal.isStale}
+      isWaiting={typed.isNew && (proposal.isStale || (isProposing && !proposal.value))}
     >
       {name !== undefined && <PresentState name={name} />}
       <NameField of={rule} />
@@ -140,14 +150,28 @@ export const RuleForm = ({ name }: FormProps) => {
           )}
         </FieldRow>
       )}
-      {proposesTable && (
+      {proposesTable && sink && (
         <TableField
           name={table}
           rename={setTable}
           proposal={errorsAt("sql").length > 0 ? { isStale: false } : proposal}
           template={templateText}
           adopt={(template) => typed.enter({ template })}
-        />
+        >
+          <label class="row">
+            <input type="checkbox" checked={splits} onChange={() => setSplits(!splits)} />
+            {t.splits}
+          </label>
+          {isCreated ? <p class="note good" role="status">{t.created(table)}</p> : (
+            <CreateTable
+              key={subject}
+              sink={sink}
+              table={table}
+              proposal={proposal}
+              onCreated={(value) => setCreated({ subject, value })}
+            />
+          )}
+        </TableField>
       )}
       <SettingField
         of={rule}
@@ -159,7 +183,7 @@ export const RuleForm = ({ name }: FormProps) => {
         <Warnings of={templateWarnings} />
       </div>
       <Fields of={rule} names={usual} />
-      <MoreFields of={rule} besides={["sql", "sink", "template", ...usual]} />
+      <MoreFields of={rule} besides={["sql", "sink", "template", ...forTopic, ...usual]} />
     </Editor>
   )
 }
@@ -175,9 +199,10 @@ interface TableProps {
   readonly proposal: DryRun<ProposedTable>
   readonly template: string
   readonly adopt: (template: string) => void
+  readonly children: ComponentChildren
 }
 
-const TableField = ({ adopt, name, proposal: { error, value }, rename, template }: TableProps) => {
+const TableField = ({ adopt, children, name, proposal: { error, value }, rename, template }: TableProps) => {
   const guessed = value?.columns.filter((column) => column.guessed).map((column) => column.name) ?? []
   const help = value && (
     <>
@@ -185,6 +210,7 @@ const TableField = ({ adopt, name, proposal: { error, value }, rename, template 
       <Command text={value.create_table}>
         <Sql of={value.create_table} />
       </Command>
+      {children}
       {template !== value.template && (
         <p>
           <button type="button" class="link" onClick={() => adopt(value.template)}>{t.useTemplate}</button>
@@ -196,5 +222,42 @@ const TableField = ({ adopt, name, proposal: { error, value }, rename, template 
     <FieldRow label={t.table} errors={error === undefined ? [] : [messageOf(error)]} help={help}>
       {(ties) => <input {...ties} {...plainText} value={name} onInput={(event) => rename(event.currentTarget.value)} />}
     </FieldRow>
+  )
+}
+
+interface CreateProps {
+  readonly sink: OpenDraft
+  readonly table: string
+  readonly proposal: DryRun<ProposedTable>
+  readonly onCreated: (proposal: ProposedTable) => void
+}
+
+const CreateTable = ({ onCreated, proposal: { isStale, value }, sink, table }: CreateProps) => {
+  const basis = useBasis()
+  const [{ error, isBusy }, setState] = useState<{ error?: string; isBusy?: true }>({})
+  const create = async (shown: ProposedTable) => {
+    setState({ isBusy: true })
+    try {
+      const columns = shown.columns.map(({ name, type }) => ({ name, type }))
+      await change("POST", "trials/create-table", { name: sink.name, ...changeOf(basis, [sink]), table, columns })
+      onCreated(shown)
+    } catch (thrown) {
+      setState({ error: messageOf(thrown) })
+    }
+  }
+  return !basis.isWritable ? null : (
+    <>
+      <p>
+        <button
+          type="button"
+          disabled={isStale}
+          aria-disabled={isBusy}
+          onClick={() => isBusy || (value && create(value))}
+        >
+          {t.create}
+        </button>
+      </p>
+      <Alert of={error} />
+    </>
   )
 }

@@ -1,8 +1,8 @@
 // The endpoints that try a bridge, a message rule or a sink before it is stored. Each takes a draft: the name of the
 // table, and a change as for PATCH /api/v1/config. Without a change they try the table as it is.
-// A dry run stores nothing, and has the same limits as a stored change.
+// A dry run stores nothing, and has the same limits as a stored change. Only `createTable` changes something.
 import { Schema } from "effect"
-import { HttpApiEndpoint } from "effect/http-api"
+import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { type All, alone, merged } from "../combining.ts"
 import { ConfigChange } from "../config/api.ts"
 import { endpoint, group } from "../endpoint.ts"
@@ -85,7 +85,16 @@ export const TableDraft = Schema.Struct({
   messages: RuleDraft.fields.messages,
   type: Schema.Literals(["postgres", "mysql"]),
   /** The name of the table, with or without a schema. */
-  table: Schema.String
+  table: Schema.String,
+  /** If the rule selects the payload, each JSON field of the messages gets a column too. */
+  split_payload: Schema.optional(Schema.Boolean)
+})
+
+export const NewTable = Schema.Struct({
+  ...draft,
+  table: TableDraft.fields.table,
+  /** As in the proposal. Only the types that a proposal can have are allowed. */
+  columns: Schema.Array(Schema.Struct({ name: Schema.String, type: Schema.String }))
 })
 
 export const ProposedTable = Schema.Struct({
@@ -106,6 +115,7 @@ export type RuleRemark = typeof RuleRemark.Type
 export type TriedMessage = typeof TriedMessage.Type
 export type RuleDryRun = typeof RuleDryRun.Type
 export type TableDraft = typeof TableDraft.Type
+export type NewTable = typeof NewTable.Type
 export type ProposedTable = typeof ProposedTable.Type
 
 export const maxTriedMessages = 10
@@ -164,5 +174,18 @@ export const TrialsApi = group("trials", {
     summary: "Propose a table for the results of a message rule",
     description: "Returns CREATE TABLE and the matching INSERT. The types follow from recent messages.",
     combining: merged("members", bestTable, { addsMissing: false })
-  })
+  }),
+  endpoint(
+    HttpApiEndpoint.post("createTable", "/create-table", {
+      payload: NewTable,
+      success: HttpApiSchema.NoContent,
+      error
+    }),
+    {
+      summary: "Create a proposed table in the database of a sink",
+      description:
+        "This is no dry run: the table stays. set and unset describe a sink that is not stored yet. The status is 409 if the table exists, or the database refuses.",
+      combining: alone
+    }
+  )
 ])

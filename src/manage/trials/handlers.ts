@@ -8,15 +8,16 @@ import type { BridgeSettings, Settings, SinkSettings } from "../../config/Settin
 import { shownAddress } from "../../config/shownAddress.ts"
 import { openSink } from "../../messageRules/openSink.ts"
 import { fullReason, type SinkFailed, type SinkHost } from "../../messageRules/Sink.ts"
+import { columnsError, createTableSql } from "../../messageRules/sinks/sql/proposeTable.ts"
 import type { TemplateInvalid } from "../../messageRules/template.ts"
 import { validateTopicName } from "../../mqtt/Topic.ts"
-import { draftChange } from "../config/draftChange.ts"
-import { Invalid, refuse, type Refused } from "../errors.ts"
+import { draftChange, readOnlyBecause } from "../config/draftChange.ts"
+import { Invalid, refuse, Refused } from "../errors.ts"
 import type { CurrentPrincipal } from "../Principal.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import type { BridgeDraft, BridgeDryRun, DryRunStep, SinkDraft, SinkDryRun, TrialsApi } from "./api.ts"
-import { proposeDraftTable, tryDraftRule } from "./tryDraftRule.ts"
+import type { BridgeDraft, BridgeDryRun, DryRunStep, NewTable, SinkDraft, SinkDryRun, TrialsApi } from "./api.ts"
+import { proposeDraftTable, requireTableName, tryDraftRule } from "./tryDraftRule.ts"
 
 const maxDryRuns = 16
 /** Somebody waits for the response, so no step takes longer. */
@@ -68,19 +69,45 @@ const dryRunBridge = Effect.fnUntraced(function* (node: ManagedNode, draft: Brid
   return yield* tryBridge(node, { ...bridge, connectTimeoutMillis, dialLimits: dialLimitsOf(settings) }, draft.publish)
 })
 
+const limited = (sink: SinkSettings, settings: Settings): SinkSettings => ({
+  ...sink,
+  timeoutMillis: Math.min(sink.timeoutMillis, longestStepMillis),
+  dialLimits: dialLimitsOf(settings)
+})
+
 const dryRunSink = Effect.fnUntraced(function* (node: ManagedNode, draft: SinkDraft) {
   const settings = yield* settingsOf(node, draft)
   const sink = yield* named("sinks", settings.sinks, draft.name)
-  const timeoutMillis = Math.min(sink.timeoutMillis, longestStepMillis)
   yield* logChange(node, "sink tested", { sink: sink.name })
-  return yield* trySink({ ...sink, timeoutMillis, dialLimits: dialLimitsOf(settings) }, settings.node, draft.template)
+  return yield* trySink(limited(sink, settings), settings.node, draft.template)
+})
+
+const createTable = Effect.fnUntraced(function* (node: ManagedNode, draft: NewTable) {
+  const message = readOnlyBecause(node)
+  if (message !== undefined) return yield* new Refused({ message, code: "switched_off" })
+  yield* requireTableName(draft.table)
+  const settings = yield* settingsOf(node, draft)
+  const sink = yield* named("sinks", settings.sinks, draft.name)
+  const { type } = sink
+  if (type !== "postgres" && type !== "mysql") {
+    return yield* new Invalid({ message: "name: only a sink of the type postgres or mysql has tables" })
+  }
+  const wrong = columnsError(type, draft.columns)
+  if (wrong !== undefined) return yield* new Invalid({ message: `columns: ${wrong}` })
+  yield* openSink(limited(sink, settings), settings.node).pipe(
+    Effect.flatMap(({ execute }) => execute?.(createTableSql(type, draft.table, draft.columns)) ?? Effect.void),
+    Effect.scoped,
+    Effect.mapError((failure) => new Refused({ message: fullReason(failure) }))
+  )
+  yield* logChange(node, "table created", { sink: sink.name, table: draft.table })
 })
 
 export const handlers: Handlers<typeof TrialsApi> = (node) => ({
   bridge: ({ payload }) => bounded(node, dryRunBridge(node, payload)),
   sink: ({ payload }) => bounded(node, dryRunSink(node, payload)),
   rule: ({ payload }) => bounded(node, tryDraftRule(node, payload)),
-  table: ({ payload }) => bounded(node, proposeDraftTable(node, payload))
+  table: ({ payload }) => bounded(node, proposeDraftTable(node, payload)),
+  createTable: ({ payload }) => bounded(node, createTable(node, payload))
 })
 
 const addressesAtOnce = 4

@@ -145,17 +145,20 @@ export const tryDraftRule = Effect.fnUntraced(function* (
   }
 })
 
-export const proposeDraftTable = Effect.fnUntraced(function* (node: ManagedNode, draft: TableDraft) {
-  if (!isTableName(draft.table)) {
-    return yield* new Invalid({
+export const requireTableName = (table: string): Effect.Effect<void, Invalid> =>
+  isTableName(table) ? Effect.void : Effect.fail(
+    new Invalid({
       message: "table: expected a name of letters a-z, digits, - and _, with or without a schema"
     })
-  }
+  )
+
+export const proposeDraftTable = Effect.fnUntraced(function* (node: ManagedNode, draft: TableDraft) {
+  yield* requireTableName(draft.table)
   const rule = readSql(node, draft.sql)
   if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
   const { tried } = yield* tryOnMessages(node, rule, draft.messages)
   const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, maxResults) ?? [])
-  const proposal = proposeTable(draft.type, draft.table, rule.statement, results)
+  const proposal = proposeTable({ ...draft, splitsPayload: draft.split_payload }, rule.statement, results)
   if (proposal === undefined) {
     return yield* new Invalid({ message: "sql: the columns are not known. Name them after DO, or give a message" })
   }

@@ -182,6 +182,7 @@ export const openSink: OpenSink = (settings) => {
   return openSqlSink<Session, Parameter>(settings, {
     open: (destination) => failed(Effect.flatMap(openMysqlSession(name, destination), startSession)),
     sign: () => "?",
+    execute: (connection, sql) => failed(ask(connection, sql)),
     plan: (connection, statement) =>
       Effect.map(failed(plan(connection, statement)), ({ run, ...rest }) => ({
         ...rest,
@@ -228,6 +229,7 @@ const byNumber: ReadonlyArray<readonly [numbers: ReadonlyArray<number>, Class]> 
   [[1030, 1034, 1180, 1181, 1184, 1194, 1195, 1243, 1317, 1927, 1969, 3024, 3100, 3169, 4031], failing],
   [[1044, 1045, 1142, 1143, 1227, 1370, 1449, 1820, 1862], ["setting", "the user lacks a right"]],
   [[1046, 1049, 1146, 1932], ["setting", "a table or database is missing"]],
+  [[1050], ["setting", "the table exists already"]],
   [[1054], ["setting", "a column is missing"]],
   [[1364, 1423], ["setting", "the statement leaves out a column that has no default"]],
   // An ambiguous column, wrong numbers of columns, tables and columns that cannot be written.

@@ -91,6 +91,7 @@ export const openSink: OpenSink = (settings) => {
   return openSqlSink<SqlConnection, string>(settings, {
     open: (destination) => failed(openPostgres(name, destination, largestResponse)),
     sign,
+    execute: (connection, sql) => failed(connection.query(sql, [], 0, false)),
     plan: (connection, statement, rows) =>
       failed(Effect.gen(function* () {
         const { placeholders } = statement
@@ -138,6 +139,7 @@ const classes: ReadonlyArray<readonly [codes: RegExp, Verdict, meaning: string]>
   [/^(?:28|3D)/, "setting", "the user or the database is wrong"],
   [/^42501/, "setting", "the user lacks a right"],
   [/^(?:42P01|3F)/, "setting", "a table or schema is missing"],
+  [/^42P07/, "setting", "the table exists already"],
   [/^42703/, "setting", "a column is missing"],
   [/^(?:22|0[12]|54000|54001)/, "data", "a value does not fit"],
   [/^(?:21|23|27|44|40002)/, "data", "a constraint is violated"],

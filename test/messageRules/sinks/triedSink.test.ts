@@ -93,7 +93,7 @@ for (
         `{"temp": 21.5, "on": false, "big": 1.5, "list": {"a": "ü"}, "later": "text"}`
       )
       const { columns = [], createTable = "", template = "" } =
-        proposeTable(type, "my-data", statement, rows.slice(0, 1)) ?? {}
+        proposeTable({ type, table: "my-data" }, statement, rows.slice(0, 1)) ?? {}
       assert.deepStrictEqual(columns.filter(({ guessed }) => guessed).map(({ name }) => name), ["later"])
       assert.match(await tried(database.sink, template), /^template failed: .*my-data/)
       database.query(createTable)
@@ -110,7 +110,8 @@ for (
     it("keeps the keys of a payload out of the statements", async () => {
       const element = { 'a"); DROP TABLE t; --': 1, "b`) --": 2, "c d": 3, "C-D": 4, "${x}": 5, "größe": 6 }
       const { rows, statement } = resultsOf(`FOREACH payload FROM "s/#"`, JSON.stringify([element]))
-      const { columns = [], createTable = "", template = "" } = proposeTable(type, "elements", statement, rows) ?? {}
+      const { columns = [], createTable = "", template = "" } =
+        proposeTable({ type, table: "elements" }, statement, rows) ?? {}
       assert.deepStrictEqual(columns.map(({ name }) => name), ["c_d", "c_d_2", "groesse"])
       database.query(createTable)
       assert.isUndefined(await writeOnce(database.sink, template, ...rows))

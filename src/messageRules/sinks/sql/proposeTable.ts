@@ -5,7 +5,7 @@ import { plainLetters } from "../../../platform/plainLetters.ts"
 import { fieldsOf, type Kind } from "../../sql/fields.ts"
 import { isNumeric } from "../../sql/numbers.ts"
 import type { Statement } from "../../sql/Syntax.ts"
-import { isList, isMap, type Step, type Value, type ValueMap } from "../../sql/Value.ts"
+import { isList, isMap, parseJson, type Step, type Value, type ValueMap } from "../../sql/Value.ts"
 import { valueAt } from "../../template.ts"
 
 type ColumnKind = "float" | "exact" | "boolean" | "json" | "text" | "time"
@@ -50,6 +50,8 @@ const dialects = {
 interface Source {
   readonly path: ReadonlyArray<Step>
   readonly field?: string | undefined
+  /** The values, if they are known already. */
+  readonly values?: ReadonlyArray<Value>
 }
 
 const maxColumns = 100
@@ -72,6 +74,28 @@ const sourcesOf = (
       ? [...fieldsOf(sources.map(({ text }) => text)).keys()].map((field) => ({ path: [field], field }))
       : [{ path: one.path, field: one.expression.kind === "name" ? one.expression.name : undefined }]
   )
+}
+
+/** Longer payloads would hold up other clients, and deeper objects stay JSON. */
+const longestSplit = 64 * 1024
+const deepestSplit = 3
+
+/** Returns the JSON fields of the payloads at `path`, sorted by name, so that the order of messages does not matter. */
+const jsonFieldsOf = (path: ReadonlyArray<Step>, results: ReadonlyArray<ValueMap>): ReadonlyArray<Source> => {
+  const payloads = [...new Set(results.map((result) => valueAt(result, path)))]
+    .map((one) => typeof one !== "string" ? one : one.length > longestSplit ? null : parseJson(one) ?? null)
+  let left = maxColumns
+  const below = (at: ReadonlyArray<Step>, maps: ReadonlyArray<ValueMap>): ReadonlyArray<Source> =>
+    [...new Set(maps.flatMap((map) => Object.keys(map).slice(0, maxColumns)))].sort().flatMap((key) => {
+      if (key === "" || left <= 0) return []
+      const values = maps.map((map) => Object.hasOwn(map, key) ? map[key] ?? null : null).filter((one) => one !== null)
+      const goesDeeper = values.length > 0 && values.every(isMap) && at.length - path.length + 1 < deepestSplit
+      const inner = goesDeeper ? below([...at, key], values) : []
+      if (inner.length > 0) return inner
+      left--
+      return [{ path: [...at, key], values }]
+    })
+  return below(path, payloads.filter(isMap))
 }
 
 const kindOfValue = (value: Value): ColumnKind => {
@@ -115,24 +139,63 @@ const nameOf = (path: ReadonlyArray<Step>, taken: ReadonlySet<string>): string =
 
 export const isTableName = (table: string): boolean => /^(?:[\w-]{1,63}\.)?[\w-]{1,63}$/.test(table)
 
-/** `table` has passed `isTableName`. Returns undefined if the rule and its results give no column. */
+type DatabaseType = keyof typeof dialects
+
+interface Column {
+  readonly name: string
+  readonly type: string
+}
+
+const quotedIn = (type: DatabaseType, name: string): string => {
+  const { quote } = dialects[type]
+  return name.split(".").map((part) => quote + part + quote).join(".")
+}
+
+/** Returns the reason if these columns could not be a proposal. Then they must not get into a statement. */
+export const columnsError = (type: DatabaseType, columns: ReadonlyArray<Column>): string | undefined => {
+  const types = Object.values(dialects[type].types)
+  if (columns.length === 0 || columns.length > maxColumns) return `expected 1 to ${maxColumns} columns`
+  if (columns.some(({ name }) => name === "" || Buffer.byteLength(name) > 63 || name.search(notInName) >= 0)) {
+    return "expected names of up to 63 bytes with letters, digits and _"
+  }
+  return columns.every((one) => types.includes(one.type))
+    ? undefined
+    : `expected one of the types ${[...new Set(types)].join("; ")}`
+}
+
+/** `table` has passed `isTableName`, and `columns` have no `columnsError`. */
+export const createTableSql = (type: DatabaseType, table: string, columns: ReadonlyArray<Column>): string => {
+  const lines = columns.map((one) => `  ${quotedIn(type, one.name)} ${one.type}`)
+  return `CREATE TABLE ${quotedIn(type, table)} (\n${lines.join(",\n")}\n);`
+}
+
+interface Wish {
+  readonly type: DatabaseType
+  /** It has passed `isTableName`. */
+  readonly table: string
+  /** Adds a column for each JSON field. The payload keeps its own column, so a field that comes later is not lost. */
+  readonly splitsPayload?: boolean | undefined
+}
+
+/** Returns undefined if the rule and its results give no column. */
 export const proposeTable = (
-  type: keyof typeof dialects,
-  table: string,
+  { splitsPayload, table, type }: Wish,
   statement: Statement,
   results: ReadonlyArray<ValueMap>
 ) => {
-  const { quote, time, types }: Dialect = dialects[type]
-  const quoted = (name: string) => quote + name + quote
+  const { time, types }: Dialect = dialects[type]
   const fields = fieldsOf(statement.sources.map(({ text }) => text))
   const names = new Set<string>()
-  const columns = sourcesOf(statement, results).slice(0, maxColumns).flatMap(({ field = "", path }) => {
+  const selected = sourcesOf(statement, results)
+  const payload = splitsPayload ? selected.find(({ field }) => field === "payload") : undefined
+  const sources = [...selected, ...payload === undefined ? [] : jsonFieldsOf(payload.path, results)]
+  const columns = sources.slice(0, maxColumns).flatMap(({ field = "", path, values }) => {
     const placeholder = placeholderOf(path)
     if (placeholder === undefined) return []
     const name = nameOf(path, names)
     names.add(name)
     const isTime = fields.has(field) && (field === "timestamp" || field.endsWith("_at"))
-    const kind = isTime ? "time" : kindOf(fields.get(field), results.map((result) => valueAt(result, path)))
+    const kind = isTime ? "time" : kindOf(fields.get(field), values ?? results.map((result) => valueAt(result, path)))
     return [{
       name,
       type: types[kind ?? "text"],
@@ -141,12 +204,12 @@ export const proposeTable = (
     }]
   })
   if (columns.length === 0) return undefined
-  const target = table.split(".").map(quoted).join(".")
-  const list = (textOf: (column: (typeof columns)[number]) => string, separator = ", ") =>
-    columns.map(textOf).join(separator)
+  const listed = columns.map(({ name }) => quotedIn(type, name)).join(", ")
   return {
-    createTable: `CREATE TABLE ${target} (\n  ${list(({ name, type }) => `${quoted(name)} ${type}`, ",\n  ")}\n);`,
-    template: `INSERT INTO ${target} (${list(({ name }) => quoted(name))}) VALUES (${list(({ value }) => value)})`,
+    createTable: createTableSql(type, table, columns),
+    template: `INSERT INTO ${quotedIn(type, table)} (${listed}) VALUES (${
+      columns.map(({ value }) => value).join(", ")
+    })`,
     columns: columns.map(({ guessed, name, type }) => ({ name, type, guessed }))
   }
 }

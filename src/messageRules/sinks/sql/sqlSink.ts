@@ -37,6 +37,7 @@ export interface SqlDialect<Connection, Parameter> {
   readonly open: (settings: ReachSettings) => Effect.Effect<Connection, SinkFailed, Scope.Scope>
   /** Writes the nth parameter, counted from 1: `$1` or `?`. */
   readonly sign: (n: number) => string
+  readonly execute: (connection: Connection, sql: string) => Effect.Effect<unknown, SinkFailed>
   readonly plan: (
     connection: Connection,
     statement: SqlStatement,
@@ -62,13 +63,14 @@ const parametersOf = <Parameter>(slots: ReadonlyArray<Slot<Parameter>>, row: Rea
 
 export const openSqlSink = Effect.fnUntraced(function* <Connection extends DatabaseConnection, Parameter>(
   settings: SinkSettings,
-  { open, plan, sign }: SqlDialect<Connection, Parameter>
+  { execute, open, plan, sign }: SqlDialect<Connection, Parameter>
 ): Effect.fn.Return<Sink, SinkFailed, Scope.Scope> {
   yield* needsUrl(settings)
   const name = `sinks.${settings.name}`
   const connections = yield* sinkPool(settings, Effect.flatMap(reach(settings), open))
   return {
     probe: connections.use(() => Effect.succeed("the database accepts the user")),
+    execute: (sql) => Effect.asVoid(connections.use((connection) => execute(connection, sql))),
     writer: (template) =>
       Result.map(parseStatement(template), (statement) => {
         if (statement.placeholders.some(({ isQuoted }) => isQuoted)) {
