@@ -4,8 +4,7 @@
 import { dialAddress } from "../platform/outbound/dialAddress.ts"
 import { tryOr } from "../std/errors.ts"
 import { InputError } from "../std/InputError.ts"
-import { remoteLimits } from "./remoteLimits.ts"
-import { type BridgePreset, presetNames } from "./sections/bridges.ts"
+import { type BridgePreset, presetNames, remoteLimits } from "./remoteLimits.ts"
 import { isTree, mergeTrees, type Tree } from "./SettingsSource.ts"
 
 const hostNames: ReadonlyArray<readonly [sign: RegExp, preset: BridgePreset]> = [

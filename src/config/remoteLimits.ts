@@ -4,7 +4,10 @@
 import type { Message } from "../mqtt/Message.ts"
 import type { QoS } from "../mqtt/Packet.ts"
 import { levelsOf } from "../mqtt/Topic.ts"
-import type { BridgePreset } from "./sections/bridges.ts"
+
+/** Services whose limits the broker knows. "" = any other broker. */
+export const presetNames = ["", "aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const
+export type BridgePreset = (typeof presetNames)[number]
 
 /** `Infinity` = no known limit. */
 const noLimits = {

@@ -1,6 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { remoteLimits, topicError } from "../../src/config/remoteLimits.ts"
-import { presetNames } from "../../src/config/sections/bridges.ts"
+import { presetNames, remoteLimits, topicError } from "../../src/config/remoteLimits.ts"
 
 describe("what a remote broker accepts", () => {
   it("any broker has no limit but those of MQTT", () => {

@@ -1,6 +1,6 @@
 // `[bridges.<name>]`: a connection from this broker to another one, and the topics that it carries.
 import type { Dialling } from "../../platform/outbound/addressGuard.ts"
-import { type RemoteLimits, remoteLimits } from "../remoteLimits.ts"
+import { presetNames, type RemoteLimits, remoteLimits } from "../remoteLimits.ts"
 import { maxBridgeConnections } from "../sessionIds.ts"
 import {
   addressList,
@@ -32,10 +32,6 @@ import {
 import { whenFull } from "./queue.ts"
 
 export const bridgeDirections = ["out", "in", "both"] as const
-
-/** Services whose limits the broker knows. "" = any other broker. */
-export const presetNames = ["", "aws", "azure-iot-hub", "event-grid", "hivemq-cloud"] as const
-export type BridgePreset = (typeof presetNames)[number]
 
 const anyText = text("a text")
 /** AWS takes a token as a query in the user name. */
