@@ -4,6 +4,7 @@ import { Effect } from "effect"
 import { outbound } from "../../../src/config/sections/outbound.ts"
 import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
 import { trySink } from "../../../src/manage/trials/handlers.ts"
+import { openSink } from "../../../src/messageRules/openSink.ts"
 import { proposeTable } from "../../../src/messageRules/sinks/sql/proposeTable.ts"
 import { parseRule } from "../../../src/messageRules/sql/parseRule.ts"
 import { columnsOf } from "../../../src/messageRules/sql/Scope.ts"
@@ -64,6 +65,7 @@ const startPostgres = async (): Promise<Database> => {
 const startMysql = (product: MysqlProduct) => async (): Promise<Database> => {
   const server = await MysqlServer.start(product, serverFiles())
   server.query("CREATE USER sink@'%'; GRANT INSERT ON emqttd.* TO sink@'%'")
+  server.query("GRANT CREATE ON emqttd.elements TO sink@'%'")
   return {
     sink: encrypted("mysql", `mysql://sink@localhost:${server.port}/emqttd`),
     query: (sql) => server.query(`SET time_zone = '+00:00'; ${sql}`),
@@ -113,7 +115,8 @@ for (
       const { columns = [], createTable = "", template = "" } =
         proposeTable({ type, table: "elements" }, statement, rows) ?? {}
       assert.deepStrictEqual(columns.map(({ name }) => name), ["c_d", "c_d_2", "groesse"])
-      database.query(createTable)
+      const sink = openSink({ ...sinkDefaults, name: "s", ...database.sink }, { dataDir: "" })
+      await Effect.runPromise(Effect.scoped(Effect.flatMap(sink, ({ execute }) => execute!(createTable))))
       assert.isUndefined(await writeOnce(database.sink, template, ...rows))
       assert.deepStrictEqual(database.query("SELECT * FROM elements").split(/[\s|]/), ["3", "4", "6"])
     })
