@@ -43,6 +43,8 @@ export const FrameKind = {
   AllGapsReported: 0x35,
   GapsFilled: 0x36,
   EarlyCopy: 0x37,
+  /** The sender leaves the cluster, and takes no message after this position. */
+  LastPosition: 0x38,
   /** Messages for absent nodes. 0x90 to 0x97 */
   Holders: 0x90,
   Backlog: 0x91,

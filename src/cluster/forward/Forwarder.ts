@@ -86,6 +86,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     FrameKind.Messages,
     FrameKind.MessagesAck,
     FrameKind.ForwardPosition,
+    FrameKind.LastPosition,
     FrameKind.MessagesProgress,
     FrameKind.Overtake,
     FrameKind.OvertakeResponse
@@ -110,6 +111,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   /** True if messages for some peer have been held back since the last `onOpen`. */
   private opening = false
   private readonly dropsDue = new Set<string>()
+  /** Peers that have left, but still have a link. Their last positions may be on the way. */
+  private readonly leavers = new Set<string>()
   /** The position of the last message that was kept, the same in all streams. */
   private sequence = 0
   private flushDue = false
@@ -229,6 +232,12 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     this.dropsDue.clear()
   }
 
+  /** Sessions of a node that has left may have moved to a node that this node does not know yet. */
+  private dropWhenOpen(name: string): void {
+    if (this.isClosed) this.dropsDue.add(name)
+    else this.drop(name)
+  }
+
   private drop(name: string): void {
     const stream = this.streams.get(name)
     if (stream === undefined) return
@@ -324,6 +333,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     this.held = this.held.filter(({ peer }) => peer !== name)
     this.streams.get(name)?.linkDown(this.options.now())
     if (this.dead.has(name)) this.stream(name).down(this.options.now())
+    if (this.leavers.delete(name)) this.dropWhenOpen(name)
   }
 
   receive({ name }: Peer, kind: FrameKind, body: Buffer): void {
@@ -333,6 +343,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     if (kind === FrameKind.MessagesAck) stream.onAck(readPosition(body))
     else if (kind === FrameKind.MessagesProgress) stream.onProgress(Progress.read(body), this.options.now())
     else if (kind === FrameKind.OvertakeResponse) stream.onOvertaken(readPosition(body))
+    else if (kind === FrameKind.LastPosition) stream.onLastPosition(readPosition(body))
     else stream.onPosition(readPosition(body))
     this.wake()
   }
@@ -352,6 +363,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
     const stream = this.streams.get(name)
     if (status !== "suspect") this.dead.delete(name)
     if (status === "alive") {
+      this.leavers.delete(name)
       if (stream !== undefined) stream.isDown = false
     } else if (status === "dead") {
       // While its link is up, the node is alive. In that case the report of its death is outdated, and its clients
@@ -359,9 +371,8 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       this.dead.add(name)
       if (!this.bus.peers.has(name)) this.stream(name).down(this.options.now())
     } else if (status === "left" || status === "forgotten") {
-      // Sessions of a node that has left may have moved to a node that this node does not know yet.
-      if (this.isClosed) this.dropsDue.add(name)
-      else this.drop(name)
+      if (this.bus.peers.has(name)) this.leavers.add(name)
+      else this.dropWhenOpen(name)
       if (stream !== undefined) stream.isDown = false
       // A forgotten node may come back and repeat messages, which must not be taken twice.
       if (status === "left") {
@@ -463,6 +474,11 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
       this.journal.deleteRecordLazily(positionKind, name)
       return
     }
+  }
+
+  /** Call it in the turn in which this node closes its links for good. Messages may still be on their way to it. */
+  tellLastPositions(): void {
+    for (const name of this.bus.peers.keys()) this.send(name, FrameKind.LastPosition, this.reception(name).position)
   }
 
   /** Tells a peer from which position to continue its stream, and which messages it may forget. */

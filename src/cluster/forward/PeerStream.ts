@@ -298,6 +298,12 @@ export class PeerStream {
     }
   }
 
+  /** The peer leaves. Later entries have not arrived, so other members of their groups may get them, even with QoS 2. */
+  onLastPosition(position: Position): void {
+    this.ready = false
+    this.sentTo = position
+  }
+
   private renumber(epoch: number): void {
     const former = this.epoch
     this.epoch = epoch

@@ -108,6 +108,27 @@ const relayToStranger = async (stage: Stage): Promise<void> => {
   expectAll(member)
 }
 
+/** The queue of a has just moved, but b still sends new messages there. They cross its goodbye, which is slow. */
+const crossGoodbye = async (stage: Stage): Promise<void> => {
+  const { a, b, c, network, world } = stage
+  const member = await sleeper(stage, "mem0", "$share/group/data", a)
+  const publisher = stage.client("pub0")
+  await stage.visit(publisher, b)
+  publisher.publish("data", payloads[0], 2)
+  await world.advance(1_000)
+  const { membership } = a.broker.clusteredNode
+  const leave = membership.leave.bind(membership)
+  membership.leave = () => {
+    world.after(100, network.cut([["a", "b"]]))
+    for (const payload of payloads.slice(1)) publisher.publish("data", payload, 2)
+    leave()
+  }
+  a.leave(["b"], () => {})
+  await world.advance(5_000)
+  await stage.visit(member, c, 5_000)
+  expectAll(member)
+}
+
 export const leaveScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...Object.fromEntries(
     ["leaver", "receiver", "link"].flatMap((failure) =>
@@ -118,5 +139,6 @@ export const leaveScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     )
   ),
 
+  "a group gets the QoS 2 messages that were on their way to a node that has left": crossGoodbye,
   "a node keeps the messages of a group whose only member it cannot know": relayToStranger
 }

@@ -121,10 +121,11 @@ export class Leaving {
 
   /** Leaves the cluster if that is allowed. Returns false if another round may help. */
   private conclude(options: LeaveOptions, isStuck: (kind: StateKind) => boolean): boolean {
-    const { node: { links, membership }, services: { log } } = this
+    const { node: { links, membership, routes }, services: { log } } = this
     this.leftovers = this.held(options)
     if (!this.leftovers.every(({ kind }) => isStuck(kind))) return false
     if ((this.leftovers.length > 0 && options.force !== true) || options.mayLeave?.() === false) return true
+    routes.forwarder.tellLastPositions()
     membership.leave()
     links.withdraw("this node leaves the cluster")
     this.node.lifecycle.state = "left"
