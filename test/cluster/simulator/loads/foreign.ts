@@ -2,8 +2,10 @@
 // archived or merged its data. The load `settings` gives the cluster its data, and notices if a foreign value gets in.
 import { Effect } from "effect"
 import { changesForJoin } from "../../../../src/app/cluster/changesForJoin.ts"
+import { openOwnStore } from "../../../../src/store/shared/openMemberStore.ts"
 import { Machine } from "../Machine.ts"
 import type { Run } from "../Run.ts"
+import { Process } from "../World.ts"
 import { join, mayJoin } from "./joins.ts"
 import type { Load } from "./Load.ts"
 import { configure } from "./settings.ts"
@@ -20,7 +22,6 @@ export const foreign = (run: Run): Load => {
     history.count("load", "joins of foreign nodes")
     const merges = world.chance(0.3)
     const machine = new Machine("f", site)
-    const { content } = machine.disk
     machine.isAlone = true
     await step("start", (done) => machine.start(done))
     // After a merge, the cluster's value of this key wins.
@@ -32,7 +33,7 @@ export const foreign = (run: Run): Load => {
 
     world.trace?.("FAULT f tries to join")
     machine.isAlone = false
-    database?.namedStores.set("f", content)
+    database?.namedStores.set("f", machine.disk.content)
     machine.start()
     run.stir(500, 4, 12)
     await world.advance(world.spread(1_000, 5_000))
@@ -42,8 +43,15 @@ export const foreign = (run: Run): Load => {
       if (broker.clusteredNode.membership.table.get("f")) history.errors.push(`${name} has let the foreign node in`)
     }
 
-    const changes = Effect.runSync(changesForJoin(content.engine, merges ? { node: "f", time: Date.now() } : undefined))
-    Effect.runSync(content.write(changes, content.highest.committedAt))
+    // Like `emqttd store prepare-join`, this waits for the lease. A recovery broker may have the store by now.
+    const prepare = Effect.gen(function* () {
+      const access = database && { database: database.connect(), now: () => performance.now(), log: () => {} }
+      const engine = access ? yield* openOwnStore(access, "f") : machine.disk.open()
+      const changes = yield* changesForJoin(engine, merges ? { node: "f", time: Date.now() } : undefined)
+      yield* engine.commit(changes, engine.highest.committedAt)
+    })
+    machine.process = new Process("f")
+    await step("prepare its store", (done) => machine.run(Effect.scoped(prepare), done))
     await join(run, machine)
   }
   return { begin: tryToJoin, afterFault: tryToJoin }
