@@ -36,6 +36,11 @@ export interface Source {
   readonly isDurable: boolean
   /** True if the messages go only to clients of this node, because each node publishes its own. */
   readonly isLocal: boolean
+  /**
+   * True while a closed store's refusal has not left. A publisher that misses it repeats the message on its next
+   * connection. So the store stays closed for its later messages, which would overtake that one.
+   */
+  readonly awaitsRefusal?: boolean
   /** True for a delayed message that has passed the limits of retained messages at its arrival. */
   readonly isRetainPromised?: boolean
 }

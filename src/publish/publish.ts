@@ -262,7 +262,7 @@ const isStoreClosed = (journal: PublishParts["journal"], { payloadLength, retain
 /** True if a store that is closed, here or on another node, has to take the message before it can be acknowledged. */
 const cannotStore = ({ journal, router }: PublishParts, message: Message, source: Source): boolean => {
   if (router.remote.cannotKeep(message)) return true
-  if (!isStoreClosed(journal, message)) return false
+  if (!isStoreClosed(journal, message) && source.awaitsRefusal !== true) return false
   // A durable publisher's QoS 2 message is stored before it goes to other nodes.
   const isStoredFirst = message.qos === 2 && source.isDurable && router.remote.concerns(message.topicName)
   return message.retain || isStoredFirst || hasDurableSubscriber(router.match(message.topicName))

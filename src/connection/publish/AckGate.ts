@@ -33,6 +33,8 @@ type GateJournal = Pick<Journal, "committed" | "failing" | "isFull" | "wait" | "
 const none: Array<WaitingAck> = []
 
 export class AckGate {
+  /** The last refusal of a closed store, as long as it waits behind other acks. */
+  lastRefusal: WaitingAck | null = null
   private readonly journal: GateJournal
   private readonly owner: Waiter
   private readonly capacity: number
@@ -85,6 +87,7 @@ export class AckGate {
       const mayLeave = isReady(one, committed) && (!awaitsLease || one.reasonCode >= 0x80)
       if (mayLeave && !(completes ? completionsWait : acknowledgementsWait)) {
         write(one.type, one.packetIdentifier, one.reasonCode, one.arrivedAt)
+        if (one === this.lastRefusal) this.lastRefusal = null
         continue
       }
       if (completes) completionsWait = true
@@ -118,6 +121,7 @@ export class AckGate {
       one.batch = 0
       one.forward = null
       one.reasonCode = reasonCode
+      this.lastRefusal ??= one
       if (one.recorded !== undefined) this.journal.withdraw(one.recorded)
       if (one.type === PacketType.Pubrec) pubrecs.push(one.packetIdentifier)
     }

@@ -96,6 +96,10 @@ export class Incoming implements PublishHandler, RateOwner {
     return this.session.awaitingPubrel.isDurable
   }
 
+  get awaitsRefusal(): boolean {
+    return this.gate !== null && this.gate.lastRefusal !== null && this.isDurable
+  }
+
   /** Sets the limits that hold from the next PUBLISH on. */
   limit(limits: LimitsSettings): void {
     if (sameRates(limits, this.limits)) return
@@ -419,7 +423,9 @@ export class Incoming implements PublishHandler, RateOwner {
       if (arrivedAt !== 0) this.times.onAck(arrivedAt)
       return this.write(type, packetIdentifier, reasonCode)
     }
-    this.hold({ type, packetIdentifier, reasonCode, batch, recorded, forward, arrivedAt })
+    const ack: WaitingAck = { type, packetIdentifier, reasonCode, batch, recorded, forward, arrivedAt }
+    this.hold(ack)
+    if (result === unstorable && this.isStoreClosed && this.gate !== null) this.gate.lastRefusal = ack
   }
 
   /** Sends an acknowledgement with success, at once or when the store has committed `batch`. */
