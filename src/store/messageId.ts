@@ -21,6 +21,11 @@ export const setMessageId = (message: Message, id: MessageId | undefined): void 
 
 export const recordedId = (recorded: RecordedWithId | undefined): MessageId | undefined => recorded?.id
 
+/** A name identifies one delivery (MovedMessages.ts). With it, a later delivery would count as a duplicate. */
+export const forgetName = (message: Message): void => {
+  if (recordedId(message.recorded)?.node.startsWith("/") === true) setMessageId(message, undefined)
+}
+
 export const withId = (publisher: string, { epoch, node, sequence }: MessageId): string =>
   `${publisher}\0${node}\0${epoch}\0${sequence}`
 

@@ -161,7 +161,8 @@ export class GroupQueues implements Groups, QueueList, Queues {
     invariant(isSession(session), "only a session keeps messages of a group")
     if (this.ofMember.size > 0) { for (const queue of this.ofMember.get(session) ?? []) queue.membersChanged() }
     if (this.searches.size > 0) this.searches.get(session)?.stop()
-    if (session.owed === 0) return done?.()
+    // Two copies of a session must not both return a message. OwnerChecks.ts asks the right one again.
+    if (session.owed === 0 || (!session.isFinished && session.inCluster?.mayBeCopy === true)) return done?.()
     // Most restored sessions have no `Outgoing`, and must not get one here.
     if (session.lazyOutgoing === null && session.subscriptions?.topicFilters().some(isShared) !== true) return done?.()
     const giveBack = new GiveBack(session, (key) => this.open(key), () => {

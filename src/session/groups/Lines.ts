@@ -6,6 +6,7 @@
 import type { Message } from "../../mqtt/Message.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import type { StoredSession } from "../../store/Engine.ts"
+import { forgetName } from "../../store/messageId.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { Line, type LineQueue } from "./Line.ts"
 import { accepts } from "./Members.ts"
@@ -101,6 +102,7 @@ export class Lines {
     return {
       add: (message, record) => {
         if (record !== null && !formerNumbers.has(message)) formerNumbers.set(message, record.recorded.number)
+        forgetName(message)
         if (!line.add(message, isStored || record !== null)) return false
         if (line.isSaved) this.main.save()
         return true

@@ -13,7 +13,12 @@ import type { SessionView } from "../SessionView.ts"
 
 export interface MemberSession extends SessionView {
   readonly awaitsAck: boolean
-  readonly inCluster: { readonly token: number; readonly mayHaveCopies: boolean; readonly isSuperseded: boolean } | null
+  readonly inCluster: {
+    readonly token: number
+    readonly mayHaveCopies: boolean
+    readonly mayBeCopy: boolean
+    readonly isSuperseded: boolean
+  } | null
 }
 
 export const isSession = (subscriber: Subscriber): subscriber is MemberSession => "inbox" in subscriber

@@ -48,6 +48,10 @@ export class DedupWindow {
     windows.blocks += this.blocks.size
   }
 
+  get isHalfFull(): boolean {
+    return 2 * this.blocks.size >= maxBlocksOfOne
+  }
+
   get state(): DedupState {
     return { before: this.before, blocks: [...this.blocks] }
   }

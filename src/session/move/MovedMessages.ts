@@ -160,11 +160,14 @@ export class MovedMessages {
 
   /**
    * Names the open QoS 2 exchanges of shared subscriptions and streams before they leave, because they have no id. A
-   * broken move can leave a copy of them on the other node, and the deduplication window has to recognize it.
+   * broken move can leave a copy of them on the other node, and the deduplication window has to recognize it. With a
+   * database the copy may be the later one, so the unsent QoS 2 messages of groups need names too.
    */
   named(rows: ReadonlyArray<StoredDelivery>): ReadonlyArray<StoredDelivery> {
     return rows.map((row) => {
-      if (row.state !== DeliveryState.AwaitingPubrec || idOfRow(row) !== undefined) return row
+      if (!mayHaveName(row) || idOfRow(row) !== undefined) return row
+      const namesUnsent = this.services.cluster.reconciler?.hasDatabase === true && this.dedup?.isHalfFull === false
+      if (row.state === DeliveryState.Queued && !namesUnsent) return row
       const [own] = this.services.router.remote.lastIds()
       if (own === undefined || this.dedup === null || !this.session.isOfClient) return row
       const name = nameOfExchange(row) ?? newName(own.node, row)
@@ -328,8 +331,14 @@ export class MovedMessages {
     this.came = null
     this.stopHolding()
     this.refusesAll = false
-    if (!session.connected && !session.move.isOutdated) session.giveBack()
+    this.giveBack()
     session.wake()
+  }
+
+  /** Shared groups take back the messages of an absent client, once its session is complete. */
+  giveBack(): void {
+    const { session } = this
+    if (!this.isHolding && !session.connected && !session.move.isOutdated) session.giveBack()
   }
 
   private owedMessages(): SameMessages {
@@ -433,8 +442,11 @@ const newName = (node: string, { message, sequence, session, stored }: StoredDel
   sequence
 })
 
-const nameOfExchange = ({ state, stored }: StoredDelivery): MessageId | undefined =>
-  state === DeliveryState.AwaitingPubrec && hasName(stored) ? messageIdIn(stored.publisher) : undefined
+const mayHaveName = ({ qos, state, topicFilter }: StoredDelivery): boolean =>
+  state === DeliveryState.AwaitingPubrec || (state === DeliveryState.Queued && qos === 2 && isShared(topicFilter))
+
+const nameOfExchange = (row: StoredDelivery): MessageId | undefined =>
+  mayHaveName(row) && hasName(row.stored) ? messageIdIn(row.stored.publisher) : undefined
 
 const renamed = (row: StoredDelivery, name: MessageId | undefined): StoredDelivery => {
   const publisher = withoutId(row.stored.publisher)

@@ -39,6 +39,8 @@ export class SessionMove {
   isLeaving = false
   /** True if the client has a newer session. No client may resume this one, but the newer one gets its messages. */
   isOutdated = false
+  /** False from a move or a restart until a client attaches, or the database names this node as the owner. */
+  isConfirmed = true
   private readonly session: MovingSession
 
   constructor(session: MovingSession) {
@@ -65,6 +67,11 @@ export class SessionMove {
     return (this.session.movedMessages?.dedup ?? null) !== null
   }
 
+  /** True if a broken move may have left the session here, although its owner has the same messages. */
+  get mayBeCopy(): boolean {
+    return !this.isConfirmed && this.mayHaveCopies && this.session.isOfClient && this.reconciler?.hasDatabase === true
+  }
+
   /** True if the client has a later session. With a database, its connection record can say so before the row does. */
   get isSuperseded(): boolean {
     const { reconciler } = this
@@ -86,10 +93,12 @@ export class SessionMove {
   restore({ outdated = false, token = 0 }: ClusterColumns): void {
     this.token = token
     this.isOutdated = outdated
+    this.isConfirmed = false
   }
 
   attached(sessionPresent: boolean, cleanStart: boolean): void {
     const { durable, movedMessages } = this.session
+    this.isConfirmed = true
     if (movedMessages !== null) movedMessages.accepts = null
     if (!sessionPresent) this.cleanToken = cleanStart ? this.token : null
     if (this.reconciler?.isUnsettled === true && durable !== null) {

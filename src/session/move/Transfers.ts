@@ -316,6 +316,7 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   session.expiryMillis = row.expiryMillis
   session.expiresAt = row.expiresAt
   move.isOutdated = row.outdated === true
+  move.isConfirmed = false
   if (row.will !== null) session.lastWill = LastWill.restore(row.will, row, services, from.node)
   move.willChanges()
   if (journal.enabled) session.durable = new DurableState(journal, journal.nextSession(), 0)

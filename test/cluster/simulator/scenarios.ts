@@ -546,16 +546,18 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
 replacePlatform(undefined)
 const { openStage } = await import("./Stage.ts")
 const { databaseScenarios } = await import("./databaseScenarios.ts")
+const { outageScenarios } = await import("./outageScenarios.ts")
+const withDatabase = { ...databaseScenarios, ...outageScenarios }
 const chosen = process.argv.slice(2)
 const { SEED, SEEDS, TRACE } = process.env
 const seeds = Array.from({ length: Number(SEEDS || 1) }, (_, index) => Number(SEED || 1) + index)
 let failed = 0
-for (const [name, play] of Object.entries({ ...scenarios, ...databaseScenarios })) {
+for (const [name, play] of Object.entries({ ...scenarios, ...withDatabase })) {
   if (chosen.length > 0 && !chosen.some((part) => name.includes(part))) continue
   const before = failed
   for (const seed of seeds) {
     try {
-      const stage = await openStage(seed, name in databaseScenarios, TRACE ? console.log : undefined)
+      const stage = await openStage(seed, name in withDatabase, TRACE ? console.log : undefined)
       await play(stage)
       assert.deepEqual(stage.history.errors, [])
     } catch (error) {

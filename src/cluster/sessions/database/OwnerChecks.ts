@@ -78,6 +78,10 @@ export class OwnerChecks {
       sessions.transfers.reconcile(clientId, { node: "", token: row?.began ?? 0, endedBefore, willsBefore: 0 })
       return "ended"
     }
+    if (isOwned && !session.move.isConfirmed) {
+      session.move.isConfirmed = true
+      if (session.movedMessages?.isHolding === false) sessions.transfers.with(clientId, (moved) => moved?.giveBack())
+    }
     if (row === undefined || isOwned) return "current"
     sessions.transfers.reconcile(clientId, { node: row.node, token: row.token + 1, endedBefore: 0, willsBefore: 0 })
     return "outdated"

@@ -1,0 +1,85 @@
+// Scripted runs in which the shared database fails at a bad moment. scenarios.ts plays them.
+import assert from "node:assert/strict"
+import type { Client } from "./Client.ts"
+import { databaseHost } from "./DatabaseServer.ts"
+import type { Stage } from "./Stage.ts"
+
+const payloads = ["1", "2", "3"]
+const payloadsOf = ({ received }: Client) => received.map(({ payload }) => payload)
+
+/** A member moves from c to a with unsent messages of its group. The move fails while a stores the session. */
+const breakMove = async (stage: Stage, next: "a" | "b" | "c"): Promise<void> => {
+  const { a, c, network, world } = stage
+  const [member, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+  member.topicFilter = "$share/group/data"
+  Object.assign(member, { terms: { ...member.terms, receiveMaximum: 1 }, workMillis: 2_000 })
+  c.site.flags = { "shared.strategy": "sticky" }
+  await stage.restart(c)
+  await world.advance(15_000)
+  await stage.visit(member, c)
+  await stage.visit(publisher, c)
+  for (const payload of payloads) publisher.publish("data", payload, 2)
+  await world.advance(100)
+  // A restored session also moves before it has given its messages back.
+  c.broker.sessions.services.groups.takeBack = () => {}
+  const { links, takeover, takeover: { onTransition } } = a.broker.clusteredNode
+  takeover.onTransition = (_, __, event) => {
+    if (event !== "complete") return
+    takeover.onTransition = onTransition
+    world.after(1_000, network.cut([["a", databaseHost]]))
+    world.after(100, () => links.drop("c", "a fault"), a.process)
+  }
+  await stage.visit(member, a, 500)
+  member.workMillis = 0
+  await stage.visit(member, stage[next], 15_000)
+  assert.deepEqual(payloadsOf(member).sort(), payloads)
+}
+
+export const outageScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  ...Object.fromEntries((["a", "b", "c"] as const).map((next) => [
+    `the copy of a broken move repeats no message of a group when its client goes to ${next}`,
+    (stage: Stage) => breakMove(stage, next)
+  ])),
+
+  "a session that has moved returns its messages after a restart, once the database confirms it": async (stage) => {
+    const { a, b, c, world } = stage
+    const [slow, other, publisher] = ["sub0", "sub1", "pub0"].map((id) => stage.client(id))
+    slow.topicFilter = other.topicFilter = "$share/group/data"
+    Object.assign(slow, { terms: { ...slow.terms, receiveMaximum: 1 }, workMillis: 60_000 })
+    a.site.flags = { "shared.strategy": "sticky" }
+    await stage.restart(a)
+    await world.advance(15_000)
+    await stage.visit(slow, b)
+    for (const client of [slow, publisher]) await stage.visit(client, a)
+    for (const payload of payloads) publisher.publish("data", payload, 2)
+    await stage.visit(other, c)
+    assert.deepEqual(payloadsOf(other), [])
+    await stage.restart(a)
+    await world.advance(9_000)
+    assert.deepEqual(payloadsOf(other), ["2", "3"])
+  },
+
+  "no message overtakes one whose refusal still waits": async (stage) => {
+    const { a, database, world } = stage
+    const [subscriber, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+    subscriber.topicFilter = "data"
+    for (const client of [subscriber, publisher]) await stage.visit(client, a)
+    const start = database.server.stop()
+    publisher.publish("data", "1", 2)
+    await world.advance(12_000)
+    publisher.publish("data", "2", 2)
+    await world.advance(100)
+    // The store is back before the lease, for which the first PUBREC waits.
+    const { journal } = a.broker.services
+    let lacksLease = true
+    Object.defineProperty(journal, "lacksLease", { get: () => lacksLease })
+    start()
+    await world.advance(3_000)
+    assert.equal(journal.failing, null)
+    publisher.publish("data", "3", 2)
+    await world.advance(100)
+    lacksLease = false
+    await stage.visit(publisher, a, 15_000)
+    assert.deepEqual(payloadsOf(subscriber), payloads)
+  }
+}
