@@ -63,6 +63,7 @@ describe("an access rule", () => {
     const named = { by: "built_in:3", by_text: "access rule 3: deny publish to b/# for all clients" }
     assert.include((await call("GET", "clients/ann/events")).body.events.at(-1), named)
     assert.include((await call("GET", "rules/test?action=publish&topic=b")).body, named)
+    assert.include(JSON.stringify((await call("GET", "log/audit")).body), named.by_text)
   })
 
   it("stays as it is if a change is invalid or out of date", async () => {

@@ -7,11 +7,20 @@ import { brokersOwn } from "../../access/rules/Authorization.ts"
 import { findCovered } from "../../access/rules/findCovered.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
+import type { LogFields } from "../../metrics/EventLog.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { inTimeSlices } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
 import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
-import { awaitDisk, type Handlers, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
+import {
+  auditChange,
+  awaitDisk,
+  type Handlers,
+  logChange,
+  logRequest,
+  orNotFound,
+  requireWritable
+} from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { AccessQuestion, KeptRule, NewRule, RuleChange, RulesApi } from "./api.ts"
 
@@ -43,11 +52,20 @@ export const handlers: Handlers<typeof RulesApi> = (node) => ({
   })
 })
 
+/** The audit log also gets the text, because it outlasts the rule. */
 export const logRule = (
   node: ManagedNode,
-  change: "added" | "moved" | "removed",
-  number: number
-): Effect.Effect<void> => logChange(node, `access rule ${change}`, { rule: `${builtIn}:${number}` })
+  change: string,
+  number: number,
+  more: LogFields = {}
+): Effect.Effect<void> => {
+  const [message, rule] = [`access rule ${change}`, `${builtIn}:${number}`]
+  const text = node.builtIn.rules.explain(rule)
+  return Effect.andThen(
+    logRequest(node, message, { rule, ...more }),
+    auditChange(node, message, { rule, ...more, text })
+  )
+}
 
 const flaggedRules = Effect.fnUntraced(function* (node: ManagedNode, skip: number, limit: number) {
   const { list } = node.builtIn.rules
@@ -80,7 +98,7 @@ const changeRule = Effect.fnUntraced(function* (node: ManagedNode, number: numbe
   if (done instanceof Refused) return yield* done
   yield* done.number === number
     ? logRule(node, change.rule === null ? "removed" : "moved", number)
-    : logChange(node, "access rule edited", { rule: `${builtIn}:${done.number}`, former: `${builtIn}:${number}` })
+    : logRule(node, "edited", done.number, { former: `${builtIn}:${number}` })
   yield* awaitDisk(node, done.batch)
   return { number: done.number, was_before: done.wasBefore }
 })
