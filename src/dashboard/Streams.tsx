@@ -1,21 +1,22 @@
 // The streams, which keep the history of topics, and the form for one of them.
 import type { ListedStream, StreamsList } from "../manage/streams/api.ts"
+import { commonFilter } from "../manage/streams/fieldTable.ts"
 import { Delayed } from "./Delayed.tsx"
 import { commandText, nameFor } from "./format/names.ts"
 import { bytesText, spanText } from "./format/numbers.ts"
 import { useDraft } from "./forms/basis.tsx"
 import { Editor } from "./forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "./forms/Fields.tsx"
-import { AddButton, FormLink, type FormProps, ListOrForm } from "./forms/ListOrForm.tsx"
+import { AddButton, type FormProps, ListOrForm } from "./forms/ListOrForm.tsx"
 import { useEntrance } from "./listeners/useEntrance.ts"
 import { inPath, login } from "./state/api.ts"
 import { useLive } from "./state/live.ts"
-import { route } from "./state/route.ts"
+import { go, route } from "./state/route.ts"
 import { texts } from "./texts.ts"
 import { Card } from "./widgets/Card.tsx"
 import { Command, ctl } from "./widgets/Copy.tsx"
 import { Table } from "./widgets/Table.tsx"
-import { Time } from "./widgets/Text.tsx"
+import { NameLink, Time } from "./widgets/Text.tsx"
 
 const t = texts.streams
 const c = texts.columns
@@ -45,6 +46,16 @@ const exportLinks = ({ name }: ListedStream) =>
     </a>
   ))
 
+/** The search takes one filter, so for several it may find further topics. */
+const openData = (filters: ReadonlyArray<string>): void =>
+  go("topics", undefined, { search: commonFilter(filters) || "#" })
+
+const filterLinks = ({ filters }: ListedStream) =>
+  filters.flatMap((
+    filter,
+    at
+  ) => [at > 0 && ", ", <NameLink key={filter} of={filter} open={() => openData([filter])} />])
+
 const List = () => {
   const response = useLive<StreamsList>("streams")
   const streams = response.value?.streams
@@ -62,8 +73,8 @@ const List = () => {
         keyOf={(row) => row.name}
         empty={t.none}
         columns={[
-          { title: c.name, cell: (row) => <FormLink name={row.name} /> },
-          { title: texts.parts.topics, cell: (row) => row.filters.join(", ") },
+          { title: c.name, cell: (row) => <NameLink of={row.name} open={() => openData(row.filters)} /> },
+          { title: texts.parts.topics, cell: filterLinks },
           { title: t.keeps, cell: limitsOf },
           { title: t.messages, kind: "number", cell: (row) => row.messages },
           { title: c.size, kind: "number", cell: (row) => bytesText(row.bytes) },
@@ -74,7 +85,12 @@ const List = () => {
           },
           { title: t.readers, kind: "number minor", cell: (row) => row.readers }
         ]}
-        actions={exportLinks}
+        actions={(row) => (
+          <>
+            <button class="plain" onClick={() => go("streams", row.name)}>{texts.parts.settings}</button>
+            {exportLinks(row)}
+          </>
+        )}
       />
     </Card>
   )

@@ -117,6 +117,21 @@ describe("charts and streams in the page", patient, () => {
     assert.deepEqual(await exported("Live: kg, état"), [head(`"scale kg";"scale état"`), "1,25;prêt", ""])
   })
 
+  it("opens the topics of a stream or of one of its filters", async () => {
+    await device.publishAsync("zigbee2mqtt/lock", `{"bolt":"jammed"}`, { qos: 1, retain: true })
+    await ui.open("Streams")
+    await ui.press("Settings", ui.region("Streams"))
+    await ui.sees("Stream home")
+    await ui.page.goBack()
+    await savePictures("streams")
+    await ui.press("home")
+    assert.strictEqual(await ui.page.getByRole("searchbox").inputValue(), "#")
+    await ui.open("Streams")
+    await ui.press("zigbee2mqtt/#")
+    assert.strictEqual(await ui.page.getByRole("searchbox").inputValue(), "zigbee2mqtt/#")
+    await ui.page.getByRole("treeitem").getByText("zigbee2mqtt/lock").click()
+  })
+
   it("schedules, shows and cancels delayed messages", async () => {
     await ui.open("Streams")
     const card = ui.region("Delayed messages")
