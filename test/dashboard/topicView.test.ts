@@ -33,16 +33,20 @@ describe("the topic view", patient, () => {
     device.publishAsync(topic, payload, { qos: 1, retain })
   const show = (parameters: Record<string, string>) =>
     ui.page.evaluate(`location.hash = "topics?${new URLSearchParams(parameters)}"`)
-  const clickField = (text: string) => ui.details.getByRole("button", { name: text }).first().click()
+  const clickField = async (text: string) => {
+    await ui.details.getByRole("button", { name: text }).first().click()
+    // The chart may appear under the pointer.
+    await ui.page.mouse.move(0, 0)
+  }
   const plot = () => ui.region("Chart").getByRole("img")
   const legend = () => ui.region("Chart").getByRole("listitem")
   const address = () => new URLSearchParams(ui.page.url().split("?").at(-1))
 
-  /** The value and the time that the legend shows for its first field. */
+  /** The value and the time that the legend shows for its first field. Both are NaN in a gap. */
   const reading = () =>
-    legend().first().locator("p:has(strong)").evaluate((line) => ({
-      value: Number(line.querySelector("strong").textContent.replaceAll(",", "")),
-      time: Date.parse(line.querySelector("time").dateTime)
+    legend().first().evaluate((entry) => ({
+      value: Number(entry.querySelector("strong")?.textContent.replaceAll(",", "")),
+      time: Date.parse(entry.querySelector("time")?.dateTime)
     }))
   const pointAt = async (share: number) => {
     await plot().scrollIntoViewIfNeeded()
