@@ -14,7 +14,9 @@ import { CopyCommand, ctl } from "../widgets/Copy.tsx"
 import { Action } from "../widgets/Dialog.tsx"
 import { Alert, Badge, type Tone } from "../widgets/notices.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Text, Time } from "../widgets/Text.tsx"
+import { Name, Paragraph, Text, Time } from "../widgets/Text.tsx"
+import { subscriptionTexts } from "./texts.ts"
+import { useNearMisses } from "./useNearMisses.ts"
 
 const t = texts.client
 const c = texts.columns
@@ -117,6 +119,16 @@ const Session = (
   { client: { in_flight, published_to = [], queue, session, subscriptions } }: { readonly client: Details }
 ) => {
   const waiting = [...in_flight.messages.flatMap(({ message }) => message ?? []), ...queue.messages]
+  const nearMisses = useNearMisses(subscriptions.map(({ topic_filter }) => topic_filter))
+  const filterCell = ({ topic_filter }: Details["subscriptions"][number]) => {
+    const suggestion = nearMisses.get(topic_filter)
+    return suggestion === undefined ? topic_filter : (
+      <>
+        <Name of={topic_filter} />
+        <Paragraph class="effect warn" of={subscriptionTexts.nearMiss(suggestion)} />
+      </>
+    )
+  }
   return (
     <>
       <h3>
@@ -127,7 +139,7 @@ const Session = (
           rows={subscriptions}
           keyOf={(row) => row.topic_filter}
           empty={t.noSubscriptions}
-          columns={[{ title: c.filter, cell: (row) => row.topic_filter }, {
+          columns={[{ title: c.filter, cell: filterCell }, {
             title: c.qos,
             kind: "number",
             cell: (row) => row.qos

@@ -84,6 +84,15 @@ export const KnownBirth = Schema.Struct({
   missing
 })
 
+export const NearMiss = Schema.Struct({
+  /** False if a known topic matches, or if there are too many topics to tell. */
+  matches_nothing: Schema.Boolean,
+  /** A similar filter that matches a known topic. */
+  suggestion: Schema.NullOr(Schema.String),
+  missing
+})
+
+export type NearMiss = typeof NearMiss.Type
 export type Branch = typeof Branch.Type
 export type Branches = typeof Branches.Type
 export type TopicValue = typeof TopicValue.Type
@@ -132,6 +141,12 @@ export const combinedValues = (all: All<TopicValues>): TopicValues => {
 const latestBirth = (all: All<KnownBirth>): KnownBirth =>
   all.reduce((latest, one) => (one.at ?? 0) > (latest.at ?? 0) ? one : latest)
 
+const combinedNearMiss = (all: All<NearMiss>): NearMiss => {
+  const matches_nothing = all.every((one) => one.matches_nothing)
+  const [suggestion = null] = matches_nothing ? all.flatMap((one) => one.suggestion ?? []) : []
+  return { matches_nothing, suggestion }
+}
+
 export const TopicTreeApi = group("topicTree", {
   prefix: "/api/v1/topics",
   summary: "Topic tree",
@@ -149,6 +164,12 @@ export const TopicTreeApi = group("topicTree", {
       "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It responds with the last 20 of them, and always with the latest one. That may come from a stream.",
     showsPayloads: true,
     combining: merged("members", combinedValues)
+  }),
+  endpoint(HttpApiEndpoint.get("nearMiss", "/near-miss", { query: { filter: Schema.String }, success: NearMiss }), {
+    summary: "Suggest a topic filter for one that matches nothing",
+    description:
+      "Compares filter with the topics in the tree. The suggestion differs in case, in a slash at an end, by a missing level or by a typing error.",
+    combining: merged("members", combinedNearMiss)
   }),
   endpoint(HttpApiEndpoint.get("birth", "/birth", { query: { topic: Schema.String }, success: KnownBirth }), {
     summary: "Show the names of the metrics of Sparkplug B",

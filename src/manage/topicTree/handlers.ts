@@ -14,6 +14,7 @@ import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts
 import { runInSlices } from "../server/ManagedNode.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
 import { type Branch, maxBranches, type TopicTreeApi } from "./api.ts"
+import { nearMiss } from "./nearMiss.ts"
 import { type Sample, sampleBytes, sampleOf, type TopicNode } from "./Traffic.ts"
 import { trafficWatchOf } from "./TrafficWatch.ts"
 
@@ -85,6 +86,10 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
       kept: streams.topics.root
     })
 
+  const isTopic = (entry: TopicEntry): boolean =>
+    entry.kept?.values !== undefined || watch.current?.topics.has(entry.topic ?? "") === true ||
+    retainedAt(entry) !== undefined
+
   /** Yields undefined for a step that found nothing new. */
   function* childrenOf(entry: TopicEntry): Generator<TopicEntry | undefined, void> {
     const counted = entry.counted?.children
@@ -117,9 +122,6 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   /** Finds the topics that match a filter. It visits only the branches that can match. */
   function* filteredBelow(root: TopicEntry, filter: string): Iterable<TopicEntry | undefined> {
     const levels = splitLevels(filter)
-    const { topics } = watch.look()
-    const isTopic = (entry: TopicEntry) =>
-      entry.kept?.values !== undefined || topics.has(entry.topic ?? "") || retainedAt(entry) !== undefined
     const path: Array<Iterator<TopicEntry | undefined>> = [[root].values()]
     for (let level = path.at(-1); level !== undefined; level = path.at(-1)) {
       const { done, value: entry } = level.next()
@@ -227,6 +229,19 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
           ...(sample.stream !== undefined && { stream: sample.stream })
         }))
       }
+    }),
+    nearMiss: Effect.fnUntraced(function* ({ query: { filter } }) {
+      yield* runInSlices(node, () => watch.addKnownNames())
+      if (!(yield* streams.topics.refresh)) return { matches_nothing: false, suggestion: null }
+      const childAt = (entry: TopicEntry, level: string) => {
+        const child = childOf(entry, level)
+        return (child.counted ?? child.retained ?? child.kept) && child
+      }
+      const levelOf = ({ topic = "" }: TopicEntry) => topic.slice(topic.lastIndexOf("/") + 1)
+      return yield* runInSlices(
+        node,
+        () => nearMiss(filter, { root: find(undefined), childrenOf, childAt, levelOf, isTopic })
+      )
     }),
     birth: ({ query: { topic } }) => {
       const birth = hooks.births?.of(topic)
