@@ -85,3 +85,53 @@ export const differences = (before: Content, after: Content) => {
     .map((path) => ({ path, from: former.get(path), to: present.get(path) }))
     .filter(({ from, to }) => from !== to)
 }
+
+const jsonToken =
+  /\s*(?:([{[])|([}\]])|(,)|("(?:[^"\\]|\\.)*")\s*:|("(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*|true|false|null)(?=\s*[,}\]]))/gy
+const maxLeadingFields = 24
+
+export interface LeadingFields {
+  /** Each has its path with dots. A number keeps its digits, and a string has no quotes or escapes. */
+  readonly fields: ReadonlyArray<{ readonly name: string; readonly text: string; readonly isString: boolean }>
+  readonly hasMore: boolean
+}
+
+/**
+ * The first values of a JSON object or array, for one line. JSON within a string becomes fields too. `isCut` says that
+ * the text is only the start. Returns undefined for other text, and if it has no whole value.
+ */
+export const leadingFields = (
+  json: string,
+  isCut = false,
+  outer: ReadonlyArray<string | number> = []
+): LeadingFields | undefined => {
+  if (!/^\s*[{[]/.test(json) || (!isCut && tryOr(() => JSON.parse(json), undefined) === undefined)) return undefined
+  const decoded = (string: string): string => tryOr(() => String(JSON.parse(string)), string)
+  const fields: Array<LeadingFields["fields"][number]> = []
+  const path = [...outer]
+  let hasMore = isCut
+  let previous = ""
+  for (const [, open, close, comma, key, value] of json.matchAll(jsonToken)) {
+    const at = path.at(-1)
+    if (open !== undefined) path.push(open === "[" ? 0 : "")
+    else if (close !== undefined) {
+      path.pop()
+      if (previous !== "" && path.length > outer.length) {
+        fields.push({ name: path.join("."), text: previous + close, isString: false })
+      }
+      // A line of a log may begin like JSON.
+      if (isCut && path.length <= outer.length) return undefined
+    } else if (key !== undefined) path[path.length - 1] = decoded(key)
+    else if (comma !== undefined && typeof at === "number") path[path.length - 1] = at + 1
+    else if (value !== undefined) {
+      const isString = value.startsWith('"')
+      const text = isString ? decoded(value) : value
+      const inner = isString ? leadingFields(text, false, path) : undefined
+      fields.push(...inner?.fields ?? [{ name: path.join("."), text, isString }])
+      hasMore ||= inner?.hasMore === true
+    }
+    previous = open ?? ""
+    if (fields.length > maxLeadingFields) return { fields: fields.slice(0, maxLeadingFields), hasMore: true }
+  }
+  return fields.length === 0 ? undefined : { fields, hasMore }
+}

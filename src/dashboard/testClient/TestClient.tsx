@@ -10,8 +10,8 @@ import { texts } from "../texts.ts"
 import { Card, Properties } from "../widgets/Card.tsx"
 import { Check, Field, type Fields, Form } from "../widgets/Form.tsx"
 import { Badge } from "../widgets/notices.tsx"
-import { Payload } from "../widgets/Payload.tsx"
-import { Code, Name, Paragraph, Text, Time } from "../widgets/Text.tsx"
+import { Payload, Preview } from "../widgets/Payload.tsx"
+import { Name, Paragraph, Text, Time } from "../widgets/Text.tsx"
 import type { Outgoing, Received } from "./packets.ts"
 import { type Identity, type Line, TestConnection, testState, update } from "./TestConnection.ts"
 
@@ -206,7 +206,9 @@ const Message = ({ of, onOpen }: { readonly of: Received; readonly onOpen: () =>
       <b>
         <Text of={of.topic} most={60} />
       </b>
-      <Code class="quiet" of={previewOf(of.payload)} lines />
+      <code class="quiet">
+        <Preview of={previewOf(of.payload)} isCut={of.payload.length > previewBytes} />
+      </code>
       {of.retain && <span class="count">{texts.topics.isRetained}</span>}
       <span class="count wide-only">{texts.columns.qos} {of.qos}</span>
     </summary>

@@ -9,6 +9,7 @@ import { withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "../widgets/notices.tsx"
+import { Preview } from "../widgets/Payload.tsx"
 import { MissingNodes } from "../widgets/Table.tsx"
 import { Text } from "../widgets/Text.tsx"
 import { openTopic } from "./address.ts"
@@ -36,7 +37,7 @@ const whyEmpty = (search: string): string => {
 }
 
 const previewOf = (topic: string, preview: string): string =>
-  preview !== "" && sparkplugTopic(topic) ? texts.payload.kinds.sparkplug : preview.replace(/[\r\n]\s*/g, " ")
+  preview !== "" && sparkplugTopic(topic) ? texts.payload.kinds.sparkplug : preview
 
 export const Tree = ({ current, search }: { readonly search: string; readonly current: string | undefined }) => {
   const { error, value } = useLive<Branches>(withQuery("topics/tree", { search }))
@@ -156,7 +157,9 @@ const Item = (
         <span class="arrow" />
         <span class="level">{name === "" ? <i>{t.emptyLevel}</i> : <Text of={name} most={60} isName />}</span>
         {children > 0 && <span class="count">{numberText(children)}{!branch.children_exact && "+"}</span>}
-        <code aria-hidden>{preview !== null && <Text of={previewOf(topic, preview)} />}</code>
+        <code aria-hidden>
+          {preview !== null && <Preview of={previewOf(topic, preview)} isCut={preview.endsWith("…")} />}
+        </code>
         {retained && <span class="count">{t.isRetained}</span>}
         <span class="rate quiet" aria-hidden>
           {messages_per_second > 0

@@ -8,9 +8,9 @@ import { go } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Properties } from "../widgets/Card.tsx"
 import { Alert, tell } from "../widgets/notices.tsx"
-import { Json, Payload, save, type ShowField } from "../widgets/Payload.tsx"
+import { Json, Payload, Preview, save, type ShowField } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
-import { Code, Name, NameLink, Time } from "../widgets/Text.tsx"
+import { Name, NameLink, Time } from "../widgets/Text.tsx"
 import { chart, type ChartedField, chartedFields, isCharted, maxFields, removeFromChart } from "./address.ts"
 import { Age } from "./Age.tsx"
 import { fieldAt } from "./fields.ts"
@@ -65,10 +65,10 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
           [
             c.time,
             <>
-              <Time at={value.at} />{" "}
-              <span class="quiet">
+              <Time at={value.at} />
+              <div class="quiet">
                 <Age at={value.at} />
-              </span>
+              </div>
             </>
           ],
           [
@@ -110,7 +110,11 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
             },
             {
               title: c.value,
-              cell: (row) => <Code of={row.content.text} most={56} lines />
+              cell: (row) => (
+                <code class="one-line">
+                  <Preview of={row.content.text} isCut={row.start.length < row.payload_bytes} most={56} />
+                </code>
+              )
             }
           ]}
         />

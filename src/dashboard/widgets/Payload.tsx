@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact"
 import { useMemo, useState } from "preact/hooks"
 import { bytesText } from "../format/numbers.ts"
-import { type Content, contentOf, toBase64 } from "../format/payload.ts"
+import { type Content, contentOf, leadingFields, toBase64 } from "../format/payload.ts"
 import { texts } from "../texts.ts"
 import { showError } from "./notices.tsx"
 import { Text } from "./Text.tsx"
@@ -116,5 +116,35 @@ export const Json = ({ isFolded = false, name, path = [], showField = asItIs, va
           <Json key={key} name={key} value={inner} path={[...path, key]} showField={showField} />
         ))}
     </details>
+  )
+}
+
+interface PreviewProps {
+  readonly of: string
+  /** True if the text is only the start of the payload. */
+  readonly isCut?: boolean
+  /** The length of a text that is not JSON. */
+  readonly most?: number
+}
+
+/** A payload in one line. JSON is shown as its first fields. */
+export const Preview = ({ isCut = false, most = 400, of }: PreviewProps) => {
+  const found = useMemo(() => leadingFields(of, isCut), [of, isCut])
+  if (found === undefined) return <Text of={of.replace(/[\t\r\n]\s*/g, " ")} most={most} />
+  return (
+    <span class="json-fields">
+      {found.fields.map(({ isString, name, text }, at) => (
+        <span key={at}>
+          <span class="quiet">
+            <Text of={name} most={40} lines />
+          </span>{" "}
+          <span class={isString ? "json-string" : "json-number"}>
+            <Text of={text === "" ? '""' : text.replace(/[\t\r\n]\s*/g, " ")} most={60} lines />
+          </span>
+          {" "}
+        </span>
+      ))}
+      {found.hasMore && "…"}
+    </span>
   )
 }
