@@ -303,9 +303,11 @@ export class Departures {
       },
       send: (move) => bus.peers.has(move.peer) ? move.sender?.sendSession() : this.moves.fire(move, "failed"),
       // A claim can leave several orders, for example by a search. They would take the session away when it comes back.
-      endRepeats: ({ clientId, peer }) => {
+      // With the database, another token is another claim. It may be for a session that has come here meanwhile.
+      endRepeats: ({ clientId, peer, token }) => {
         for (const move of this.moves.of(clientId)) {
-          if (move.peer === peer && isClaimed(move.wanted)) this.moves.fire(move, "served")
+          const isRepeat = move.token === token || ownership().name !== "database"
+          if (move.peer === peer && isClaimed(move.wanted) && isRepeat) this.moves.fire(move, "served")
         }
       },
       awaitBarriers: (move) => {
