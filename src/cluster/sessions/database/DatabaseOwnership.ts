@@ -43,6 +43,7 @@ export class DatabaseOwnership implements Ownership {
   /** The claims for which all members were told to end their sessions. */
   private readonly endOrdered = new WeakSet<OwnerClaim>()
   private hasBegun = false
+  private stalledAt = -Infinity
 
   constructor(takeover: Takeover, options: DatabaseOwnershipOptions) {
     this.takeover = takeover
@@ -66,6 +67,11 @@ export class DatabaseOwnership implements Ownership {
 
   get counts(): Ownership["counts"] {
     return { held: this.checks.held.size, known: this.checks.held.size }
+  }
+
+  /** When the database has last failed or stalled, in ms. This node then loses track of changes that nobody needs. */
+  get troubledAt(): number {
+    return Math.max(this.stalledAt, this.batches.failedAt)
   }
 
   // --- the registry's side -----------------------------------------------------------------------------------------
@@ -230,6 +236,7 @@ export class DatabaseOwnership implements Ownership {
   }
 
   tick(now: number): void {
+    if (this.batches.silentMillis >= cleanPatienceMillis) this.stalledAt = now
     for (const claim of [...this.claims.values()].flat()) {
       this.serveWithoutDatabase(claim)
       claim.tick(now)
@@ -256,6 +263,10 @@ interface Changeover extends ClusterContext {
 const lookMillis = 100
 /** The log names the members that are awaited after this number of looks. */
 const quietLooks = 50
+/** A failed call may still take effect for this long, in ms. */
+const lateCallMillis = 30_000
+/** The database has to work for this long before this node reads all its rows again, in ms. */
+const calmMillis = 1_000
 
 /** True if the cluster uses the table, or is about to. */
 export const hasChangedOver = (stages: ReadonlyMap<string, Stage>): boolean =>
@@ -279,7 +290,7 @@ export const changeOver = Effect.fnUntraced(function* (changeover: Changeover, s
   }
   yield* awaitMembers(changeover, Stage.Entered, behind(Stage.Entered))
   yield* inClusterTurn(takeover, () => database.begin())
-  yield* checkOwnRows(changeover)
+  return yield* watchOwnRows(changeover)
 })
 
 /** A member enters its sessions only after all have paused. So one that has not paused by then is new, and has none. */
@@ -330,7 +341,17 @@ const enterSessions = Effect.fnUntraced(function* ({ clock, database: { batches 
   }
 })
 
-/** A crash leaves the rows of sessions that were in no store. */
+/** A crash leaves the rows of sessions that were in no store. A late call can enter a session that has ended since. */
+const watchOwnRows = Effect.fnUntraced(function* (changeover: Changeover) {
+  const { database, now } = changeover
+  for (;;) {
+    const checkedAt = now()
+    yield* checkOwnRows(changeover)
+    do yield* Effect.sleep(calmMillis)
+    while (checkedAt >= database.troubledAt + lateCallMillis || now() < database.troubledAt + calmMillis)
+  }
+})
+
 const checkOwnRows = Effect.fnUntraced(function* ({ database, sessions, table, takeover }: Changeover) {
   for (let after = "";;) {
     const rows = yield* untilSuccess(table.readOwn(after, maxChanges))

@@ -26,6 +26,9 @@ const maxLength = 256 * 1024
 const retryMillis = 100
 
 export class OwnerBatches {
+  /** When a call has failed last, in ms. */
+  failedAt = -Infinity
+
   private readonly options: OwnerBatchesOptions
   private waiting: Array<Waiting> = []
   private wake: (() => void) | undefined
@@ -97,5 +100,6 @@ export class OwnerBatches {
   private report(failure: StoreFailure | undefined): void {
     if (this.hasFailed !== (failure !== undefined)) this.options.onFailure(failure)
     this.hasFailed = failure !== undefined
+    if (this.hasFailed) this.failedAt = this.options.now()
   }
 }
