@@ -68,6 +68,7 @@ export class OwnerClaim {
 
   private readonly parts: ClaimParts
   private readonly cause: ClaimCause
+  private readonly openedAt: number
   private waitsSince: number
   private token = 0
   /** The node that the row has named last. */
@@ -79,7 +80,7 @@ export class OwnerClaim {
     this.clientId = clientId
     this.cause = cause
     this.connect = cause._tag === "Connect" ? cause : undefined
-    this.waitsSince = parts.now()
+    this.waitsSince = this.openedAt = parts.now()
   }
 
   /** True if the row may name this node, although the registry has not opened the session yet. */
@@ -109,6 +110,7 @@ export class OwnerClaim {
       if (this.connect === undefined || isTooLateToSearch(reconciler, this.connect.request)) {
         return this.finish({ _tag: "Superseded" })
       }
+      if (row === undefined && this.owner !== "" && without === undefined) reconciler.resync.doubt()
       const node = row?.node ?? bus.self.name
       if (node === bus.self.name || node === without) return this.ask("Claim")
       if (this.owner === "") this.waitsSince = now()
@@ -147,9 +149,15 @@ export class OwnerClaim {
       if (this.connect === undefined) return this.finish()
       // The row does not show a later session that has come and gone, or one that began while this claim was on its way.
       if (isTooLateToSearch(reconciler, cause.request)) return this.finish({ _tag: "Superseded" })
-      // The owner has released the row, or has left the cluster.
-      if (row === undefined) return this.ask("Claim")
+      if (row === undefined) {
+        // The owner has released the row or has left the cluster, or a later session has come and gone.
+        reconciler.resync.doubt()
+        return this.ask("Claim")
+      }
       if (row.token !== this.token) return this.finish({ _tag: "Superseded" })
+      if (this.mayRevive(cause.request, row)) {
+        return this.finish({ _tag: "Unavailable", reason: "its CONNECT has waited through a failure" })
+      }
       // The row shows a later clean start before its node has written the connection record.
       const { askedAt } = cause.request
       const hasLaterSession = row.node !== bus.self.name && row.began > askedAt
@@ -162,6 +170,17 @@ export class OwnerClaim {
     // The new token makes the former claimant fail, so the session comes back.
     else if (takeover.departures.has(clientId)) this.wait()
     else this.grant()
+  }
+
+  /**
+   * True if the CONNECT would begin a stored session, although its client may have given it up and ended a later session
+   * on another node. That leaves no row, and a failure may hold the connection record back. A new CONNECT is served.
+   */
+  private mayRevive({ askedAt, isDurable }: ClaimRequest, row: OwnerRow): boolean {
+    const { batches, bus, reconciler, reconciler: { absences, resync }, sessions } = this.parts
+    const isInDoubt = askedAt < resync.doubtsBefore || (batches.failedAt >= this.openedAt && absences.missesMembers)
+    return isInDoubt && isDurable && reconciler.hasWaitedLong(askedAt) && row.node === bus.self.name &&
+      sessions.transfers.current(this.clientId) === undefined
   }
 
   /** The row ends the stored session at once, so its node need not be in reach. */

@@ -211,6 +211,8 @@ interface ResyncOptions extends ClusterContext {
  * A resync ends after `longestMillis`, so a node without peers still serves its clients.
  */
 export class Resync implements BusPart {
+  /** The client of a CONNECT from before this token may have been on another node since, without a record here. */
+  doubtsBefore = 0
   private readonly options: ResyncOptions
   /** Numbers the resyncs, because a response from before a pause does not count. */
   private round = 0
@@ -251,7 +253,15 @@ export class Resync implements BusPart {
     else run()
   }
 
+  doubt(): void {
+    this.doubtsBefore = this.options.clock.next()
+  }
+
   end(): void {
+    const { absences, bus } = this.options
+    if (this.round > 0 && [...bus.peers.keys(), ...absences.absent].some((name) => !this.responded.has(name))) {
+      this.doubt()
+    }
     this.endsAt = 0
     for (const run of this.waiting.splice(0)) run()
   }
