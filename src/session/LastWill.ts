@@ -190,8 +190,8 @@ export class LastWill {
 /**
  * Keeps the will of a client in the store in case the broker crashes. Only sessions that end with their connection need
  * this. The will is stored as the row of a session without other data. So a starting broker handles it like any other
- * session that has lost its client. The client does not wait for the store. A CONNECT adds one row to the next batch,
- * which follows within 100 ms.
+ * session that has lost its client. The client waits for the store only with a shared database. A CONNECT adds one row
+ * to the next batch, which follows within 100 ms.
  * The row is deleted with the session.
  */
 export class KeptWill {

@@ -16,6 +16,7 @@ import { Route } from "../router/Route.ts"
 import { isForBridge, isShared, type Subscription } from "../router/Subscription.ts"
 import { invariant } from "../std/invariant.ts"
 import type { SessionRow, StoredSession, SubscriptionRow } from "../store/Engine.ts"
+import { whenCommittedOrStalled } from "../store/whenCommitted.ts"
 import { applyRulesToResumed, type CheckedSession, hasNothingToCheck, noteChecked } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/ReadAuthorizer.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
@@ -578,7 +579,9 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   }
 
   private give({ event, connection, replays, undo }: HeldAck): void {
-    if (event._tag === "Attached" && this.services.pendingEnds.areRulesSplit) return this.postLater(connection, event)
+    if (event._tag === "Attached" && (this.services.pendingEnds.areRulesSplit || this.awaitsWill)) {
+      return this.postLater(connection, event)
+    }
     connection.post(event)
     if (undo !== undefined) return this.command(undo)
     if (replays.length === 0 || (this.connection !== connection && !(connection instanceof AdministratorRequest))) {
@@ -597,7 +600,15 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   }
 
   private postLater(connection: HeldAck["connection"], event: ConnectionEvent): void {
-    this.services.pendingEnds.after(this.clientId, () => connection.post(event))
+    const { journal, pendingEnds } = this.services
+    const post = () => connection.post(event)
+    const afterEnds = () => pendingEnds.areRulesSplit ? pendingEnds.after(this.clientId, post) : post()
+    whenCommittedOrStalled(journal, this.awaitsWill ? journal.barrier() : 0, afterEnds)
+  }
+
+  /** With a shared database, CONNACK waits for the will. Its copy on the backup node does not survive that node's stop. */
+  private get awaitsWill(): boolean {
+    return this.keptWill !== null && this.services.cluster.reconciler?.hasDatabase === true
   }
 
   private readStreams(): void {
