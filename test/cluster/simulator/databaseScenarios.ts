@@ -1,10 +1,32 @@
 // Scripted runs of three simulated nodes with a shared database. scenarios.ts plays them.
 import assert from "node:assert/strict"
+import { Effect } from "effect"
+import { Wanted } from "../../../src/cluster/sessions/orderFrames.ts"
+import { storeFailure } from "../../../src/store/Engine.ts"
 import type { Client } from "./Client.ts"
 import { databaseHost } from "./DatabaseServer.ts"
 import type { Stage } from "./Stage.ts"
 
 const payloadsOf = ({ received }: Client) => received.map(({ payload }) => payload)
+
+/** The client gives its CONNECT up, and ends its session on b. After the failure it must get a new one. */
+const endsElsewhere = async (stage: Stage, client: Client, meanwhile: () => void, heal: () => void): Promise<void> => {
+  const { a, b, world } = stage
+  const { terms } = client
+  await stage.visit(client, a, 600)
+  client.terms = { cleanStart: true, isDurable: false }
+  client.onAccepted = () => client.leave("disconnect")
+  await stage.visit(client, b, 1_600)
+  assert.ok(client.visits.at(-1).acceptedAt < Infinity)
+  meanwhile()
+  await world.advance(4_000)
+  heal()
+  await world.advance(3_000)
+  client.terms = terms
+  await stage.visit(client, a)
+  assert.ok(client.visits.at(-1).acceptedAt < Infinity)
+  assert.equal(client.visits.at(-1).sessionPresent, false)
+}
 
 export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a new node keeps messages for a dead member that it has never met": async (stage) => {
@@ -219,5 +241,97 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     device.terms = { ...device.terms, cleanStart: true, isDurable: false }
     await stage.visit(device, host, 3_000)
     assert.ok(!device.isConnected)
+  },
+
+  "a CONNECT that waits for a lost owner does not revive an ended session": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const client = stage.client()
+    await stage.visit(client, c)
+    c.losePower()
+    await world.advance(9_000)
+    await endsElsewhere(stage, client, () => {}, network.cut([[b.name, a.name]]))
+  },
+
+  "a CONNECT that waits through a pause does not revive an ended session": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const heal = network.cut([[b.name, a.name], [c.name, a.name]])
+    a.process.frozen = []
+    await endsElsewhere(stage, stage.client(), () => world.thaw(a.process), heal)
+  },
+
+  "a CONNECT that waits through an isolation does not revive an ended session": async (stage) => {
+    const { a, b, c, network, world } = stage
+    const heal = network.cut([b, c].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
+    await world.advance(10_000)
+    const { owners } = a.broker.engine
+    const { change } = owners
+    owners.change = () => Effect.fail(storeFailure("unreachable", "the database is out of reach"))
+    await endsElsewhere(stage, stage.client(), () => (owners.change = change), heal)
+  },
+
+  "the merge of an outdated copy does not end the order for the current session": async (stage) => {
+    const { a, b, c, database, world } = stage
+    const client = stage.client()
+    await stage.visit(client, a)
+    // The move fails at its end, and the copy stays on a.
+    const { cluster, takeover: { departures, ownership } } = a.broker.clusteredNode
+    departures.taken = (clientId, token) => departures.refused(clientId, token)
+    ownership.keeps = () => {}
+    await stage.visit(client, b, 12_000)
+    delete departures.taken
+    delete ownership.keeps
+    // The merge begins with a row that is out of date, and b is slow to store it.
+    const merge = { clientId: client.id, token: database.owners.get(client.id).token, to: b.name, wanted: Wanted.Merge }
+    await stage.visit(client, c)
+    const { takeover, takeover: { arrivals } } = b.broker.clusteredNode
+    arrivals.installed = (move) => {
+      delete arrivals.installed
+      world.after(2_000, () => takeover.post(() => arrivals.installed(move)), b.process)
+    }
+    const begin = () => {
+      a.broker.sessions.get(client.id).move.outdate()
+      departures.order(merge)
+    }
+    world.after(0, () => cluster.post(begin), a.process)
+    await world.advance(100)
+    await stage.visit(client, a, 500)
+    await stage.visit(client, b, 5_000)
+    assert.equal(client.visits.at(-1).sessionPresent, true)
+  },
+
+  "a session that ends while the database is cut off or slow leaves no row": async (stage) => {
+    const { a, database, network, world } = stage
+    const slowDown = () => {
+      database.server.slowness.set(a.name, 2_500)
+      return () => database.server.slowness.clear()
+    }
+    for (const disturb of [slowDown, () => network.cut([[a.name, databaseHost]])]) {
+      const client = stage.client()
+      client.terms = { cleanStart: true, isDurable: false }
+      const heal = disturb()
+      client.onAccepted = () => client.leave("disconnect")
+      await stage.visit(client, a, 6_000)
+      heal()
+      await world.advance(40_000)
+      assert.deepEqual([...database.owners.keys()], [])
+    }
+  },
+
+  "a will survives a crash just after CONNACK and a restart of the backup node": async (stage) => {
+    const { a, world } = stage
+    const [backup] = stage.backupFirst(a)
+    const device = stage.device()
+    device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+    // The will has to wait for an earlier commit.
+    stage.database.server.slowness.set(a.name, 40)
+    await stage.visit(device, a, 0)
+    while (stage.statuses.some((status) => status !== "online") && world.now < 10_000) {
+      world.after(0, () => a.broker.services.journal.beat(), a.process)
+      await world.advance(1)
+    }
+    await stage.restart(a)
+    await stage.restart(backup)
+    await world.advance(40_000)
+    assert.deepEqual(stage.statuses, ["offline", "offline", "offline"])
   }
 }
