@@ -63,7 +63,7 @@ describe("emqttd --help", () => {
       [["help", "ctl"], ["help", "pub"], ["version"], ["start", "--port", "65536"], ["status", "--json"]]
         .map((args) => run(args, { cwd: directory }))
     )
-    assert.match(help.stdout, /^ +status [^]*^FLAGS$[^]*--data/m)
+    assert.match(help.stdout, /^Overview:\n +status [^]*^Diagnosis:$[^]*^FLAGS$[^]*--data/m)
     assert.notInclude(help.stdout, "--cluster-token")
     assert.include(pub.stdout, "emqttd pub")
     assert.strictEqual(version.stdout, `emqttd ${packageJson.version}\n`)

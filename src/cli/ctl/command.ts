@@ -38,43 +38,28 @@ import { usersCommand } from "../../manage/users/ctl.ts"
 import { type ExitWith, JsonErrors } from "../../terminal/Exit.ts"
 import { switchFlag, textFlag } from "../../terminal/flags.ts"
 
-/** The help lists them in this order. */
+/** The help lists them by task, in this order. */
 const subcommands = [
-  statusCommand,
-  loadCommand,
-  attentionCommand,
-  configCommand,
-  reloadCommand,
-  treeCommand,
-  listenersCommand,
-  certificatesCommand,
-  clientsCommand,
-  sessionsCommand,
-  subscriptionsCommand,
-  topicsCommand,
-  retainedCommand,
-  delayedCommand,
-  ownersCommand,
-  streamsCommand,
-  storeCommand,
-  eventsCommand,
-  traceCommand,
-  logCommand,
-  settingsCommand,
-  diagnosticsCommand,
-  bansCommand,
-  usersCommand,
-  aclCommand,
-  keysCommand,
-  accountsCommand,
-  filesCommand,
-  publishCommand,
-  clusterCommand,
-  bridgesCommand,
-  messageRulesCommand,
-  pluginsCommand,
-  dashboardCommand,
-  countersCommand
+  { group: "Overview", commands: [statusCommand, attentionCommand, loadCommand, countersCommand, dashboardCommand] },
+  { group: "Clients", commands: [clientsCommand, sessionsCommand, subscriptionsCommand, ownersCommand] },
+  { group: "Messages", commands: [topicsCommand, retainedCommand, streamsCommand, delayedCommand, publishCommand] },
+  { group: "Access", commands: [usersCommand, aclCommand, bansCommand, accountsCommand, keysCommand] },
+  {
+    group: "Set-up",
+    commands: [
+      configCommand,
+      reloadCommand,
+      listenersCommand,
+      certificatesCommand,
+      filesCommand,
+      bridgesCommand,
+      messageRulesCommand,
+      pluginsCommand,
+      settingsCommand
+    ]
+  },
+  { group: "Cluster and store", commands: [clusterCommand, storeCommand] },
+  { group: "Diagnosis", commands: [eventsCommand, traceCommand, logCommand, treeCommand, diagnosticsCommand] }
 ] as const
 
 const base = Command.make("ctl").pipe(
