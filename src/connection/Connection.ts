@@ -475,7 +475,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   refuse(refusal: Refusal): void {
     connectionLog.refused(this, refusal, this.attempt?.names ?? this.subject)
     this.sendConnack(refusalConnack(this.version, refusal, this.services.settings))
-    this.finish(endedFor(refusal.reasonCode, refusal.reason))
+    this.finish({ ...endedFor(refusal.reasonCode, refusal.reason), cause: refusal.cause })
   }
 
   // --- AUTH --------------------------------------------------------------------------------------------------------

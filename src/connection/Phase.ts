@@ -2,7 +2,7 @@
 import type { Settings } from "../config/Settings.ts"
 import type { Disconnect } from "../mqtt/Packet.ts"
 import { ProtocolError } from "../mqtt/ProtocolError.ts"
-import { ReasonCode, reasonName } from "../mqtt/ReasonCode.ts"
+import { ReasonCode, reasonName, type Refusal } from "../mqtt/ReasonCode.ts"
 import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
 import { expiryOfInterval } from "./responses.ts"
 
@@ -28,6 +28,7 @@ export interface Ending {
   /** For the log. Undefined: the client has sent DISCONNECT. */
   readonly reason: string | undefined
   readonly reasonCode?: number
+  readonly cause?: Refusal["cause"]
 }
 
 /** The client or the network has closed the socket. */

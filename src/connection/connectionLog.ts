@@ -167,7 +167,8 @@ const notAccepted = (
     history.recordByAddress(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
   } else {
     const userName = (claimedName?.length ?? 0) > longestRecordedName ? undefined : shownName(claimedName)
-    history.recordByAddress(claimedId, address, { event: "refused", peer, userName, reason: ending.reason })
+    const { cause, reason } = ending
+    history.recordByAddress(claimedId, address, { event: "refused", peer, userName, reason, cause })
   }
 }
 

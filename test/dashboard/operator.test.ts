@@ -99,7 +99,7 @@ topics = [{ filter = "up/#" }]`)
     writeFileSync(file, readFileSync(file, "utf8").replace(/authorization\.sources.*/, lines))
     await ui.confirm("Reload settings")
     await ui.fill(ui.region("May this client do that?"), { User: "ann", Topic: "vault/door" }, "Check")
-    await ui.sees("Denied by built_in:1")
+    await ui.sees("Denied by access rule 1: deny publish and subscribe to vault/# for user ann")
   })
 
   it("publishes and receives with the rights of this user", async () => {

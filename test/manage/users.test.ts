@@ -75,7 +75,7 @@ describe("built-in users", () => {
     broker({}, async (inner) => {
       await knock(inner, "nobody ", "x")
       const { body } = await adminCall(inner, "GET", "/api/v1/attention")
-      assert.include(body.concerns[0].message, `(user "nobody ")`)
+      assert.include(body.concerns[0].message, `unknown user "nobody "`)
     }))
 
   it("come in with their password alone, are changed and deleted while it runs, and are there after a restart", () =>

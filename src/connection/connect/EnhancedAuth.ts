@@ -31,7 +31,7 @@ interface Claims {
 }
 
 /** The client gets the same response for every error. The log has the reason. */
-const failed: EnhancedStep = { _tag: "Refused", reasonCode: ReasonCode.NotAuthorized, reason: "not authenticated" }
+const failed = { _tag: "Refused", reasonCode: ReasonCode.NotAuthorized, reason: "not authenticated" } as const
 
 export class EnhancedAuth {
   readonly method: string
@@ -106,8 +106,9 @@ export class EnhancedAuth {
     if (step._tag === "Challenge") return this.send(ReasonCode.ContinueAuthentication, step.data)
     this.exchange = undefined
     this.dueAt = Infinity
-    const error = step._tag === "Failure" ? step.reason : this.errorOf(step.userName)
-    if (step._tag === "Failure" || error !== undefined) return this.fail(step.userName, error)
+    if (step._tag === "Failure") return this.fail(step.userName, step.reason, step.cause)
+    const error = this.errorOf(step.userName)
+    if (error !== undefined) return this.fail(step.userName, error)
     const { counters, scram } = this.services
     counters.authentications_allowed_total++
     if (this.name !== undefined) return this.send(ReasonCode.Success, step.data)
@@ -133,7 +134,7 @@ export class EnhancedAuth {
   }
 
   /** [MQTT5-4.12.0-4] [MQTT5-4.12.1-2] */
-  private fail(userName: string | undefined, reason: string | undefined): EnhancedStep {
+  private fail(userName: string | undefined, reason: string, cause?: Refusal["cause"]): EnhancedStep {
     const { counters, log } = this.services
     const { address, clientId } = this.claims.credentials
     counters.authentications_denied_total++
@@ -146,7 +147,7 @@ export class EnhancedAuth {
       method: this.method,
       reason
     }))
-    return failed
+    return { ...failed, cause }
   }
 
   private send(reasonCode: number, authenticationData: Uint8Array): EnhancedStep {

@@ -54,7 +54,7 @@ const AccessTest = () => {
             {response && (
               <>
                 <Badge tone={response.allowed ? "good" : "bad"}>{response.allowed ? t.allowed : t.denied}</Badge>{" "}
-                <Text of={t.by(response.by)} />
+                <Text of={t.by(response.by_text ?? response.by)} />
               </>
             )}
           </p>

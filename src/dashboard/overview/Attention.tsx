@@ -32,7 +32,7 @@ export const isError = ({ kind }: Concern): boolean =>
   ["store", "limit", "member", "bridge", "message_rule", "plugin"].includes(kind)
 
 export const openConcern = ({ client_id, kind, subject }: Concern): void =>
-  go(partOfKind[kind], partOfKind[kind] === "log" ? kind : client_id ?? subject)
+  go(partOfKind[kind], partOfKind[kind] === "log" ? kind : (kind === "refused" && subject) || (client_id ?? subject))
 
 export const Attention = () => {
   const concerns = useLive<AttentionResponse>("attention").value?.concerns

@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { rejectionEffect } from "../../cluster/PeerClocks.ts"
 import { shownId } from "../../config/sessionIds.ts"
+import { describeRefusal } from "../../metrics/describeEvent.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { counted } from "../../std/text.ts"
@@ -252,10 +253,7 @@ function* ofControlCharacters({ currentSettings, services }: ManagedNode): Itera
 const addressOf = ({ address, info: { peer = "" } }: LostConnection): string =>
   address || peer.slice(0, peer.lastIndexOf(":"))
 
-const reasonOf = (lost: LostConnection | undefined): string => {
-  const { reason = "", userName } = lost?.info ?? {}
-  return userName === undefined ? reason : `${reason} (user "${userName}")`
-}
+const reasonOf = (lost: LostConnection | undefined): string => lost === undefined ? "" : describeRefusal(lost.info)
 
 function* ofConnections(node: ManagedNode): Iterable<FoundConcern> {
   const { clock, now } = node.services.scheduler
