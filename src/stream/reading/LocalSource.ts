@@ -1,6 +1,6 @@
 // Responds to the questions of readers about the logs of this node. The readers may be on any node. One response reads
 // about one segment's worth of blocks, and lets other work run between its steps.
-import { Effect } from "effect"
+import { Effect, Schedule } from "effect"
 import { setImmediate } from "node:timers"
 import { sumOf } from "../../std/collections.ts"
 import { firstIndex, firstWhere } from "../../std/SortedMap.ts"
@@ -42,6 +42,16 @@ type PageLoss = Pick<Responses["read"], "loss" | "cause" | "origin">
 type Handlers = { readonly [Kind in Question]: (asked: Questions[Kind]) => Effect.Effect<Responses[Kind], Failure> }
 type Failure = Absence | StoreFailure
 
+/**
+ * Readers go on without a node whose store cannot be read, and a publisher's messages may then change their order. So a
+ * read is repeated for a time below the limit of a request.
+ */
+const afterBrokenConnection = {
+  while: (failure: Failure) => "kind" in failure && failure.kind === "unreachable",
+  schedule: Schedule.spaced(100),
+  times: 30
+}
+
 export class LocalSource implements LogSource {
   /** See `RangeOptions`. */
   hasClusterTime = false
@@ -73,6 +83,7 @@ export class LocalSource implements LogSource {
       )
     })
     return Effect.andThen(this.pacer.turn, consistent).pipe(
+      Effect.retry(afterBrokenConnection),
       Effect.catchDefect((defect) => Effect.fail(storeFailure("other", String(defect)))),
       Effect.mapError((failure) => {
         if ("reason" in failure) return failure

@@ -11,6 +11,7 @@ import { restartScenarios } from "./restartScenarios.ts"
 import { settingsScenarios } from "./settingsScenarios.ts"
 import type { Stage } from "./Stage.ts"
 import { statusScenarios } from "./statusScenarios.ts"
+import { streamScenarios } from "./streamScenarios.ts"
 
 /** The directory names no holder, as after a change of the members. So each CONNECT has to search. */
 const blindDirectory = ({ machines }: Stage): void => {
@@ -70,6 +71,7 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...restartScenarios,
   ...settingsScenarios,
   ...statusScenarios,
+  ...streamScenarios,
 
   "one connection is left when connections with one client id race on starved nodes": async (stage) => {
     const { machines, world } = stage
