@@ -8,7 +8,8 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { plainText } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
-import { Code, Paragraph, Text } from "../widgets/Text.tsx"
+import { Preview } from "../widgets/Payload.tsx"
+import { Paragraph, Text } from "../widgets/Text.tsx"
 
 const t = texts.results
 
@@ -85,8 +86,14 @@ const Tried = (
       </b>
       <span class="count">{t.sources[source]}</span>
     </p>
-    <Code class="quiet" of={payload} most={160} />
-    {results.map(({ json }, at) => <Code key={at} class="effect good" of={json} />)}
+    <code class="quiet">
+      <Preview of={payload} most={160} />
+    </code>
+    {results.map(({ json }, at) => (
+      <code key={at} class="effect good">
+        <Preview of={json} />
+      </code>
+    ))}
     {problem && <Paragraph class="effect warn" of={problem.split("\n")[0] ?? ""} />}
     {!problem && total_results === 0 && <p class="effect idle">{t.noResult}</p>}
     {shortened && <p class="quiet small">{t.shortened(total_results)}</p>}

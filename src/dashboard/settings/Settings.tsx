@@ -80,7 +80,7 @@ export const Settings = () => (
 const ListAndForm = () => {
   const { subject } = useShared(route)
   const setting = findSetting(useBasis().tables, subject ?? "")
-  // "Needs a look" may name a part of a key, which becomes the search.
+  // An alert may name a part of a key, which becomes the search.
   const initial = setting === undefined ? subject ?? "" : ""
   return (
     <div class="split">

@@ -1,4 +1,4 @@
-// Finds what needs a look in the stored settings of this node. overview/handlers.ts lists it.
+// Finds the alerts about the stored settings of this node. overview/handlers.ts lists it.
 import { isTree } from "../../config/SettingsSource.ts"
 import type { StoredValues } from "../../config/stored/Revision.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
