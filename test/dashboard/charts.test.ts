@@ -130,6 +130,8 @@ describe("charts and streams in the page", patient, () => {
     await ui.press("zigbee2mqtt/#")
     assert.strictEqual(await ui.page.getByRole("searchbox").inputValue(), "zigbee2mqtt/#")
     await ui.page.getByRole("treeitem").getByText("zigbee2mqtt/lock").click()
+    await ui.details.getByRole("button", { name: "bolt:" }).click()
+    await legend(0).getByText("jammed", { exact: true }).waitFor()
   })
 
   it("schedules, shows and cancels delayed messages", async () => {

@@ -1,7 +1,7 @@
 // The values of one topic: the latest one, what has changed, and the last hundred. A click on a field charts it.
 import type { ComponentChildren } from "preact"
 import { useState } from "preact/hooks"
-import { chartedNumber } from "../../manage/topicTree/chartedNumber.ts"
+import { chartedNumber, chartedState } from "../../manage/topicTree/chartedNumber.ts"
 import { firstError } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type Content, differences, toBase64 } from "../format/payload.ts"
 import { go } from "../state/route.ts"
@@ -49,7 +49,9 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
     return whole
   }
   const showField: ShowField = (path, inner, shown) =>
-    chartedNumber(inner) === undefined ? shown : <FieldButton field={fieldAt(topic, path)}>{shown}</FieldButton>
+    (chartedNumber(inner) ?? chartedState(inner)) === undefined
+      ? shown
+      : <FieldButton field={fieldAt(topic, path)}>{shown}</FieldButton>
   return (
     <>
       <Payload
