@@ -99,7 +99,7 @@ const doJobs = async (node: FreshNode, table: string, { isAfterInit = false } = 
     URL: `postgres://emqttd@${relay.host}/${database.name}`,
     Table: table
   })
-  await ui.sees(`{"batch":"before","temp":21.5}`, ui.region("Results for recent messages").locator(".effect"))
+  await ui.sees("batch before temp 21.5", ui.region("Results for recent messages").locator(".effect"))
   const statement = form.locator(".command .sql", { hasText: new RegExp(`${table}[^]*temp`) })
   database.query(await statement.textContent())
   await ui.press("Test")
