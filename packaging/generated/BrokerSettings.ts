@@ -71,7 +71,7 @@ export interface BrokerSettings {
     readonly viewer_payloads?: boolean | undefined
     /** Origins of pages that may show the dashboard in a frame, such as "https://example.com". "self" is the origin of the dashboard, which Home Assistant needs. Empty = no page may. */
     readonly frame_ancestors?: ReadonlyArray<string> | undefined
-    /** Memory for the dashboard's topic tree and rates of clients, "64KiB" to "4GiB". The broker uses it only after the tree was opened. Above it new topics are left out, and the page says so. */
+    /** Memory for the dashboard's topic tree and rates of clients, "64KiB" to "4GiB". The broker uses it only after the tree was opened. Above it new topics are left out, and the page says so. The topics of streams may take as much again, also while the tree is closed. */
     readonly topic_tree_memory?: string | number | undefined
     /** The limit of connections of each HTTP listener. The following limits also apply to each. One principal may take nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
     readonly max_connections?: number | undefined

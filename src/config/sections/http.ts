@@ -96,7 +96,8 @@ export const http = section({
       the dashboard, which Home Assistant needs. Empty = no page may.`,
     topicTreeMemory: setting("topic_tree_memory", "Memory for the topic tree", size("64KiB", "4GiB"), "64MiB")`
       Memory for the dashboard's topic tree and rates of clients, {range}. The broker uses it only after the tree was
-      opened. Above it new topics are left out, and the page says so.`,
+      opened. Above it new topics are left out, and the page says so. The topics of streams may take as much again,
+      also while the tree is closed.`,
     maxConnections: setting("max_connections", "Maximum connections", integer(1, 100_000), 1_000)`
       The limit of connections of each HTTP listener. The following limits also apply to each. One principal may take
       nine tenths of the connections, requests and memory for bodies (docs/http.md). Connections at the same time,
