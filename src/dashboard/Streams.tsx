@@ -9,6 +9,7 @@ import { Editor } from "./forms/Editor.tsx"
 import { Fields, MoreFields, NameField } from "./forms/Fields.tsx"
 import { AddButton, type FormProps, ListOrForm } from "./forms/ListOrForm.tsx"
 import { useEntrance } from "./listeners/useEntrance.ts"
+import { PartFigures } from "./overview/Figures.tsx"
 import { inPath, login } from "./state/api.ts"
 import { useLive } from "./state/live.ts"
 import { go, route } from "./state/route.ts"
@@ -60,39 +61,42 @@ const List = () => {
   const response = useLive<StreamsList>("streams")
   const streams = response.value?.streams
   return (
-    <Card
-      title={texts.parts.streams}
-      count={streams?.length}
-      command={ctl("streams", "list")}
-      tools={<AddButton verb={t.add} />}
-    >
-      <Table
-        stacks
-        response={response}
-        rows={streams}
-        keyOf={(row) => row.name}
-        empty={t.none}
-        columns={[
-          { title: c.name, cell: (row) => <NameLink of={row.name} open={() => openData(row.filters)} /> },
-          { title: texts.parts.topics, cell: filterLinks },
-          { title: t.keeps, cell: limitsOf },
-          { title: t.messages, kind: "number", cell: (row) => row.messages },
-          { title: c.size, kind: "number", cell: (row) => bytesText(row.bytes) },
-          {
-            title: t.oldest,
-            kind: "number",
-            cell: ({ oldest_at }) => oldest_at === null ? "–" : <Time at={oldest_at} />
-          },
-          { title: t.readers, kind: "number minor", cell: (row) => row.readers }
-        ]}
-        actions={(row) => (
-          <>
-            <button class="plain" onClick={() => go("streams", row.name)}>{texts.parts.settings}</button>
-            {exportLinks(row)}
-          </>
-        )}
-      />
-    </Card>
+    <>
+      <Card
+        title={texts.parts.streams}
+        count={streams?.length}
+        command={ctl("streams", "list")}
+        tools={<AddButton verb={t.add} />}
+      >
+        <Table
+          stacks
+          response={response}
+          rows={streams}
+          keyOf={(row) => row.name}
+          empty={t.none}
+          columns={[
+            { title: c.name, cell: (row) => <NameLink of={row.name} open={() => openData(row.filters)} /> },
+            { title: texts.parts.topics, cell: filterLinks },
+            { title: t.keeps, cell: limitsOf },
+            { title: t.messages, kind: "number", cell: (row) => row.messages },
+            { title: c.size, kind: "number", cell: (row) => bytesText(row.bytes) },
+            {
+              title: t.oldest,
+              kind: "number",
+              cell: ({ oldest_at }) => oldest_at === null ? "–" : <Time at={oldest_at} />
+            },
+            { title: t.readers, kind: "number minor", cell: (row) => row.readers }
+          ]}
+          actions={(row) => (
+            <>
+              <button class="plain" onClick={() => go("streams", row.name)}>{texts.parts.settings}</button>
+              {exportLinks(row)}
+            </>
+          )}
+        />
+      </Card>
+      <PartFigures kind="stream" of={streams} />
+    </>
   )
 }
 

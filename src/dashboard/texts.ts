@@ -82,8 +82,6 @@ export const texts = {
     waiting: "Waiting"
   },
   login: {
-    byLink: "Run this command on the broker's machine. It prints a link that logs you in.",
-    byKey: "Or log in with an API key.",
     name: "Key name",
     secret: "Secret",
     logIn: "Log in",
