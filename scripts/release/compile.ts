@@ -3,6 +3,7 @@
 // lines of src/.
 import { execFileSync, spawnSync } from "node:child_process"
 import * as fs from "node:fs"
+import * as os from "node:os"
 import * as path from "node:path"
 import { buildDate } from "./buildDate.ts"
 import { threads } from "./threads.ts"
@@ -37,10 +38,15 @@ export const compile = ({ executable, outfile, target }: CompileOptions): void =
     cwd: root,
     encoding: "utf8"
   })
+  // Linux limits one argument to 128 KiB, so the dashboard goes into a file. A flag --define would replace its table.
+  const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-compile-"))
+  const config = path.join(folder, "bunfig.toml")
+  const defines = `EMQTTD_DASHBOARD = ${JSON.stringify(dashboard.trim())}\nEMQTTD_BUILD_DATE = "${buildDate()}"`
+  fs.writeFileSync(config, `[define]\n${defines}\n`)
   const args = [
     "build",
+    `--config=${config}`,
     ...flags,
-    `--define=EMQTTD_BUILD_DATE=${buildDate()}`,
     ...(target === undefined ? [] : [`--target=${target}`]),
     ...(executable === undefined ? [] : [`--compile-executable-path=${executable}`]),
     "src/main.ts",
@@ -48,8 +54,9 @@ export const compile = ({ executable, outfile, target }: CompileOptions): void =
     "--outfile",
     outfile
   ]
-  const define = `--define=EMQTTD_DASHBOARD=${dashboard.trim()}`
-  const { status, stderr, stdout } = spawnSync(process.execPath, [...args, define], { cwd: root, encoding: "utf8" })
+  const { error, status, stderr, stdout } = spawnSync(process.execPath, args, { cwd: root, encoding: "utf8" })
+  fs.rmSync(folder, { recursive: true })
+  if (error !== undefined) throw error
   if (status !== 0 || !fs.existsSync(outfile)) {
     throw new Error(`bun ${args.join(" ")}: status ${status}\n${stdout}${stderr}`)
   }
