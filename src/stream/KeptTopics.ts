@@ -266,7 +266,7 @@ export class KeptTopics {
   }
 
   /** Brings the tree up to date. Returns false if that takes longer than a request may wait, or fails. */
-  readonly refresh: Effect.Effect<boolean> = Effect.gen({ self: this }, function* (this: KeptTopics) {
+  readonly refresh: Effect.Effect<boolean> = Effect.gen({ self: this }, function* () {
     const now = this.askedAt = this.parts.steadyNow()
     if (this.pass?.isLong === true) return false
     if (this.tree === undefined && this.parts.streams().length === 0) return true
