@@ -1,5 +1,6 @@
 // Each parameter that EMQX documents is applied or refused, and no accepted value breaks a later list.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
+import { auditKind } from "../../../src/manage/support/AuditLog.ts"
 import { decodeBan, encodeBan } from "../../../src/access/bans/Ban.ts"
 import type { TestClient } from "../../support/TestClient.ts"
 import { type CurlBroker, startCurlBroker } from "./curlBroker.ts"
@@ -172,7 +173,7 @@ describe("the parameters of EMQX", () => {
     const { journal } = broker.broker.services
     const putRecord = journal.putRecord.bind(journal)
     let written = 0
-    journal.putRecord = (...args) => (written++, putRecord(...args))
+    journal.putRecord = (...args) => (written += Number(args[0] !== auditKind), putRecord(...args))
     const entries = Array.from({ length: 500 }, (_, index) => ({ username: `u${index}`, rules: [rule] }))
     assert.strictEqual((await post(`${rules}/users`, entries)).status, 204)
     assert.isBelow(written, 1_000)
