@@ -3,6 +3,7 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { isDotName } from "../../platform/isDotName.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
@@ -32,6 +33,16 @@ const list = Command.make("list", {
 
 const passwordSource = "The command asks for the password, or reads the first line of standard input"
 
+/** A node of an earlier release ignores `own_topics`. The user must not stay without its limit. */
+const confirmOwnTopics = Effect.fnUntraced(function* (name: string) {
+  const query = { action: "publish", topic: `${name}-other`, user_name: name, client_id: name } as const
+  if (!(yield* ask((api) => api.rules.test({ query }))).allowed) return
+  yield* ask((api) => api.users.remove({ params: { name }, query: {} }))
+  return yield* exitWith(ExitCode.Refused, [
+    "emqttd: the user was not added, because the node does not apply --own-topics. Upgrade and restart the node."
+  ])
+})
+
 const add = Command.make("add", {
   name,
   superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
@@ -42,6 +53,7 @@ const add = Command.make("add", {
     const password = yield* askSecret(name)
     if (ownTopics) yield* offerActivation("rules", enable)
     yield* ask((api) => api.users.add({ payload: { name, password, superuser, own_topics: ownTopics } }))
+    if (ownTopics) yield* confirmOwnTopics(name)
     yield* print({ added: name }, () => [`added: ${plain(name)}`])
     yield* offerActivation("users", enable)
   })).pipe(
