@@ -7,7 +7,6 @@ import { clusterListensOn } from "../config/nodeAddresses.ts"
 import type { Settings } from "../config/Settings.ts"
 import { isOnNetwork, storeOfWorker, workerDirectory, workerSettings } from "../config/workerSettings.ts"
 import { type ClusteredNode, describeHeld, type HeldState } from "../manage/cluster/ClusteredNode.ts"
-import { auditKind } from "../manage/support/AuditLog.ts"
 import { deadLetterKind } from "../messageRules/DeadLetters.ts"
 import { untilNone } from "../otp/until.ts"
 import { createDataFolder } from "../platform/dataFiles.ts"
@@ -88,12 +87,12 @@ const retire = Effect.fnUntraced(function* (engine: Engine, successor: Engine, l
 
 /**
  * Copies the records that no cluster moves or replicates: refused results of former message rules, the state of plugins,
- * losses and the audit log. The successor keeps its own value of a key. Returns how many other values are dropped for that.
+ * and losses. The successor keeps its own value of a key. Returns how many other values are dropped for that.
  */
 const copyOwnRecords = Effect.fnUntraced(function* (engine: Engine, successor: Engine) {
   const changes = growingChanges()
   let dropped = 0
-  for (const kind of [deadLetterKind, stateKind, lossKind, auditKind]) {
+  for (const kind of [deadLetterKind, stateKind, lossKind]) {
     const present = new Map<string, Uint8Array>()
     yield* eachRecord(successor, kind, ({ key, value }) => present.set(key, value))
     yield* eachRecord(engine, kind, (record) => {

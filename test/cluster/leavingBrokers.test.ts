@@ -6,7 +6,9 @@ import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import { OwnPublisher } from "../../src/library/OwnPublisher.ts"
 import { handlers } from "../../src/manage/cluster/handlers.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
+import { logChange } from "../../src/manage/server/Handlers.ts"
 import { lazyApi } from "../../src/manage/server/lazyApi.ts"
+import { auditKind } from "../../src/manage/support/AuditLog.ts"
 import { stateKind } from "../../src/plugin/PluginStates.ts"
 import { awaitBatch } from "../../src/store/whenCommitted.ts"
 import { withService } from "../messageRules/withService.ts"
@@ -54,6 +56,17 @@ it("a node that has left acknowledges no message of the API or the library", asy
   await leave(a)
   expect((await post()).status).toBe(503)
   await expect(new OwnPublisher(a.broker).publish("a", "x", { qos: 1 })).rejects.toMatchObject({ reasonCode: 0x9d })
+})
+
+it("the audit log moves to a member, with the name of its node", async () => {
+  const [a, b] = await start({ a: {}, b: {} })
+  await Effect.runPromise(logChange(a.broker, "user added", { user_name: "anna" }))
+  expect(await leave(a)).toEqual([])
+  const stored = ({ broker }) => Effect.runPromise(broker.engine.readRecords(auditKind, "", 10))
+  expect(await stored(a)).toEqual([])
+  expect((await stored(b)).map(({ value }) => JSON.parse(Buffer.from(value).toString()))).toMatchObject([
+    { node: "a", by: "ctl", action: "user added", fields: { user_name: "anna" } }
+  ])
 })
 
 it("the plan names the state of plugins", async () => {

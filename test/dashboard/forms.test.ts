@@ -199,7 +199,7 @@ describe("the forms of the dashboard", patient, () => {
     await ui.enter({ Name: "notes", SQL: `SELECT payload.n * 2 AS twice, '${hostile}' AS note FROM "in"` })
     await results.getByText("Try a message of your own").click()
     await ui.enter({ Payload: `{"n": 21}` })
-    await ui.sees(`"twice":42`, results)
+    await ui.sees("twice 42", results)
     await form.getByLabel("Write results to").selectOption("another topic")
     await ui.fill(form, { "Publish topic": "out" }, "Save")
     await ui.sees(marked, ui.region("Message rules").locator(".sql"))

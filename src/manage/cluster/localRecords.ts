@@ -4,15 +4,12 @@ import { deadLetterKind } from "../../messageRules/DeadLetters.ts"
 import { stateKind } from "../../plugin/PluginStates.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
-import { auditKind } from "../support/AuditLog.ts"
 
 export const localRecords = Effect.fnUntraced(function* ({ engine, messageRules }: ManagedNode) {
   if (engine === undefined) return []
   const values = { kind: "plugin_state", count: 0, reason: "each node has its own" }
   const letters = { kind: "refused_results", count: 0, reason: "this node has no message rules any more" }
-  const audit = { kind: "audit_log", count: 0, reason: "each node has its own; emqttd ctl log audit prints it" }
-  yield* eachRecord(engine, auditKind, () => audit.count++)
   yield* eachRecord(engine, stateKind, () => values.count++)
   if (messageRules.current === undefined) yield* eachRecord(engine, deadLetterKind, () => letters.count++)
-  return [values, letters, audit].filter(({ count }) => count > 0)
+  return [values, letters].filter(({ count }) => count > 0)
 })

@@ -6,7 +6,7 @@ import { fieldsAsTexts, type LogFields } from "../../metrics/EventLog.ts"
 import { readRoundedJson } from "../../platform/json/readJson.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
-import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, nodeName, oncePerNode } from "../server/ManagedNode.ts"
 import { AuditEntry, maxAuditEntries } from "./api.ts"
 
 export const auditKind = "audit"
@@ -14,6 +14,8 @@ export const auditKind = "audit"
 const restoreMillis = 1_000
 
 const isEntry = Schema.is(AuditEntry)
+
+export type KeyedEntries = ReadonlyArray<readonly [key: string, entry: AuditEntry]>
 
 class AuditLog {
   private readonly node: ManagedNode
@@ -28,13 +30,20 @@ class AuditLog {
 
   /** The entry joins the next batch of the journal. */
   add(by: string, action: string, fields: LogFields): Effect.Effect<void> {
-    const { journal, log, scheduler: { clock, now } } = this.node.services
+    const { clock, now } = this.node.services.scheduler
     this.lastTime = Math.max(this.lastTime + 1, Math.floor(now * 1_000))
-    // The random part keeps the keys of workers apart when their stores are merged.
+    // The random part keeps the keys of two nodes apart after a hand-over.
     const key = `${String(this.lastTime).padStart(18, "0")}-${randomBytes(3).toString("hex")}`
-    const entry = { at: Math.round(clock.toSystemTime(now)), by, action, fields: fieldsAsTexts(fields) }
-    this.entries.set(key, entry)
-    journal.putRecord(auditKind, key, Buffer.from(JSON.stringify(entry)))
+    const at = Math.round(clock.toSystemTime(now))
+    return this.put([[key, { node: nodeName(this.node), at, by, action, fields: fieldsAsTexts(fields) }]])
+  }
+
+  put(entries: KeyedEntries): Effect.Effect<void> {
+    const { journal, log } = this.node.services
+    for (const [key, entry] of entries) {
+      this.entries.set(key, entry)
+      journal.putRecord(auditKind, key, Buffer.from(JSON.stringify(entry)))
+    }
     return Effect.catch(
       Effect.timeout(this.restore(), restoreMillis),
       ({ message }) => Effect.sync(() => log.warning("audit log: cannot read the former entries", { reason: message }))
@@ -42,11 +51,18 @@ class AuditLog {
   }
 
   /** The latest entry comes first. */
-  list(): Effect.Effect<ReadonlyArray<AuditEntry>, StoreFailure> {
+  list(): Effect.Effect<KeyedEntries, StoreFailure> {
     return Effect.map(this.restore(), () => {
       this.trim()
-      return [...this.entries].sort(([one], [other]) => one < other ? 1 : -1).map(([, entry]) => entry)
+      return [...this.entries].sort(([one], [other]) => one < other ? 1 : -1)
     })
+  }
+
+  remove(keys: ReadonlyArray<string>): void {
+    for (const key of keys) {
+      this.entries.delete(key)
+      this.node.services.journal.deleteRecordLazily(auditKind, key)
+    }
   }
 
   private restore(): Effect.Effect<void, StoreFailure> {
@@ -60,11 +76,7 @@ class AuditLog {
   }
 
   private trim(): void {
-    if (this.entries.size <= maxAuditEntries) return
-    for (const key of [...this.entries.keys()].sort().slice(0, -maxAuditEntries)) {
-      this.entries.delete(key)
-      this.node.services.journal.deleteRecordLazily(auditKind, key)
-    }
+    if (this.entries.size > maxAuditEntries) this.remove([...this.entries.keys()].sort().slice(0, -maxAuditEntries))
   }
 }
 

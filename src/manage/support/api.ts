@@ -35,6 +35,8 @@ export type LogLines = typeof LogLines.Type
 export const maxAuditEntries = 1_000
 
 export const AuditEntry = Schema.Struct({
+  /** The node that has made the change. */
+  node: Schema.String,
   at: Schema.Finite,
   /** The principal, such as "ctl" or "key backend". */
   by: Schema.String,
@@ -44,7 +46,7 @@ export const AuditEntry = Schema.Struct({
 export type AuditEntry = typeof AuditEntry.Type
 
 export const Audit = Schema.Struct({
-  entries: Schema.Array(Schema.Struct({ node: Schema.String, ...AuditEntry.fields })),
+  entries: Schema.Array(AuditEntry),
   missing
 })
 export type Audit = typeof Audit.Type

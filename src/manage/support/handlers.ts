@@ -19,7 +19,7 @@ export const handlers: Handlers<typeof SupportApi> = (node) => ({
   audit: () =>
     Effect.mapBoth(auditLogOf(node).list(), {
       onFailure: ({ message }) => refuse(`cannot read the audit log: ${message}`),
-      onSuccess: (entries) => ({ entries: entries.map((entry) => ({ node: nodeName(node), ...entry })) })
+      onSuccess: (entries) => ({ entries: entries.map(([, entry]) => entry) })
     }),
   logLevel: () => Effect.succeed({ level: node.services.log.level }),
   changeLogLevel: Effect.fnUntraced(function* ({ payload: { level } }) {

@@ -13,14 +13,13 @@ import { until } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../Shutdown.ts"
+import { auditHandOver } from "./auditHandOver.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const maxRounds = 10
 
 /** Returns undefined during the start. Other nodes can send requests before it is over. */
-export type StartedBroker = () =>
-  | Pick<ManagedNode, "currentSettings" | "listeners" | "messageRules" | "nodeSettings">
-  | undefined
+export type StartedBroker = () => ManagedNode | undefined
 
 type Services = Pick<SessionServices, "journal" | "log" | "scheduler" | "settings">
 
@@ -33,12 +32,14 @@ export class Leaving {
   private readonly node: RestoredNode
   private readonly services: Services
   private readonly started: StartedBroker
+  private readonly moveAuditLog: ReturnType<typeof auditHandOver>
 
   constructor(node: RestoredNode, services: Services, handOvers: HandOvers, started: StartedBroker) {
     this.node = node
     this.services = services
     this.handOvers = handOvers
     this.started = started
+    this.moveAuditLog = auditHandOver(node, started)
   }
 
   /** Lists what this node holds. A kind has a reason if it is known that it cannot move. */
@@ -92,6 +93,7 @@ export class Leaving {
     this.leftovers = this.plan(options).filter(({ reason }) => reason !== undefined)
     if (this.leftovers.length === 0 || options.force === true || options.mayLeave !== undefined) {
       cluster.post(() => introductions.change({ isLeaving: true }))
+      yield* this.moveAuditLog(this.receivers(options))
       for (let round = 1;; round++) {
         const stuck = yield* this.moveAll(options)
         if (yield* this.inTurn(() => this.conclude(options, (kind) => round === maxRounds || stuck.has(kind)))) break

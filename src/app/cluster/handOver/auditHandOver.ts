@@ -1,0 +1,44 @@
+// Moves the audit log of a node that leaves to another member. It never keeps a node from leaving, because the log has
+// the same lines.
+import { Effect } from "effect"
+import { requestKind } from "../../../cluster/requests/RequestKind.ts"
+import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
+import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
+import { auditLogOf, type KeyedEntries } from "../../../manage/support/AuditLog.ts"
+import { awaitBatch } from "../../../store/whenCommitted.ts"
+
+/** The response comes when the entries are on disk. */
+const auditEntries = requestKind<KeyedEntries, boolean>("audit entries")
+
+/** Call this before the first link is up. */
+export const auditHandOver = ({ requests }: RestoredNode, started: () => ManagedNode | undefined) => {
+  requests.serve(auditEntries, (entries) => {
+    const broker = started()
+    if (broker === undefined) throw new Error("the node is starting")
+    const { journal } = broker.services
+    return Effect.runPromise(
+      auditLogOf(broker).put(entries).pipe(
+        Effect.andThen(() => awaitBatch(journal, journal.barrier())),
+        Effect.as(true)
+      )
+    )
+  })
+  return (receivers: ReadonlyArray<string>): Effect.Effect<void> =>
+    Effect.suspend(() => {
+      const broker = started()
+      if (broker === undefined) return Effect.void
+      const warn = (reason: string) => broker.services.log.warning("cluster: audit log not handed over", { reason })
+      return Effect.gen(function* () {
+        const audit = auditLogOf(broker)
+        const entries = yield* audit.list()
+        if (entries.length === 0) return
+        let reason = "no other member stays"
+        for (const peer of receivers) {
+          const result = yield* Effect.promise(() => requests.ask(auditEntries, peer, entries))
+          if ("response" in result) return audit.remove(entries.map(([key]) => key))
+          reason = `${peer}: ${result.reason}`
+        }
+        warn(reason)
+      }).pipe(Effect.catch(({ message }) => Effect.sync(() => warn(message))))
+    })
+}
