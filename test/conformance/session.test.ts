@@ -37,7 +37,7 @@ describe.each(both)("session state, MQTT level %i", (version) => {
     const topic = broker.topic()
     const client = await broker.connect(version, keeping(version))
     await client.subscribe(topic, 2)
-    client.drop()
+    await client.disconnect()
     const publisher = await broker.connect(version)
     for (let i = 0; i < 10; i++) await publisher.publish(topic, `${i}`, { qos: i % 2 === 0 ? 1 : 2 })
     const again = await broker.connect(version, { clientId: client.clientId, ...keeping(version) })
