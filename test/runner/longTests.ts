@@ -4,7 +4,7 @@
 
 const groups = {
   "browsers and packages": [
-    "dashboard/{fiveJobs,forms,topicView,operator,page}",
+    "dashboard/{accessRules,charts,fiveJobs,formJobs,forms,login,operator,overview,page,pastValues,topicView}",
     "e2e/websocket",
     "helm/render",
     "release/*",
