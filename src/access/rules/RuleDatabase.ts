@@ -4,6 +4,7 @@
 // order of the keys. Invalid rules are not added.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
+import { evictOldest } from "../../std/BoundedMap.ts"
 import { InputError } from "../../std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -215,8 +216,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     this.rules.splice(this.rules.indexOf(former), 1)
     this.set.drop(former.rule, former.rank)
     this.formerTexts.set(former.number, describeRule(former.table))
-    const [oldest = 0] = this.formerTexts.keys()
-    if (this.formerTexts.size > maxFormer) this.formerTexts.delete(oldest)
+    evictOldest(this.formerTexts, maxFormer)
   }
 
   /** Returns a rank between the rule at `index` and the previous rule. */
