@@ -3,7 +3,7 @@
 import { CliOutput, type HelpDoc } from "effect/cli"
 import { noColour } from "../config/environment.ts"
 
-/** Of the broker's flags, `ctl` needs only those that lead to the node. */
+/** `ctl` needs only those flags of the broker that lead to the node. */
 const flagsOfCtl = (doc: HelpDoc.HelpDoc): ReadonlyArray<HelpDoc.FlagDoc> => {
   const inherited = doc.inheritedFlags ?? []
   const lastOfBroker = inherited.findIndex(({ name }) => name === "set")

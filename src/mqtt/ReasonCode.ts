@@ -98,7 +98,7 @@ export interface Refusal {
   readonly reasonForClient?: string
 }
 
-/** What was wrong with a login, if the reason does not say it. Only the operator may learn it, never the client. */
+/** The cause of a refused login, if the reason does not say it. Only the operator may learn it, never the client. */
 export type RefusalCause =
   | "unknown_user"
   | "unknown_client_id"

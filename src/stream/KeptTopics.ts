@@ -37,7 +37,7 @@ const blocksAtOnce = 16
 const itemsPerStep = 128
 const anyClock = { toSteady: 0, correction: 0 }
 
-/** What the tree has of one log. */
+/** The part of one log that the tree has read. */
 interface ReadLog {
   readonly stream: Stream
   readonly log: StreamLog

@@ -15,7 +15,7 @@ import type { Accounts } from "./Accounts.ts"
 
 export const loginKind = "login"
 
-/** Who is logged in. */
+/** The account, API key or link with which a browser has logged in. */
 export type LoginHolder =
   | { readonly by: "link"; readonly name: ""; readonly role: "administrator" }
   | { readonly by: "key" } & ApiKey

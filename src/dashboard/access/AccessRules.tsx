@@ -72,7 +72,7 @@ const Undo = () => {
 const valuesOf = (value: unknown): ReadonlyArray<unknown> => value === undefined ? [] : [value].flat()
 const linesOf = (value: unknown): string => valuesOf(value).map(listed).join("\n")
 
-/** What the form does not show stays as it is, such as a QoS or a topic with `eq`. */
+/** Keeps the parts of the rule that the form does not show, such as a QoS or a topic with `eq`. */
 const ruleOf = (field: Fields, former: RuleTable = {}): RuleTable => {
   const rule: Record<string, unknown> = { ...former }
   for (const key of ["effect", "action", "topics", "user", "client", "address"]) {

@@ -1,4 +1,4 @@
-// Who has changed what, the latest change first.
+// Lists the changes with their authors, the latest first.
 import { useState } from "preact/hooks"
 import type { Audit } from "../../manage/support/api.ts"
 import { useLive } from "../state/live.ts"
