@@ -1,10 +1,12 @@
 // The whole page: the navigation and the state line, which stay in view, and the open part.
 import type { ComponentChildren, FunctionComponent } from "preact"
 import { useErrorBoundary, useLayoutEffect } from "preact/hooks"
+import type { Login } from "../web/dashboard/login.ts"
 import { Access } from "./access/Access.tsx"
 import { Bridges } from "./Bridges.tsx"
 import { Clients } from "./clients/Clients.tsx"
 import { Saved } from "./forms/saveChange.tsx"
+import { KeptFrame } from "./frame/KeptFrame.tsx"
 import { LoginForm } from "./frame/LoginForm.tsx"
 import { Navigation } from "./frame/Navigation.tsx"
 import { StateLine } from "./frame/StateLine.tsx"
@@ -45,16 +47,20 @@ const parts: Readonly<Record<PartName, FunctionComponent>> = {
 }
 
 export const Page = () => {
-  const known = useShared(login)
+  const user = useShared(login)
+  if (user === undefined) return null
+  return user === null ? <LoginForm /> : <KeptFrame user={user} Content={Frame} />
+}
+
+const Frame = ({ user }: { readonly user: Login }) => {
   const { part } = useShared(route)
   useKey("/", () => document.querySelector<HTMLElement>("input[type=search]")?.focus())
   useLayoutEffect(() => scrollTo(0, 0), [part])
-  if (known === undefined) return null
-  if (known === null) return <LoginForm />
   const Part = parts[part]
   return (
-    <div class="frame">
-      <StateLine />
+    <>
+      {/* A new state line begins a new stream, so the data is there at once after a new login. */}
+      <StateLine key={user.token} />
       <Navigation />
       <main>
         <Saved />
@@ -64,7 +70,7 @@ export const Page = () => {
         <Dialog />
         <Toast />
       </main>
-    </div>
+    </>
   )
 }
 

@@ -45,3 +45,45 @@ it("an operator logs in with a password, and stays logged in through a restart",
   assert.strictEqual(await ui.region("Dashboard accounts").count(), 0)
   await ui.close()
 })
+
+it("a dialog keeps its entries through a new login, but not for another user", patient, async (context) => {
+  context.skip(chromiumMissing !== undefined, chromiumMissing)
+  const [node, browser] = [await FreshNode.make(), await startBrowser()]
+  context.onTestFinished(() => Promise.all([browser.close(), node.remove()]))
+  await node.start(node.portFlags)
+  for (const name of ["ann", "bob"]) await node.run(["ctl", "accounts", "add", name], "for people\n")
+  const ui = await openPage(browser, node.url, await node.loginLink())
+  const dialog = ui.page.getByRole("dialog")
+  const loseLogin = async () => {
+    await ui.page.context().clearCookies()
+    await ui.page.evaluate(`document.dispatchEvent(new Event("visibilitychange"))`)
+    await ui.sees("Use an API key")
+    assert.strictEqual(await ui.page.locator("dialog, nav").count(), 0)
+  }
+  const logIn = async (name: string) => {
+    await ui.fill(ui.page, { Name: name, Password: "for people" }, "Log in")
+    await ui.sees("Healthy")
+  }
+  await ui.open("Access")
+  await ui.press("Add account")
+  await ui.enter({ Name: "wall", Password: "on the wall" }, dialog)
+  await dialog.getByLabel("Role").selectOption("viewer")
+
+  await loseLogin()
+  // Another tab opens a new link, and the user comes back to this one.
+  await ui.page.context().request.get(await node.loginLink())
+  await ui.page.evaluate(`dispatchEvent(new Event("focus"))`)
+  await ui.page.locator("dialog:modal").waitFor()
+  await loseLogin()
+  await logIn("ann")
+  await loseLogin()
+  await logIn("ann")
+  await ui.confirm("Add account")
+  assert.match(await node.ask("accounts", "list"), /wall +viewer/)
+
+  await ui.press("Add user")
+  await loseLogin()
+  await logIn("bob")
+  assert.strictEqual(await ui.page.locator("dialog").count(), 0)
+  await ui.close()
+})

@@ -1,6 +1,6 @@
 // Logs in with an account or an API key. It does not reveal whether the broker has accounts.
-import { useState } from "preact/hooks"
-import { logInWithKey, logInWithPassword } from "../state/api.ts"
+import { useLayoutEffect, useState } from "preact/hooks"
+import { loadLogin, logInWithKey, logInWithPassword } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { Field, Form } from "../widgets/Form.tsx"
@@ -8,6 +8,11 @@ import { loginTexts as t } from "./texts.ts"
 
 export const LoginForm = () => {
   const [usesKey, setUsesKey] = useState(false)
+  // A link that was opened in another tab logs this tab in too.
+  useLayoutEffect(() => {
+    addEventListener("focus", loadLogin)
+    return () => removeEventListener("focus", loadLogin)
+  }, [])
   const [logIn, name, secret] = usesKey
     ? [logInWithKey, texts.login.name, texts.login.secret]
     : [logInWithPassword, t.name, t.password]

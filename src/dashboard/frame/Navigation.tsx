@@ -10,6 +10,7 @@ import { useKey } from "../state/useKey.ts"
 import { texts } from "../texts.ts"
 import { Icon } from "../widgets/Icon.tsx"
 import { showError } from "../widgets/notices.tsx"
+import { discardFrame } from "./KeptFrame.tsx"
 
 const t = texts.navigation
 
@@ -55,7 +56,7 @@ export const Navigation = () => {
         <button
           class="plain"
           title={texts.state.loggedIn(login.value?.role ?? "")}
-          onClick={() => logOut().catch(showError)}
+          onClick={() => logOut().then(discardFrame, showError)}
         >
           {texts.state.logOut}
         </button>
