@@ -30,7 +30,7 @@ export const loginsInCookies = (logins: Logins, header: Header): ReadonlyArray<C
   const own = cookieNameOf(header("host") ?? "")
   const sorted = [...cookies.filter(([, name]) => name === own), ...cookies.filter(([, name]) => name !== own)]
   return sorted.slice(0, maxCookies).flatMap(([, , secret = ""]) => {
-    const holder = logins.holderOf(secret, Date.now())
+    const holder = logins.holderOf(secret)
     return holder === undefined ? [] : [{ secret, holder }]
   })
 }

@@ -15,15 +15,23 @@ const setUp = () => {
     putRecord: (_, key, value) => stored.set(key, value).size,
     deleteRecord: (_, key) => stored.set(key, null).size
   }
+  const clock = {
+    time: 0,
+    behind: 0,
+    now: () => clock.time,
+    toSystemTime: (at) => at + clock.behind,
+    fromSystemTime: (at) => at - clock.behind
+  }
   const logins = new Logins(journal, {
     accounts: { find: (name) => accounts.get(name) },
     keys: { find: (name) => keys.get(name) }
-  })
+  }, clock)
   const open = (holder, now = 0): string => {
+    clock.time = now
     ;(holder.by === "key" ? keys : accounts).set(holder.name, holder)
-    return logins.open(holder, now).secret
+    return logins.open(holder).secret
   }
-  return { accounts, keys, logins, open, stored }
+  return { accounts, clock, keys, logins, open, stored }
 }
 
 describe("a login", () => {
@@ -35,16 +43,39 @@ describe("a login", () => {
     ["a key that expires", keyOf("wall", "viewer", hours), hours],
     ["an account", account, 7 * 24 * hours]
   ])("with %s expires", (_, holder, end) => {
-    const { logins, open } = setUp()
+    const { clock, logins, open } = setUp()
     const secret = open(holder)
-    assert.deepStrictEqual(logins.holderOf(secret, end - 1), holder)
-    assert.isUndefined(logins.holderOf(secret, end))
+    clock.time = end - 1
+    assert.deepStrictEqual(logins.holderOf(secret), holder)
+    clock.time = end
+    assert.isUndefined(logins.holderOf(secret))
   })
 
-  it("from a clock that was far ahead does not count", () => {
-    const { logins, open } = setUp()
-    assert.isDefined(logins.holderOf(open(account, hours / 2), 0))
-    assert.isUndefined(logins.holderOf(open(account, 2 * hours), 0))
+  it.each([[hours / 2, true], [2 * hours, false]])(
+    "from a node whose clock is %i ms ahead counts: %s",
+    (lead, counts) => {
+      const [one, other] = [setUp(), setUp()]
+      one.clock.behind = lead
+      const secret = one.open(linkHolder)
+      for (const [slot, value] of one.stored) other.logins.take(slot, value)
+      assert.strictEqual(other.logins.holderOf(secret) !== undefined, counts)
+    }
+  )
+
+  it.each([-1e12, 1e12])("keeps its length on each node through a step of %i ms", (step) => {
+    const [one, other] = [setUp(), setUp()]
+    // The system clocks agree, and the brokers' clocks do not.
+    Object.assign(other.clock, { time: 500 * hours, behind: -500 * hours })
+    const secret = one.open(linkHolder)
+    for (const [slot, value] of one.stored) other.logins.take(slot, value)
+    for (const { clock, logins } of [one, other]) {
+      clock.behind += step
+      clock.time += 12 * hours - 1
+      logins.open(linkHolder)
+      assert.isDefined(logins.holderOf(secret))
+      clock.time++
+      assert.isUndefined(logins.holderOf(secret))
+    }
   })
 
   it("does not pass to a new account or key of the same name", () => {
@@ -52,7 +83,7 @@ describe("a login", () => {
     const secrets = [open(account), open(keyOf("ann"))]
     accounts.set("ann", { ...account, passwordHash: decoyHash() })
     keys.set("ann", { ...keyOf("ann"), secretHash: hashSecret("other") })
-    for (const secret of secrets) assert.isUndefined(logins.holderOf(secret, 0))
+    for (const secret of secrets) assert.isUndefined(logins.holderOf(secret))
   })
 
   it("has no cookie in its record", () => {
@@ -60,17 +91,17 @@ describe("a login", () => {
     const secret = open(account)
     const text = Buffer.from([...stored.values()][0]).toString()
     assert.notInclude(text + [...stored.keys()], secret)
-    for (const value of Object.values(JSON.parse(text))) assert.isUndefined(logins.holderOf(String(value), 0))
+    for (const value of Object.values(JSON.parse(text))) assert.isUndefined(logins.holderOf(String(value)))
   })
 
   it("is not displaced by a key that logs in again and again, nor by a lower role", () => {
     const { logins, open } = setUp()
     const [ofBoss, ofBoard] = [open(keyOf("boss", "administrator")), open(keyOf("board"))]
     const ofHog = Array.from({ length: 300 }, (_, time) => open(keyOf("hog"), time))
-    assert.deepStrictEqual(ofHog.filter((secret) => logins.holderOf(secret, 300)), ofHog.slice(-99))
-    assert.strictEqual(logins.holderOf(ofBoard, 0)?.name, "board")
+    assert.deepStrictEqual(ofHog.filter((secret) => logins.holderOf(secret)), ofHog.slice(-99))
+    assert.strictEqual(logins.holderOf(ofBoard)?.name, "board")
     for (let count = 0; count < 300; count++) open(keyOf(`viewer${count}`))
-    assert.strictEqual(logins.holderOf(ofBoss, 0)?.name, "boss")
+    assert.strictEqual(logins.holderOf(ofBoss)?.name, "boss")
   })
 
   it("leaves a bounded number of tombstones", () => {

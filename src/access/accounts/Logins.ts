@@ -1,9 +1,11 @@
 // The browsers that are logged in: with an account, an API key or a link. The records are stored and replicated, so a
 // login survives restarts and works on every node.
 // Invariants: a record has only hashes of its cookie. A login counts only while its password or key is unchanged.
+// A login ends by the broker's clock. Each node converts the end when it gets the record, so later steps do not matter.
 // The key of a record is one of a fixed number of slots. So the tombstones of a cluster are bounded too.
 import { Result, Schema } from "effect"
 import { createHmac, randomInt } from "node:crypto"
+import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import { increment } from "../../std/collections.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { formatPasswordHash } from "../authentication/passwords/PasswordHash.ts"
@@ -39,8 +41,10 @@ const Login = Schema.Struct({
   cookie_sha256: Schema.String,
   /** Binds the login to the password or the key with which it began. */
   proof: Schema.String,
-  /** In ms since 1970. */
-  expires_at: Schema.Finite
+  /** By the system clock at the login, in ms since 1970. Only other nodes use it. */
+  expires_at: Schema.Finite,
+  /** By the broker's clock of this store, in ms. */
+  ends_at: Schema.optional(Schema.Finite)
 })
 type Login = typeof Login.Type
 
@@ -54,30 +58,35 @@ const proofOf = (secret: string, holder: LoginHolder): string => {
   return hmac.digest("base64")
 }
 
+const endOf = ({ ends_at, expires_at }: Login): number => ends_at ?? expires_at
+
 /** A login from a clock that was far ahead would last too long. The clocks of nodes may differ by less than an hour. */
-const isCurrent = ({ by, expires_at }: Login, now: number): boolean =>
-  now < expires_at && expires_at - now <= loginMillis[by] + hourMillis
+const isCurrent = (login: Login, now: number): boolean =>
+  now < endOf(login) && endOf(login) - now <= loginMillis[login.by] + hourMillis
 
 interface Holders {
   readonly accounts: Pick<Accounts, "find">
   readonly keys: Pick<ApiKeys, "find">
 }
 
-/** Each `now` is in ms since 1970. `secret` is the value of a cookie. */
+/** Each `secret` is the value of a cookie. */
 export class Logins extends ReplicatedRecords<Login> {
   private readonly holders: Holders
+  private readonly clock: Pick<SteadyClock, "fromSystemTime" | "now" | "toSystemTime">
 
-  constructor(journal: RecordJournal, holders: Holders) {
+  constructor(journal: RecordJournal, holders: Holders, clock: Logins["clock"]) {
     super(journal, {
       kind: loginKind,
       decode: (_, value) => Result.getOrUndefined(decode(new TextDecoder().decode(value))),
       encode: (login) => new TextEncoder().encode(JSON.stringify(login))
     })
     this.holders = holders
+    this.clock = clock
   }
 
   /** If all slots are taken, the holder with the most logins loses its oldest one. `displaced` is its name. */
-  open(holder: LoginHolder, now: number): { readonly secret: string; readonly displaced: string | undefined } {
+  open(holder: LoginHolder): { readonly secret: string; readonly displaced: string | undefined } {
+    const now = this.clock.now()
     for (const [slot, login] of this.entries) if (!isCurrent(login, now)) this.erase(slot)
     const { by, name, role } = holder
     const slots = Array.from({ length: slotCounts[by] }, (_, index) => `${by} ${role} ${index}`)
@@ -87,15 +96,18 @@ export class Logins extends ReplicatedRecords<Login> {
     const displaced = this.entries.get(slot)?.name
     const secret = makeSecret()
     const proof = proofOf(secret, holder)
-    this.write(slot, { by, name, cookie_sha256: hashOf(secret), proof, expires_at: now + loginMillis[by] })
+    const ends_at = now + loginMillis[by]
+    const expires_at = this.clock.toSystemTime(ends_at)
+    this.write(slot, { by, name, cookie_sha256: hashOf(secret), proof, expires_at, ends_at })
     return { secret, displaced }
   }
 
   /** Returns undefined if there is no such login, or if it has ended. */
-  holderOf(secret: string, now: number): LoginHolder | undefined {
+  holderOf(secret: string): LoginHolder | undefined {
+    const now = this.clock.now()
     const [, login] = this.entryOf(secret) ?? []
     if (login === undefined || !isCurrent(login, now)) return undefined
-    const holder = this.findHolder(login, now)
+    const holder = this.findHolder(login, this.clock.toSystemTime(now))
     return holder !== undefined && proofOf(secret, holder) === login.proof ? holder : undefined
   }
 
@@ -104,20 +116,24 @@ export class Logins extends ReplicatedRecords<Login> {
     if (slot !== undefined) this.erase(slot)
   }
 
+  protected override accept(slot: string, login: Login, value: Uint8Array): boolean {
+    return super.accept(slot, { ...login, ends_at: this.clock.fromSystemTime(login.expires_at) }, value)
+  }
+
   private entryOf(secret: string): readonly [slot: string, login: Login] | undefined {
     const hash = hashOf(secret)
     for (const entry of this.entries) if (entry[1].cookie_sha256 === hash) return entry
     return undefined
   }
 
-  private findHolder({ by, name }: Login, now: number): LoginHolder | undefined {
+  private findHolder({ by, name }: Login, systemTime: number): LoginHolder | undefined {
     if (by === "link") return linkHolder
     if (by === "account") {
       const account = this.holders.accounts.find(name)
       return account && { by, ...account }
     }
     const key = this.holders.keys.find(name)
-    return key !== undefined && now < (key.expiresAt ?? Infinity) ? { by, ...key } : undefined
+    return key !== undefined && systemTime < (key.expiresAt ?? Infinity) ? { by, ...key } : undefined
   }
 
   private slotToReuse(slots: ReadonlyArray<string>, newcomer: string): string {
@@ -128,8 +144,7 @@ export class Logins extends ReplicatedRecords<Login> {
     const counts = new Map([[newcomer, 1]])
     for (const { name } of taken) increment(counts, name)
     const countOf = ({ name }: Login): number => counts.get(name) ?? 0
-    return taken.reduce((one, other) =>
-      (countOf(other) - countOf(one) || one.expires_at - other.expires_at) > 0 ? other : one
-    ).slot
+    return taken.reduce((one, other) => (countOf(other) - countOf(one) || endOf(one) - endOf(other)) > 0 ? other : one)
+      .slot
   }
 }

@@ -72,7 +72,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
  * bans from the store at the start.
  */
 const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
-  { log, settings }: Foundation,
+  { log, scheduler, settings }: Foundation,
   store: DurableStore,
   inForce: InForce,
   bans: Bans
@@ -86,7 +86,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const users = new UserDatabase(journal, () => inUse.auth_users.maxUsers)
   const keys = new ApiKeys(journal)
   const accounts = new Accounts(journal)
-  const logins = new Logins(journal, { accounts, keys })
+  const logins = new Logins(journal, { accounts, keys }, scheduler.clock)
   const uploads = new Uploads(settings.node, journal, log)
   const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
   const state = recordState(store, loadersOf(rules, users, keys, accounts, scram, uploads, bans))

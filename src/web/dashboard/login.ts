@@ -28,19 +28,20 @@ export interface Login {
 
 /**
  * Waits until a login or a logout is on disk and on the other nodes, because the next request may reach any of them.
- * It also works while the store fails: then the operator needs the dashboard most.
+ * It also works while the store fails: then the operator needs the dashboard most. Returns false in that case.
  */
-const settle = async ({ log, node: { clusteredNode, services: { journal } } }: SiteServices): Promise<void> => {
+const settle = async ({ log, node: { clusteredNode, services: { journal } } }: SiteServices): Promise<boolean> => {
   const stored = awaitBatch(journal, journal.barrier()).pipe(Effect.timeout(2_000), Effect.isSuccess)
   const [isStored] = await Promise.all([Effect.runPromise(stored), awaitReplicas(clusteredNode)])
   if (!isStored) log.warning("a login or logout is in force but not on disk yet", {})
+  return isStored
 }
 
 /** Returns the headers with the cookie of a new login. It replaces the former logins of this browser. */
 const openLogin = async (services: SiteServices, asked: SiteRequest, holder: LoginHolder) => {
   const { log, logins } = services
   for (const { secret } of loginsOf(logins, asked.request)) logins.end(secret)
-  const { displaced, secret } = logins.open(holder, Date.now())
+  const { displaced, secret } = logins.open(holder)
   if (displaced !== undefined) {
     log.warning("oldest login ended: too many", { of: principalNameOf({ by: holder.by, name: displaced }) })
   }
@@ -99,8 +100,10 @@ export const logInWithKey = async (services: SiteServices, asked: SiteRequest, p
 
 export const logOut = async (services: SiteServices, asked: SiteRequest): Promise<Response> => {
   for (const { secret } of loginsOf(services.logins, asked.request)) services.logins.end(secret)
-  await settle(services)
-  return new Response(null, { status: 204, headers: { "set-cookie": cookieHeader("", 0, asked) } })
+  const headers = { "set-cookie": cookieHeader("", 0, asked) }
+  if (await settle(services)) return new Response(null, { status: 204, headers })
+  const message = "You are logged out, but the store cannot write. After a restart a copy of the cookie may work again."
+  return Response.json({ _tag: "Refused", message, code: "not_on_disk" }, { status: 409, headers })
 }
 
 export const describeLogin = (
