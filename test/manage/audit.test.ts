@@ -77,6 +77,30 @@ it("names the key of a change over HTTP, and is only for administrators and view
   }
 })
 
+it("has a few entries for an import, and the former entries stay", async ({ onTestFinished }) => {
+  const broker = await startHttpBroker(fromToml(`authorization.sources = ["built_in"]`))
+  onTestFinished(broker.stop)
+  const post = (path: string, count: number, rowOf: (name: string) => object) =>
+    fetch(`${broker.url}/api/v5/${path}`, {
+      method: "POST",
+      headers: { ...broker.as.administrator, "content-type": "application/json" },
+      body: JSON.stringify(Array.from({ length: count }, (_, index) => rowOf(`u${index}`)))
+    })
+  const rules = [{ topic: "a", permission: "allow", action: "all" }]
+  await post("authorization/sources/built_in_database/rules/users", 1_200, (username) => ({ username, rules }))
+  await post("authentication/password_based:built_in_database/import_users?type=plain", 7, (user_id) => ({
+    user_id,
+    password: "x"
+  }))
+  const { entries } = (await adminCall(broker, "GET", "/api/v1/log/audit")).body
+  expect(entries.filter(({ fields }) => "more_in_request" in fields)).toMatchObject([
+    { action: "user added", by: "key administrator-key", fields: { more_in_request: "2" } },
+    { action: "access rule added", fields: { more_in_request: "1195" } }
+  ])
+  // The fixture has added a user and three keys.
+  expect(entries).toHaveLength(4 + 2 * 6)
+})
+
 it("ctl config get prints one value, lists several, and suggests a key", async () => {
   await ctl("config", "set", "queue.capacity=7")
   expect(await ctl("config", "get", "queue.capacity")).toMatchObject({ code: 0, stdout: "7\n" })

@@ -56,6 +56,15 @@ describe("the OpenAPI document", () => {
     }
   })
 
+  it("gives only administrators entries in the audit log, so no other role can displace any", async () => {
+    const audit = async () => (await fetch(`${broker.url}/api/v1/log/audit`, { headers: broker.as.viewer })).json()
+    const before = await audit()
+    for (const role of ["viewer", "publisher", "user"] as const) {
+      for (const one of operations()) await statusOf(one, broker.as[role])
+    }
+    assert.deepStrictEqual(await audit(), before)
+  })
+
   it("lets each role use its operations, and no other", async () => {
     const roles = ["viewer", "publisher", "user", "administrator"] as const
     for (const role of roles) {

@@ -1,9 +1,10 @@
 // The type of the file handlers.ts of each resource, and the steps that many handlers take.
 // Each change has a line in the log and in the audit log, with its author. Its response comes when it is on disk.
-import { Effect, type Scope } from "effect"
+import { Context, Effect, type Scope } from "effect"
 import type { HttpServerRequest } from "effect/http"
 import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
 import type { LogFields } from "../../metrics/EventLog.ts"
+import { increment } from "../../std/collections.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { isInMinority } from "../cluster/ClusteredNode.ts"
 import { NotFound, Refused } from "../errors.ts"
@@ -41,8 +42,32 @@ export const maySeePayloads = (node: ManagedNode): Effect.Effect<boolean, never,
 export const logRequest = ({ services }: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
   Author.useSync((by) => services.log.always("info", message, { ...fields, by }))
 
-export const auditChange = (node: ManagedNode, message: string, fields: LogFields): Effect.Effect<void> =>
-  Author.use((by) => auditLogOf(node).add(by, message, fields))
+/** The number of changes that the present request has made, by their message. */
+const ChangeCounts = Context.Reference<Map<string, number> | undefined>("emqttd/manage/ChangeCounts", {
+  defaultValue: () => undefined
+})
+const maxEntriesOfKind = 5
+
+export const auditChange = Effect.fnUntraced(function* (node: ManagedNode, message: string, fields: LogFields) {
+  const counts = yield* ChangeCounts
+  if (counts !== undefined) increment(counts, message)
+  if ((counts?.get(message) ?? 0) <= maxEntriesOfKind) yield* auditLogOf(node).add(yield* Author, message, fields)
+})
+
+/**
+ * For a request that may make many changes, such as an import. The first ones of each kind get entries in the audit log,
+ * and one entry counts the others. So the request cannot displace the former entries.
+ */
+export const auditInBulk = <A, E, R>(node: ManagedNode, request: Effect.Effect<A, E, R>): Effect.Effect<A, E, R> =>
+  Effect.suspend(() => {
+    const counts = new Map<string, number>()
+    const auditOthers = Effect.gen(function* () {
+      for (const [message, count] of counts) {
+        if (count > maxEntriesOfKind) yield* auditChange(node, message, { more_in_request: count - maxEntriesOfKind })
+      }
+    })
+    return Effect.ensuring(Effect.provideService(request, ChangeCounts, counts), auditOthers)
+  })
 
 export const logChange = (node: ManagedNode, message: string, fields: LogFields = {}): Effect.Effect<void> =>
   Effect.andThen(logRequest(node, message, fields), auditChange(node, message, fields))

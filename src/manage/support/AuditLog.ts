@@ -35,7 +35,9 @@ class AuditLog {
     // The random part keeps the keys of two nodes apart after a hand-over.
     const key = `${String(this.lastTime).padStart(18, "0")}-${randomBytes(3).toString("hex")}`
     const at = Math.round(clock.toSystemTime(now))
-    return this.put([[key, { node: nodeName(this.node), at, by, action, fields: fieldsAsTexts(fields) }]])
+    const time = this.node.clusteredNode?.time
+    const entry = { node: nodeName(this.node), at, by, action, fields: fieldsAsTexts(fields) }
+    return this.put([[key, time === undefined ? entry : { ...entry, order: time.ofTimestamps() }]])
   }
 
   put(entries: KeyedEntries): Effect.Effect<void> {

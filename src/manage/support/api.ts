@@ -38,6 +38,8 @@ export const AuditEntry = Schema.Struct({
   /** The node that has made the change. */
   node: Schema.String,
   at: Schema.Finite,
+  /** Orders the entries of several nodes: the time of the cluster in ms, which a wrong system clock does not set back. */
+  order: Schema.optional(Schema.Finite),
   /** The principal, such as "ctl" or "key backend". */
   by: Schema.String,
   action: Schema.String,
@@ -84,7 +86,7 @@ export const combinedLog = (all: All<LogLines>): LogLines => ({
 const combinedAudit = (all: All<Audit>): Audit => {
   const ranked = all.flatMap(({ entries }) => {
     let rank = Infinity
-    return entries.map((entry) => ({ entry, rank: rank = Math.min(rank, entry.at) }))
+    return entries.map((entry) => ({ entry, rank: rank = Math.min(rank, entry.order ?? entry.at) }))
   })
   return {
     entries: ranked.sort((one, other) => other.rank - one.rank).slice(0, maxAuditEntries).map((one) => one.entry)

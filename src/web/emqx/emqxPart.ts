@@ -3,6 +3,7 @@
 // The same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect, Schema } from "effect"
 import { Author, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
+import { auditInBulk } from "../../manage/server/Handlers.ts"
 import { tryOr } from "../../std/errors.ts"
 import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { askApi } from "./askApi.ts"
@@ -62,10 +63,8 @@ export const emqxPart = (parts: EmqxParts): SitePart => {
     if (refusal !== undefined) return emqxError({ status: 403, code: "UNAUTHORIZED_ROLE", message: refusal })
     const names = segments.filter((_, index) => route.segments[index] === "*")
     const query = url.searchParams
-    return run(
-      Effect.flatMap(refuseNamespace(query), () => handler({ request, remote, query, names, principal })),
-      principal
-    )
+    const handled = Effect.flatMap(refuseNamespace(query), () => handler({ request, remote, query, names, principal }))
+    return run(auditInBulk(node, handled), principal)
   }
   return (asked) => {
     const { pathname } = asked.url
