@@ -7,6 +7,7 @@ import { clusterListensOn } from "../config/nodeAddresses.ts"
 import type { Settings } from "../config/Settings.ts"
 import { isOnNetwork, storeOfWorker, workerDirectory, workerSettings } from "../config/workerSettings.ts"
 import { type ClusteredNode, describeHeld, type HeldState } from "../manage/cluster/ClusteredNode.ts"
+import { recordersOf } from "../manage/server/recorders.ts"
 import { deadLetterKind } from "../messageRules/DeadLetters.ts"
 import { untilNone } from "../otp/until.ts"
 import { createDataFolder } from "../platform/dataFiles.ts"
@@ -21,6 +22,7 @@ import { lossKind } from "../store/Loss.ts"
 import { openEngine } from "../store/openEngine.ts"
 import { memberStoreKind } from "../store/postgres/MemberStores.ts"
 import { emptyStore } from "../store/transfer/emptyStore.ts"
+import { awaitBatch } from "../store/whenCommitted.ts"
 import { readStoredMember, storedMemberRecord } from "../store/workers/storedMember.ts"
 import { Broker, BrokerStartFailed } from "./Broker.ts"
 import { logSink } from "./makeFoundation.ts"
@@ -158,6 +160,9 @@ const exchange = Effect.fnUntraced(function* (
   }
   const results = []
   for (const member of leaving) {
+    // The first store stays in use, and keeps its curves.
+    const first = all.find(({ worker }) => worker === 1)
+    if (first !== undefined && member !== first) yield* moveCurves(member.broker, first.broker)
     const notTo = member.node.membership.present.filter((name) => !staying.some((one) => one.name === name))
     // The node has to start in any case. A store that is not empty stays for the next start.
     results.push({ member, leftovers: yield* member.node.leave(notTo, { force: true }) })
@@ -171,6 +176,17 @@ const exchange = Effect.fnUntraced(function* (
     owner: { name, nextName, worker },
     leftovers: leftovers.length > 0 ? leftovers : node.leaving.held({ notTo: [] })
   }))
+})
+
+/** The former worker deletes its curves first, so a kill cannot make them count twice. */
+const moveCurves = Effect.fnUntraced(function* (from: Broker, to: Broker) {
+  recordersOf(to).curves.takeOver(recordersOf(from).curves)
+  for (const broker of [from, to]) {
+    const { journal } = broker.services
+    recordersOf(broker).curves.save()
+    // `whenStoreFails` reports a failure.
+    yield* Effect.ignore(awaitBatch(journal, journal.barrier()))
+  }
 })
 
 const startMember = Effect.fnUntraced(function* (settings: Settings, owner: StoreOwner) {

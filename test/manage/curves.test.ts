@@ -104,9 +104,10 @@ it.each([
 })
 
 it("a full store gets no write, and later all that it has missed", () => {
-  const { journal, records, restart, run, shape } = setUp()
+  const { journal, records, restart, run, shape, warnings } = setUp()
   journal.isOverQuota = true
   run(hour)
+  assert.lengthOf(warnings, 1)
   assert.strictEqual(records.size, 0)
   journal.isOverQuota = false
   restart(0)

@@ -11,7 +11,15 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { curveKind } from "../../store/StoredState.ts"
-import { type CurveName, curveNames, type CurveRange, curveRanges, rounded, type SubjectKind } from "./curveNames.ts"
+import {
+  type CurveName,
+  curveNames,
+  type CurveRange,
+  curveRanges,
+  joinValues,
+  rounded,
+  type SubjectKind
+} from "./curveNames.ts"
 
 /** The figures of the broker, or of one bridge, message rule or stream. The broker has the name "". */
 export interface Sample {
@@ -59,6 +67,7 @@ export class Curves {
   private earlierRuns: ReadonlyArray<Run> = []
   private storedKeys = new Set<string>()
   private hasSamples = false
+  private isBehind = false
   /** Undefined while nothing is stored. */
   private journal: CurveJournal | undefined
 
@@ -85,12 +94,43 @@ export class Curves {
 
   /** The last value is for the step that contains `at`. A step without a sample is null. */
   read(kind: SubjectKind, name: string, range: CurveRange, at: number) {
+    const { stepMillis } = curveRanges[range]
+    const rows = this.rowsOf(`${kind} ${name}`, range, at)
+    const curves: Record<string, ReadonlyArray<number | null>> = Object.fromEntries(
+      curveNames[kind].map((curve, column) => [curve, rows.map((row) => rounded(row?.[1 + column] ?? NaN))])
+    )
+    const until = (Math.floor(at / stepMillis) + 1) * stepMillis + this.clock.behind
+    return { until, step_seconds: stepMillis / 1000, curves }
+  }
+
+  /** Adds the past of a former worker to the steps that this one has too, and deletes it there. Both have to save. */
+  takeOver(other: Curves): void {
+    const now = this.clock.now()
+    for (const [id, subject] of this.subjects) {
+      const names = Record.toEntries(curveNames).find(([kind]) => id.startsWith(`${kind} `))?.[1] ?? []
+      for (const range of ranges) {
+        const theirs = other.rowsOf(id, range, now + this.clock.behind - other.clock.behind)
+        for (const [index, row] of this.rowsOf(id, range, now).entries()) {
+          for (const [column, name] of names.entries()) {
+            const values = [row, theirs[index]].map((one) => one?.[1 + column] ?? NaN).filter(Number.isFinite)
+            if (row !== undefined && values.length > 0) row[1 + column] = joinValues(name, values)
+          }
+        }
+        for (const chunk of subject[range].values()) chunk.isSaved = false
+      }
+    }
+    other.subjects.clear()
+    this.hasSamples = other.hasSamples = true
+  }
+
+  /** The rows share their memory with the chunks. */
+  private rowsOf(id: string, range: CurveRange, at: number): ReadonlyArray<Float32Array | undefined> {
     const { stepMillis, steps } = curveRanges[range]
     const { behind } = this.clock
     const last = Math.floor(at / stepMillis)
-    const width = 1 + curveNames[kind].length
     const rows = new Array<Float32Array | undefined>(steps).fill(undefined)
-    for (const [number, { cells }] of this.subjects.get(`${kind} ${name}`)?.[range] ?? []) {
+    for (const [number, { cells }] of this.subjects.get(id)?.[range] ?? []) {
+      const width = cells.length / chunkSteps
       for (let row = 0; row < chunkSteps; row++) {
         if (cells[row * width] === 0) continue
         const step = number * chunkSteps + row
@@ -99,10 +139,7 @@ export class Curves {
         if (index >= 0 && index < steps) rows[index] = cells.subarray(row * width)
       }
     }
-    const curves: Record<string, ReadonlyArray<number | null>> = Object.fromEntries(
-      curveNames[kind].map((curve, column) => [curve, rows.map((row) => rounded(row?.[1 + column] ?? NaN))])
-    )
-    return { until: (last + 1) * stepMillis + behind, step_seconds: stepMillis / 1000, curves }
+    return rows
   }
 
   /** Reads the past, and lets `save` write from now on. It never fails, because the broker can do without curves. */
@@ -123,7 +160,10 @@ export class Curves {
   save(): void {
     const { clock, journal } = this
     if (journal === undefined || !this.hasSamples) return
-    if (journal.failing !== null || journal.isOverQuota || journal.isStalled || journal.lacksLease) return
+    const wasBehind = this.isBehind
+    this.isBehind = journal.failing !== null || journal.isOverQuota || journal.isStalled || journal.lacksLease
+    if (this.isBehind && !wasBehind) this.log.warning("store: curves are not stored while it is full or fails", {})
+    if (this.isBehind) return
     const keys = new Set([runsKey])
     for (const [id, subject] of this.subjects) {
       for (const range of ranges) {

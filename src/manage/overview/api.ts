@@ -1,10 +1,10 @@
 // The endpoints that say how the broker is doing: its load, and what needs attention.
 import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { sum, sumOf } from "../../std/collections.ts"
+import { sumOf } from "../../std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { curveNames, curveRanges, rounded } from "./curveNames.ts"
+import { curveNames, curveRanges, joinValues, rounded } from "./curveNames.ts"
 
 export const Load = Schema.Struct({
   clients: Schema.Finite,
@@ -109,10 +109,6 @@ export const combinedHistory = (all: All<LoadHistory>): LoadHistory => {
     ...eachFigure((name) => Array.from({ length }, (_, at) => sumOf(all, (one) => one[name].at(at - length) ?? 0)))
   }
 }
-
-/** Each node has all retained messages. Workers share a disk, and the store with the least room is full first. */
-const joinValues = (curve: string, values: ReadonlyArray<number>): number =>
-  curve === "retained_messages" ? Math.max(...values) : curve === "store_room_bytes" ? Math.min(...values) : sum(values)
 
 /**
  * A node can be one step ahead of another, so the result ends with the last step that all have. A larger distance means

@@ -1,4 +1,5 @@
 // The curves that the broker keeps, and their ranges. The dashboard needs them without loading the API.
+import { sum } from "../../std/collections.ts"
 
 const ofConsumer = ["in_per_second", "out_per_second", "dropped_per_second", "queued_messages"] as const
 
@@ -35,3 +36,7 @@ export type CurveRange = keyof typeof curveRanges
 /** One dropped message in half an hour must not become 0. */
 export const rounded = (value: number): number | null =>
   !Number.isFinite(value) ? null : value >= 1_000 || value === 0 ? Math.round(value) : Number(value.toPrecision(4))
+
+/** Each node has all retained messages. Workers share a disk, and the store with the least room is full first. */
+export const joinValues = (curve: string, values: ReadonlyArray<number>): number =>
+  curve === "retained_messages" ? Math.max(...values) : curve === "store_room_bytes" ? Math.min(...values) : sum(values)
