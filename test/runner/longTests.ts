@@ -32,6 +32,7 @@ const groups = {
   ],
   "clusters, workers and networks of bridges": [
     "bridge/{circles,cluster*,connections,loops,loopsCluster,status}",
+    "manage/exportInCluster",
     "messageRules/cluster",
     "sparkplug/brokers",
     "stream/clusterBrokers",

@@ -67,6 +67,19 @@ describe("stored settings in a cluster", () => {
     await refuses(await cluster.startOne("d@t"))
   })
 
+  it("are undone through another node than the one that has made the change", async () => {
+    await setRate(b, 5)
+    const undo = (await setRate(a, 6)).body.revision
+    await patch(c, { set: { "queue.capacity": 9 } })
+    await cluster.kill("a@t")
+    assert.deepStrictEqual((await patch(b, { undo })).body.difference, [
+      { key: "limits.message_rate", before: 6, after: 5 }
+    ])
+    a = await cluster.startOne("a@t")
+    assert.deepStrictEqual([a, b, c].map(rateOf), [5, 5, 5])
+    assert.strictEqual(a.broker.currentSettings.queue.capacity, 9)
+  })
+
   it("take one of the changes that nodes make to the same revision at the same time", async () => {
     const responses = await Promise.all([a, b, c].map((node, at) => setRate(node, at + 1, 0)))
     assert.deepStrictEqual(responses.map(({ status }) => status).sort(), [200, 409, 409])

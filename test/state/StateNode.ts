@@ -42,7 +42,8 @@ export class StateNode {
   }
 
   async start(environment = {}) {
-    this.process = new EmqttdProcess(this.#flags(), { environment: { ...this.#environment, ...environment } })
+    const http = "http.port" in this.settings && { EMQTTD_HTTP__ENABLED: "true" }
+    this.process = new EmqttdProcess(this.#flags(), { environment: { ...this.#environment, ...http, ...environment } })
     await this.process.told("node.workers" in this.settings ? /all workers are ready/ : /is ready/)
     this.#port = Number((await this.process.told(/listening: tcp:\/\/127\.0\.0\.1:(\d+)/))[1])
   }

@@ -1,37 +1,10 @@
 // Accounts and their logins over HTTP: rights, guesses, the end of a login, and a cluster.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
-import { type IncomingMessage, request } from "node:http"
-import { text } from "node:stream/consumers"
 import { ApiClient, withHttp } from "../cluster/ApiClient.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { adminCall } from "../support/adminCall.ts"
+import { begin, logIn, password, send, statusAt, tryLogin } from "../support/browserLogin.ts"
 import { basic, type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
-
-const password = "sécret: 12345"
-
-/** fetch sends neither Cookie nor Origin as a caller wants them. */
-const begin = (method: string, url: string, headers = {}, body?: unknown) =>
-  new Promise<IncomingMessage>((resolve, reject) =>
-    request(url, { method, headers: { "content-type": "application/json", ...headers }, agent: false }, resolve)
-      .on("error", reject).end(body === undefined ? undefined : JSON.stringify(body))
-  )
-
-const send = async (...args: Parameters<typeof begin>) => {
-  const response = await begin(...args)
-  return { status: response.statusCode, text: await text(response), cookie: response.headers["set-cookie"]?.[0] }
-}
-
-const tryLogin = (url: string, name: unknown, password: unknown) => send("POST", `${url}/login`, {}, { name, password })
-
-/** Returns the headers that the page sends. `next` gets the first request after the login. */
-const logIn = async (url: string, name: string, given = password, next = url) => {
-  const cookie = (await tryLogin(url, name, given)).cookie?.split(";")[0] ?? ""
-  const login = await send("GET", `${next}/dashboard/login`, { cookie })
-  assert.strictEqual(login.status, 200)
-  return { cookie, origin: next, "emqttd-token": JSON.parse(login.text).token }
-}
-
-const statusAt = async (url: string, { cookie }) => (await send("GET", `${url}/api/v1/status`, { cookie })).status
 
 describe("accounts", { timeout: 120_000 }, () => {
   let broker: HttpBroker
