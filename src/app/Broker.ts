@@ -220,6 +220,7 @@ export class Broker {
       // 2. Core
       const live = new LiveSettings(settings, foundation.log)
       const access = yield* startAccess(foundation, live, rules, store, stored.state)
+      foundation.log.explain = (by) => access.builtIn.rules.texts.explain(by)
       access.builtIn.keys.useFile(keysInFile)
       http?.follow(live, access)
       const replicated = { ...access.builtIn, revisions: stored.revisions }

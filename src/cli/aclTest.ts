@@ -9,6 +9,7 @@ import { makeRulesReaderAlone } from "../access/rules/makeRulesReader.ts"
 import { Permissions } from "../access/rules/Permissions.ts"
 import type { Action } from "../access/rules/Rule.ts"
 import { type KeptRule, keptRuleOf, ruleFileOf, ruleKind } from "../access/rules/RuleDatabase.ts"
+import { RuleTexts } from "../access/rules/RuleTexts.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
 import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
@@ -18,6 +19,7 @@ import { storeFile } from "../store/openEngine.ts"
 import { memberStore } from "../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../store/workers/workerStores.ts"
 import { ExitCode, exitWith, orExit } from "../terminal/Exit.ts"
+import { plain } from "../terminal/render.ts"
 
 export interface Question {
   readonly client: string
@@ -55,7 +57,7 @@ export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings
     Effect.catchTag("RulesInvalid", ({ exitCode, errors }) => exitWith(exitCode, errors))
   )
   const kept = yield* orExit(readBuiltInRules(settings))
-  const permissions = new Permissions({ authorization: authorization.replacing(kept) }, {
+  const permissions = new Permissions({ authorization: authorization.replacing(ruleFileOf(kept)) }, {
     clientId: question.client,
     userName: question.user,
     address: question.address,
@@ -76,6 +78,11 @@ export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings
   }
   const { allowed, by } = decision
   yield* Console.log(`${allowed ? "allow" : "deny"}: ${by}`)
+  const texts = new RuleTexts()
+  for (const rule of kept) texts.add(rule)
+  const text = texts.explain(by)
+  // Scripts read the one line of standard output.
+  if (text !== undefined) yield* Console.error(plain(text))
   if (!allowed) return yield* exitWith(ExitCode.Denied, [])
 }, Effect.scoped)
 
@@ -88,7 +95,7 @@ const readBuiltInRules = Effect.fnUntraced(function* (settings: Settings) {
   const rules: Array<KeptRule> = []
   const none = keepsNothing(settings) || (store.engine === "sqlite" && !fs.existsSync(storeFile(node.dataDir))) ||
     authorization.sources.every(({ type }) => type !== "built_in")
-  if (none) return ruleFileOf(rules)
+  if (none) return rules
   const reader = yield* openReader(yield* memberStore(settings))
   yield* eachRecord(reader, ruleKind, ({ key, value }) => {
     const rule = keptRuleOf(key, value)
@@ -98,5 +105,5 @@ const readBuiltInRules = Effect.fnUntraced(function* (settings: Settings) {
   if (damaged !== undefined) {
     return yield* Effect.fail(storeFailure("damaged", `${reader.description}: damaged row: ${damaged}`))
   }
-  return ruleFileOf(rules)
+  return rules
 }, Effect.scoped)

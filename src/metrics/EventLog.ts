@@ -65,6 +65,8 @@ export class EventLog {
   readonly history: ClientEvents
   /** The last warnings and errors. */
   readonly lastLines = new LastLines()
+  /** Returns the text of the access rule that the field `by` names. The line gets it as `by_text`. */
+  explain: (by: string) => string | undefined = () => undefined
   private readonly sink: LogSink
   private readonly clock: () => number
   private readonly windowMillis: number
@@ -85,7 +87,9 @@ export class EventLog {
     history: HistoryLimits = historyDefaults
   ) {
     this.history = new ClientEvents(history, clock)
-    this.sink = (level, message, fields) => {
+    this.sink = (level, message, given) => {
+      const text = typeof given["by"] === "string" ? this.explain(given["by"]) : undefined
+      const fields = text === undefined ? given : { ...given, by_text: shortened(text) }
       if (level === "warning" || level === "error") this.lastLines.add({ at: clock(), level, message, fields })
       sink(level, message, fields)
     }

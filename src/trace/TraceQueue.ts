@@ -14,6 +14,8 @@ export interface TraceLine {
   readonly peer: string
   /** The fields of a packet, or the sentence about an event. */
   readonly text: string
+  /** The text of the built-in access rule that has decided an event. */
+  readonly by_text?: string | undefined
   readonly fields: Fields
 }
 

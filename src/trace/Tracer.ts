@@ -3,6 +3,7 @@
 // A trace ends when its reader disconnects or its time is over. A trace takes a limited number of lines in
 // each tenth of a second, however fast its clients are.
 import { Buffer } from "node:buffer"
+import type { RuleTexts } from "../access/rules/RuleTexts.ts"
 import { admitsPrincipal, type LimitedPrincipal } from "../http/principalLimits.ts"
 import { Tally } from "../ledger/Tally.ts"
 import type { ClientEvents, EventFollower, EventInfo } from "../metrics/ClientEvents.ts"
@@ -27,6 +28,7 @@ const quietMillis = 15_000
 export interface TracerParts {
   readonly arena: Arena
   readonly history: ClientEvents
+  readonly ruleTexts: RuleTexts
   readonly wheel: TimerWheel<Timed>
   readonly scheduler: Scheduler
 }
@@ -192,7 +194,8 @@ export class Tracer implements PacketFollower, EventFollower {
           (peer === "" && clientId !== "" && knownIds.has(clientId))
       if (!follows || queue.refuses) continue
       const text = describeEvent(info)
-      queue.push({ at: now, kind: "event", name: event, client_id: clientId, peer, text, fields: {} })
+      const by_text = this.parts.ruleTexts.explain(info.by)
+      queue.push({ at: now, kind: "event", name: event, client_id: clientId, peer, text, by_text, fields: {} })
     }
   }
 }

@@ -209,7 +209,8 @@ describe("emqttd ctl", () => {
     ], {
       cwd: directory
     })
-    assert.deepStrictEqual(asked, { code: 1, stdout: "deny: built_in:1\n", stderr: "" })
+    const text = "access rule 1: deny publish and subscribe to all topics for all clients\n"
+    assert.deepStrictEqual(asked, { code: 1, stdout: "deny: built_in:1\n", stderr: text })
     const bad = await ctl("acl", "add", "allow", "publish", "a/#/b", "--data", "node")
     assert.strictEqual(bad.code, 1)
     assert.match(bad.stderr, /^emqttd: topics: expected a topic filter/)

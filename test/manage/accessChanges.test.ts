@@ -1,8 +1,12 @@
 // Access rules are edited and moved, users are limited to their own topics, and events say why a client was turned away.
+import { spawn } from "node:child_process"
+import { createInterface } from "node:readline"
 import { afterEach, assert, describe, it } from "vitest"
 import type { Settings } from "../../src/config/Settings.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { adminCall } from "../support/adminCall.ts"
+import { brokerProgram } from "../support/brokerCommand.ts"
+import { eventually } from "../support/eventually.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
 
@@ -64,7 +68,33 @@ describe("an access rule", () => {
     assert.include((await call("GET", "clients/ann/events")).body.events.at(-1), named)
     assert.include((await call("GET", "rules/test?action=publish&topic=b")).body, named)
     assert.include(JSON.stringify((await call("GET", "log/audit")).body), named.by_text)
+    assert.include(inner.lines.findLast((line) => /message denied/.test(line)), JSON.stringify(named).slice(1, -1))
   })
+
+  it("is named with its text by ctl trace", async (context) => {
+    await start()
+    await addUser("ann")
+    await addRules(deny)
+    const { dataDir } = inner.broker.services.settings.node
+    const trace = (...flags: Array<string>) => {
+      const args = [...brokerProgram.args, "ctl", "trace", "client", "ann", "--data", dataDir, ...flags]
+      const child = spawn(brokerProgram.command, args)
+      context.onTestFinished(() => void child.kill())
+      const lines: Array<string> = []
+      createInterface(child.stdout).on("line", (line) => lines.push(line))
+      return async (part: string) => {
+        await eventually(part, () => lines.some((line) => line.includes(part)))
+        return lines.find((line) => line.includes(part)) ?? ""
+      }
+    }
+    const [forPeople, asJson] = [trace(), trace("--json")]
+    await Promise.all([forPeople("following"), asJson("following")])
+    await mayPublish(await login("ann"), "a/b")
+    const text = "message to a/b denied (built_in:1)"
+    const by_text = "access rule 1: deny publish to a/# for all clients"
+    assert.include(await forPeople("denied"), `${text}: ${by_text}`)
+    assert.include(JSON.parse(await asJson("denied")), { text, by_text })
+  }, 120_000)
 
   it("stays as it is if a change is invalid or out of date", async () => {
     await start()

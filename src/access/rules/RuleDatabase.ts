@@ -4,15 +4,14 @@
 // order of the keys. Invalid rules are not added.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
-import { evictOldest } from "../../std/BoundedMap.ts"
 import { InputError } from "../../std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
-import { describeRule } from "./describeRule.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import type { Rule, RuleFile } from "./Rule.ts"
 import { RuleSet } from "./RuleSet.ts"
+import { RuleTexts } from "./RuleTexts.ts"
 
 /** A rule in the broker's own form, like `[[rules]]` in a TOML file. */
 export type RuleTable = { readonly [key: string]: Schema.Json }
@@ -34,8 +33,6 @@ const Stored = Schema.fromJsonString(
 const decode = Schema.decodeUnknownResult(Stored)
 
 const maxKeys = 100
-/** The number of removed rules whose text is kept, for the events that name them. */
-const maxFormer = 1_000
 
 /** The distance between two ranks, which leaves room for others. */
 const step = 2 ** 20
@@ -80,10 +77,10 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   private readonly changed: (rules: RuleSet) => void
   /** The same rules, ready for evaluation. A change costs the same for any number of rules. */
   readonly set = new RuleSet(ruleFileOf([]))
+  readonly texts = new RuleTexts()
   private rules: Array<Ranked> = []
   private lastNumber = 0
   private lastAddedHere: Rule | undefined
-  private readonly formerTexts = new Map<number, string>()
 
   /** `changed` puts the new rules in force. */
   constructor(journal: Journal, maximum: () => number, changed: (rules: RuleSet) => void) {
@@ -105,7 +102,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     if (kept instanceof InputError) return kept
     const at = this.indexBefore(before)
     if (at instanceof InputError) return at
-    const batch = this.put({ ...kept, rank: this.rankAt(at) }, at)
+    const batch = this.put({ ...kept, rank: this.rankAt(at) })
     this.lastAddedHere = kept.rule
     this.changed(this.set)
     return { number: kept.number, batch }
@@ -130,28 +127,19 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     let batch: number
     if (at === from || at === from + 1) {
       this.unlist(keyOf(former.rank))
-      batch = this.put({ ...kept, rank: former.rank }, from)
+      batch = this.put({ ...kept, rank: former.rank })
     } else {
       // Other nodes would refuse the new record, and then remove the old one.
       if (this.isFull) return new InputError("a move needs room for one more rule in authorization.max_built_in_rules")
       const rank = this.rankAt(at)
       // `rankAt` may have given new ranks to all rules.
       const formerKey = keyOf((this.rules[from] ?? former).rank)
-      this.put({ ...kept, rank }, at)
+      this.put({ ...kept, rank })
       this.unlist(formerKey)
       batch = this.erase(formerKey)
     }
     this.changed(this.set)
     return { number: this.list[at > from ? at - 1 : at]?.number ?? kept.number, batch }
-  }
-
-  /** Turns "built_in:7" of a decision into the text of the rule. Returns undefined for all other decisions. */
-  explain(by: string): string | undefined {
-    const [name, digits] = /^built_in:(\d+)/.exec(by) ?? []
-    if (name === undefined) return undefined
-    const found = this.rules.filter(({ number }) => number === Number(digits))
-    const text = found.map(({ table }) => describeRule(table)).join(", or ") || this.formerTexts.get(Number(digits))
-    return text && `${found.length === 0 ? "former " : ""}access rule ${digits}: ${text}${by.slice(name.length)}`
   }
 
   /** Returns undefined if there is no such rule. */
@@ -163,16 +151,13 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   /** The store gives the keys in order. */
   protected override restore(key: string, ranked: Ranked): void {
     super.restore(key, ranked)
-    this.rules.push(ranked)
-    this.set.put(ranked.rule, ranked.rank)
-    this.lastNumber = Math.max(this.lastNumber, ranked.number)
+    this.enlist(ranked)
   }
 
   protected override accept(key: string, ranked: Ranked, value: Uint8Array): boolean {
     if (!this.hasRoomFor(key) || this.size > this.limit) return false
     this.unlist(key)
     this.restore(key, ranked)
-    this.rules.sort((a, b) => a.rank - b.rank)
     this.write(key, ranked, value)
     this.changed(this.set)
     return true
@@ -196,11 +181,16 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     return at < 0 ? new InputError(`there is no rule ${before}`) : at
   }
 
-  private put(ranked: Ranked, index: number): number {
-    this.rules.splice(index, 0, ranked)
-    this.set.put(ranked.rule, ranked.rank)
-    this.lastNumber = Math.max(this.lastNumber, ranked.number)
+  private put(ranked: Ranked): number {
+    this.enlist(ranked)
     return this.write(keyOf(ranked.rank), ranked)
+  }
+
+  private enlist(ranked: Ranked): void {
+    this.rules.splice(this.rules.findLastIndex(({ rank }) => rank < ranked.rank) + 1, 0, ranked)
+    this.set.put(ranked.rule, ranked.rank)
+    this.texts.add(ranked)
+    this.lastNumber = Math.max(this.lastNumber, ranked.number)
   }
 
   private removeAt(key: string): number {
@@ -215,8 +205,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     if (former === undefined) return
     this.rules.splice(this.rules.indexOf(former), 1)
     this.set.drop(former.rule, former.rank)
-    this.formerTexts.set(former.number, describeRule(former.table))
-    evictOldest(this.formerTexts, maxFormer)
+    this.texts.remove(former)
   }
 
   /** Returns a rank between the rule at `index` and the previous rule. */

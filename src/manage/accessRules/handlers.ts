@@ -60,7 +60,7 @@ export const logRule = (
   more: LogFields = {}
 ): Effect.Effect<void> => {
   const [message, rule] = [`access rule ${change}`, `${builtIn}:${number}`]
-  const text = node.builtIn.rules.explain(rule)
+  const text = node.builtIn.rules.texts.explain(rule)
   return Effect.andThen(
     logRequest(node, message, { rule, ...more }),
     auditChange(node, message, { rule, ...more, text })
@@ -165,6 +165,6 @@ const testAccess = Effect.fnUntraced(function* (node: ManagedNode, question: Acc
     yield* Effect.callback<void>((resume) => Effect.sync(permissions.fetch(() => resume(Effect.void))))
     decision = ask()
   }
-  const text = node.builtIn.rules.explain(decision.by)
+  const text = node.builtIn.rules.texts.explain(decision.by)
   return { allowed: decision.allowed, by: decision.by, ...text === undefined ? {} : { by_text: text } }
 })

@@ -45,7 +45,7 @@ export const addressEvents = (node: ManagedNode, address: string): ReadonlyArray
 const rowsOf = ({ builtIn, services: { scheduler: { clock } } }: ManagedNode, events: ReadonlyArray<Listed>) =>
   events.map(({ at, clientId, info, times, until }): ClientEvent => {
     const { by, event, peer, reason, reasonCode, topic, userName } = info
-    const byText = by === undefined ? undefined : builtIn.rules.explain(by)
+    const byText = builtIn.rules.texts.explain(by)
     return {
       at: clock.toSystemTime(at),
       until: clock.toSystemTime(until),

@@ -12,11 +12,12 @@ import { ask, printsJson } from "../ctl/subcommand.ts"
 const arrows = { received: "->", sent: "<-", event: "  ", trace: "  " } as const
 
 /** An arrow to the right is a packet from the client to the broker. */
-const lineOf = ({ at, client_id, kind, name, peer, text }: TraceLine): string => {
+const lineOf = ({ at, by_text, client_id, kind, name, peer, text }: TraceLine): string => {
   const time = new Date(at).toISOString().slice(11, 23)
   if (kind === "trace") return `${time}  ${plain(text)}`
   const who = client_id === "" ? peer : client_id
-  return `${time}  ${plain(who)} ${arrows[kind]} ${kind === "event" ? plain(text) : `${name} ${plain(text)}`.trimEnd()}`
+  const what = kind === "event" ? plain(by_text ? `${text}: ${by_text}` : text) : `${name} ${plain(text)}`.trimEnd()
+  return `${time}  ${plain(who)} ${arrows[kind]} ${what}`
 }
 
 /** Returns the lines of an event stream. An event may arrive in several parts. */

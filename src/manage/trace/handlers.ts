@@ -15,7 +15,7 @@ const maxSeconds = 3_600
 
 const tracerOf = oncePerNode((node) => {
   const { arena, scheduler, wheel } = node.services
-  return new Tracer({ arena, history: recordersOf(node).traced, wheel, scheduler })
+  return new Tracer({ arena, history: recordersOf(node).traced, ruleTexts: node.builtIn.rules.texts, wheel, scheduler })
 })
 
 export const handlers: Handlers<typeof TraceApi> = (node) => ({
