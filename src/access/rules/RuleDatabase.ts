@@ -1,7 +1,8 @@
 // The access rules that the node keeps itself. They are an ordered list in memory. Each rule also has a record in the
 // store, with its rank as the key. The rules are read at the start, and the management API changes them.
 // Invariants: a rule never changes its number or its content, so an edit makes a new rule. The order in memory is the
-// order of the keys. Invalid rules are not added.
+// order of the keys. Invalid rules are not added. A rule that gets another rank is written before its former record is
+// erased, because other nodes take the records one by one.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
 import { InputError } from "../../std/InputError.ts"
@@ -38,6 +39,8 @@ const maxKeys = 100
 const step = 2 ** 20
 /** The distance between rules that are added one after the other, before an older rule. */
 const stepInRow = 2 ** 7
+/** The distance between rules that have made room. It is below `step`, so only the next few rules have to follow. */
+const stepInCrowd = 2 ** 16
 /** A rank is the key of a record. Its random part separates rules that both sides of a split add at one position. */
 const jitter = (room: number): number => Math.floor((randomBytes(4).readUInt32BE() / 2 ** 32 - 0.5) * room)
 /** Both sides of a split also give out the same numbers. The list shows such rules under numbers of their own. */
@@ -131,12 +134,9 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     } else {
       // Other nodes would refuse the new record, and then remove the old one.
       if (this.isFull) return new InputError("a move needs room for one more rule in authorization.max_built_in_rules")
-      const rank = this.rankAt(at)
-      // `rankAt` may have given new ranks to all rules.
-      const formerKey = keyOf((this.rules[from] ?? former).rank)
-      this.put({ ...kept, rank })
-      this.unlist(formerKey)
-      batch = this.erase(formerKey)
+      this.put({ ...kept, rank: this.rankAt(at, former) })
+      this.unlist(keyOf(former.rank))
+      batch = this.erase(keyOf(former.rank))
     }
     this.changed(this.set)
     return { number: this.list[at > from ? at - 1 : at]?.number ?? kept.number, batch }
@@ -208,30 +208,46 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     this.texts.remove(former)
   }
 
-  /** Returns a rank between the rule at `index` and the previous rule. */
-  private rankAt(index: number): number {
+  /** Returns a rank between the rule at `index` and the previous rule. `moving` is the rule that will get it. */
+  private rankAt(index: number, moving?: Ranked): number {
     const below = this.rules[index - 1]?.rank ?? 0
     const above = this.rules[index]?.rank ?? below + 2 * step
     const middle = Math.floor((below + above) / 2)
-    // Halving would use the room up after 20 rules in a row, and each `spread` writes all rules again.
+    // Halving would use the room up after 20 rules in a row.
     const isInRow = index > 0 && index < this.rules.length && this.rules[index - 1]?.rule === this.lastAddedHere
     const rank = isInRow ? Math.min(middle, below + stepInRow) : middle + jitter((above - below) / 4)
-    if (rank > below && rank < above) return rank
-    this.spread()
-    return this.rankAt(index)
+    return rank > below && rank < above ? rank : this.makeRoom(index, below, moving)
   }
 
-  /** Gives all rules new ranks, because there was no room between two of them. */
-  private spread(): void {
-    for (const { rank, rule } of this.rules) {
-      this.erase(keyOf(rank))
-      this.set.drop(rule, rank)
+  /**
+   * Raises the ranks of the crowded rules from `index` on, and returns a rank in the new gap. The last rule goes first,
+   * so the rules are complete and in order after each record. A second record of a rule changes no decision.
+   * A cluster sends only the last write to a key in one turn, so one turn should not raise a rule twice. That is why the
+   * gap has room for all rules in a row, and why `moving` keeps its rank. Those that pass it bring it nearer to its goal.
+   */
+  private makeRoom(index: number, below: number, moving: Ranked | undefined): number {
+    const freeRankAbove = (start: number, distance: number): number => {
+      let rank = start + distance + jitter(stepInCrowd / 4)
+      while (this.entries.has(keyOf(rank))) rank++
+      return rank
     }
-    this.rules = this.rules.map((one, index) => ({ ...one, rank: (index + 1) * step + jitter(step / 4) }))
-    for (const one of this.rules) {
-      this.write(keyOf(one.rank), one)
-      this.set.put(one.rule, one.rank)
+    const rank = freeRankAbove(below, step)
+    let highest = rank + step + this.limit * stepInRow
+    const raised: Array<readonly [at: number, former: Ranked, next: Ranked]> = []
+    for (let at = index, one = this.rules[at]; one !== undefined && one.rank <= highest; one = this.rules[++at]) {
+      if (one === moving) continue
+      highest = freeRankAbove(highest, stepInCrowd)
+      raised.push([at, one, { ...one, rank: highest }])
     }
+    for (const [at, former, next] of raised.reverse()) {
+      this.rules[at] = next
+      this.set.put(next.rule, next.rank)
+      this.set.drop(former.rule, former.rank)
+      this.write(keyOf(next.rank), next)
+      this.erase(keyOf(former.rank))
+    }
+    this.rules.sort((a, b) => a.rank - b.rank)
+    return rank
   }
 }
 
