@@ -43,6 +43,23 @@ it("an operator logs in with a password, and stays logged in through a restart",
   await ui.fill(ui.page, { Name: "wall", Password: "on the wall" }, "Log in")
   await ui.region("API keys").waitFor()
   assert.strictEqual(await ui.region("Dashboard accounts").count(), 0)
+
+  await ui.press("My password")
+  const dialog = ui.page.getByRole("dialog")
+  const entries = { "Present password": "wrong", "New password": "off the wall", "New password again": "of the wall" }
+  await ui.fill(dialog, entries, "Change password")
+  await ui.sees("The two new passwords differ")
+  await ui.fill(dialog, { "New password again": "off the wall" }, "Change password")
+  await ui.sees("the present password is wrong")
+  await ui.checkAccessibility("own password", { isNarrow: true })
+  const loggedInAgain = ui.page.waitForResponse((one) => one.url().endsWith("/dashboard/login") && one.ok())
+  await ui.fill(dialog, { "Present password": "on the wall" }, "Change password")
+  await loggedInAgain
+  await ui.page.getByRole("navigation").waitFor()
+  await dialog.waitFor({ state: "detached" })
+  await ui.press("Log out")
+  await ui.fill(ui.page, { Name: "wall", Password: "off the wall" }, "Log in")
+  await ui.sees("Healthy")
   await ui.close()
 })
 

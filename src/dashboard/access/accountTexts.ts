@@ -11,5 +11,15 @@ export const accountTexts = {
     title: "Set a new password",
     effect: "All browsers with this account have to log in again."
   },
+  own: {
+    open: "My password",
+    verb: "Change password",
+    title: "Change your password",
+    effect: "It has at least 8 characters. Other browsers with this account have to log in again.",
+    present: "Present password",
+    next: "New password",
+    repeated: "New password again",
+    differ: "The two new passwords differ."
+  },
   remove: { verb: "Delete", title: "Delete this account?", effect: "All browsers with this account are logged out." }
 } as const

@@ -1,5 +1,6 @@
 // The list of the parts. It stays at the side of a wide screen. On a narrow one, a button in the state line opens it.
 import type { Attention } from "../../manage/overview/api.ts"
+import { OwnPassword } from "../access/OwnPassword.tsx"
 import { isError } from "../overview/Attention.tsx"
 import { login, logOut } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
@@ -53,6 +54,7 @@ export const Navigation = () => {
         {/* oxlint-disable-next-line react/forbid-dom-props -- a fixed address */}
         <a class="plain" href="docs">{texts.state.api}</a>
         <button class="plain" onClick={switchTheme}>{useShared(isDark) ? texts.state.light : texts.state.dark}</button>
+        <OwnPassword />
         <button
           class="plain"
           title={texts.state.loggedIn(login.value?.role ?? "")}

@@ -44,6 +44,20 @@ export const AccountsApi = group("accounts", {
     }),
     { summary: "Change the password of an account", description: "All logins of the account end.", combining: alone }
   ),
+  endpoint(
+    HttpApiEndpoint.put("ownPassword", "/password", {
+      payload: Schema.Struct({ present_password: Schema.String, password: Schema.String }),
+      success: HttpApiSchema.NoContent,
+      error: Refused
+    }),
+    {
+      summary: "Change your own password",
+      description:
+        "It needs the login of an account. A wrong present_password counts as a guess. All logins of the account end.",
+      combining: alone,
+      roles: ["administrator", "viewer"]
+    }
+  ),
   endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
     summary: "Delete an account",
     description: "All logins of the account end.",

@@ -5,15 +5,32 @@ import { maxAccounts } from "../../access/accounts/Accounts.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
-import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
+import { CurrentPrincipal } from "../Principal.ts"
+import {
+  awaitDisk,
+  commitChange,
+  type Handlers,
+  logChange,
+  logRequest,
+  orNotFound,
+  requireWritable
+} from "../server/Handlers.ts"
 import { oncePerNode } from "../server/ManagedNode.ts"
 import { pageResponse } from "../server/pageResponse.ts"
+import { verifyAccount } from "../server/verifyAccount.ts"
 import type { AccountsApi } from "./api.ts"
 
 /** Hashing a password takes CPU time, so requests wait for each other. */
 const hashingOf = oncePerNode(() => Semaphore.makeUnsafe(1))
 
 const noAccount = (name: string): string => `there is no account ${name}`
+
+const whyUnverified = {
+  paused: "there were too many wrong passwords from this address or for this account. Try again later",
+  busy: "too many passwords wait to be checked. Try again",
+  "unknown account": "the account was deleted",
+  "wrong password": "the present password is wrong"
+} as const
 
 export const handlers: Handlers<typeof AccountsApi> = (node) => {
   const { accounts } = node.builtIn
@@ -50,6 +67,25 @@ export const handlers: Handlers<typeof AccountsApi> = (node) => {
       const account = yield* orNotFound(accounts.find(name), noAccount(name))
       const { batch } = accounts.put({ ...account, passwordHash })
       yield* commit("account has a new password", { account: name }, batch)
+    }),
+    ownPassword: Effect.fnUntraced(function* ({ payload }) {
+      const { name: principal, role, subject: { address = "" } } = yield* CurrentPrincipal
+      const name = /^account (.+)/.exec(principal)?.[1]
+      if (name === undefined) return yield* refuse(`${principal} is no account, so it has no password to change`)
+      yield* requireWritable(node)
+      const verified = yield* verifyAccount(node, { name, password: payload.present_password }, address)
+      if (typeof verified === "string") {
+        node.services.log.warning("new password refused", { reason: verified, account: name, peer: address })
+        return yield* refuse(whyUnverified[verified])
+      }
+      const passwordHash = yield* hashed(payload.password)
+      // An administrator may have reset or deleted the account during the two hashes.
+      if (accounts.find(name) !== verified) return yield* refuse("the account has just changed. Log in again")
+      const { batch } = accounts.put({ ...verified, passwordHash })
+      // The audit log is bounded, and a viewer must not be able to displace its entries.
+      yield* (role === "administrator" ? logChange : logRequest)(node, "account has a new password", { account: name })
+      yield* awaitDisk(node, batch)
+      yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
     }),
     remove: Effect.fnUntraced(function* ({ params: { name } }) {
       yield* requireWritable(node)
