@@ -23,7 +23,7 @@ describe("charts and streams in the page", patient, () => {
     const { end, files, settings } = await recordedDay("emqttd@home", readingsAt)
     range = `${end - 86_400_000}..${end}`
     browser = await startBrowser()
-    broker = await startBroker(settings, files)
+    broker = await startBroker(`${settings}streams.notes.filters = ["note"]`, files)
     device = await broker.connect("device")
     ui = await openPage(browser, broker.url, await broker.loginLink(), { timezoneId: "Asia/Kolkata" })
     await ui.open("Topics")
@@ -80,6 +80,15 @@ describe("charts and streams in the page", patient, () => {
     await savePictures("chart")
   })
 
+  it("begins a lane with the state from before the range, unless an outage has followed it", async () => {
+    const minuteAt = (minute: number) => Number(range.split("..")[0]) + minute * 60_000
+    await chart(["zigbee2mqtt/door#/contact", "zigbee2mqtt/Küche#/pump"], `${minuteAt(650)}..${minuteAt(710)}`)
+    await legend(0).getByText("closed", { exact: true }).waitFor()
+    await ui.sees("No value", legend(1))
+    await eventually("the door is drawn", async () => (await rowsAt(0, 0.5)).length > 0)
+    assert.isEmpty(await rowsAt(1, 0.5))
+  })
+
   it("charts live states with their labels", async () => {
     await device.publishAsync("gate", '"<b>open"', { qos: 1, retain: true })
     await chart(["gate"], "5m")
@@ -90,17 +99,16 @@ describe("charts and streams in the page", patient, () => {
     await savePictures("live")
   })
 
-  it("exports the fields and the range of the chart, from a stream and from live values", async () => {
+  it("exports the fields and the range of the chart as one file, from streams and from live values", async () => {
     await device.publishAsync("scale", `{"kg":1.25,"état":"prêt"}`, { qos: 1, retain: true })
     await chart(
       ["zigbee2mqtt/slow#/level", "zigbee2mqtt/door#/contact"],
       `${range.split("..")[0]}..${Number(range.split("..")[0]) + 9_000_000}`
     )
     await legend(1).getByText("closed").waitFor()
-    const exported = async (source?: string) => {
+    const exported = async () => {
       await ui.press("Export CSV")
       await ui.page.getByLabel("Numbers and columns").selectOption("comma")
-      if (source !== undefined) await ui.page.getByLabel("one file for each source").selectOption({ label: source })
       await savePictures("export")
       return (await ui.download("Download")).replace(/^[\d :-]{19};|;\d{13}(?=\r)/gm, "").replace("Calcutta", "Kolkata")
         .split("\r\n")
@@ -112,9 +120,23 @@ describe("charts and streams in the page", patient, () => {
       "18,25;",
       ""
     ])
-    await chart(["zigbee2mqtt/slow#/level", "scale#/kg", "scale#/état"], "24h")
-    await Promise.all([ui.sees("1.25", legend(1)), ui.sees("prêt", legend(2))])
-    assert.deepEqual(await exported("Live: kg, état"), [head(`"scale kg";"scale état"`), "1,25;prêt", ""])
+    await device.publishAsync("note", `a;"b"\nc`, { qos: 1 })
+    await chart(["note", "scale#/kg", "zigbee2mqtt/slow#/level", "scale#/état"], "6h")
+    await Promise.all([ui.sees("1.25", legend(1)), ui.sees("prêt", legend(3))])
+    assert.deepEqual(await exported(), [
+      head(`note;"scale kg";"zigbee2mqtt/slow level";"scale état"`),
+      ";;20,5;",
+      ";;20,75;",
+      ";;21;",
+      ";1,25;;prêt",
+      `"a;""b""\nc";;;`,
+      ""
+    ])
+
+    await device.publishAsync("note", Buffer.alloc(1024 * 1024 + 1), { qos: 1 })
+    assert.lengthOf(await exported(), 7)
+    await ui.sees("it lacks values: a payload of note is above 1 MiB")
+    await ui.press("Cancel", ui.page.getByRole("dialog"))
   })
 
   it("opens the topics of a stream or of one of its filters", async () => {

@@ -47,5 +47,10 @@ it("finds a silent sensor by a link, and suggests its filter to a client", patie
   await ui.sees("Did you mean zigbee2mqtt/+?", ui.details)
   assert.strictEqual(await ui.details.getByText("Did you mean").count(), 1)
   await picture("near-miss")
+
+  await ui.page.route("**/topics/near-miss?*", (route) => route.fulfill({ status: 409, json: { message: "too busy" } }))
+  await ui.sees("could not check whether these filters match a topic: too busy", ui.details)
+  await ui.page.unrouteAll()
+  await ui.details.getByText("could not check").waitFor({ state: "detached" })
   await ui.checkErrors()
 })

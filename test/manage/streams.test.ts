@@ -220,6 +220,18 @@ describe("a chart", () => {
     })
   })
 
+  it("has the states from before the range, but no numbers", async () => {
+    await record("home/door", [[0, "open"], [1, "closed"], [5, "open"]])
+    await record("home/level", [[0, "7"], [1, "0"]])
+    const earlier = async (topic: string, since: number) =>
+      (await get<Chart>("/home/chart", { topic, since: noon + since * minute })).earlier_states
+    const states = [{ time: noon, seen: ["open"] }, { time: noon + minute, seen: ["closed"] }]
+    assert.deepStrictEqual(await earlier("home/door", 5), states)
+    assert.deepStrictEqual(await earlier("home/door", 6), [...states, { time: noon + 5 * minute, seen: ["open"] }])
+    assert.isUndefined(await earlier("home/door", 0))
+    assert.isUndefined(await earlier("home/level", 5))
+  })
+
   it("reads plain numbers, switches, lists and keys with dots, also in long payloads", async () => {
     const plain = ["21.5", " -3e2\n", "true", "OFF", '"7"', "0x10", "", "1e999", "9007199254740993"]
     await record("home/plain", plain.map((payload, at) => [at, payload]))

@@ -119,9 +119,9 @@ const Session = (
   { client: { in_flight, published_to = [], queue, session, subscriptions } }: { readonly client: Details }
 ) => {
   const waiting = [...in_flight.messages.flatMap(({ message }) => message ?? []), ...queue.messages]
-  const nearMisses = useNearMisses(subscriptions.map(({ topic_filter }) => topic_filter))
+  const { error, suggestions } = useNearMisses(subscriptions.map(({ topic_filter }) => topic_filter))
   const filterCell = ({ topic_filter }: Details["subscriptions"][number]) => {
-    const suggestion = nearMisses.get(topic_filter)
+    const suggestion = suggestions.get(topic_filter)
     return suggestion === undefined ? topic_filter : (
       <>
         <Name of={topic_filter} />
@@ -146,6 +146,7 @@ const Session = (
           }]}
         />
       </div>
+      {error !== undefined && <Paragraph class="note warn" role="alert" of={subscriptionTexts.unchecked(error)} />}
       {published_to.length > 0 && (
         <>
           <h3>{t.published}</h3>

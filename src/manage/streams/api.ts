@@ -96,6 +96,8 @@ export const Chart = Schema.Struct({
   points: Schema.Array(ChartPoint),
   /** Only for a field with booleans or short texts, and with no other numbers than 0 and 1. */
   states: Schema.optional(Schema.Array(ChartState)),
+  /** The states in the last messages before the range, each with its own time. The last one may still hold. */
+  earlier_states: Schema.optional(Schema.Array(ChartState)),
   /** The number of messages in the range in which the field is missing, or is neither a number nor a boolean. */
   skipped: Schema.Int,
   ...gaps
@@ -239,7 +241,7 @@ export const StreamsApi = group("streams", {
   endpoint(HttpApiEndpoint.get("chart", "/:name/chart", { params, query: ChartQuery.fields, success: Chart, error }), {
     summary: "Reduce a field for a chart",
     description:
-      `Divides the range into intervals, and responds with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. For a field of booleans or short texts, states has the labels of each interval. ${aboutRange}`,
+      `Divides the range into intervals, and responds with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. For a field of booleans or short texts, states has the labels of each interval, and earlier_states those of the last 20 messages before the range. ${aboutRange}`,
     showsPayloads: true,
     combining: gathered
   }),

@@ -89,6 +89,17 @@ export class FieldTable {
     return `${[this.localTime(time), ...cells, Math.floor(time)].join(this.separator)}\r\n`
   }
 
+  /** Splits a table of this style into its rows and cells. The cells keep their quotes. */
+  split(csv: string): ReadonlyArray<ReadonlyArray<string>> {
+    const rows: Array<Array<string>> = [[]]
+    const cells = new RegExp(`((?:"[^"]*")+|[^"${this.separator}\\r]*)(${this.separator}|\\r\\n)`, "gy")
+    for (const [, cell = "", end] of csv.replace(/^\ufeff/, "").matchAll(cells)) {
+      rows.at(-1)?.push(cell)
+      if (end !== this.separator) rows.push([])
+    }
+    return rows.slice(0, -1)
+  }
+
   private number(digits: string): string {
     const local = this.hasDecimalComma ? digits.replace(".", ",") : digits
     return local.includes(this.separator) ? `"${local}"` : local

@@ -3,34 +3,64 @@
 import { Effect } from "effect"
 import { validateTopicName } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
+import { Position } from "../../stream/reading/Position.ts"
 import type { StreamLoss } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
 import { Invalid } from "../errors.ts"
+import { CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { chartedNumber, chartedState } from "../topicTree/chartedNumber.ts"
-import type { Chart, ChartPoint, ChartQuery } from "./api.ts"
-import { findStream, openRange } from "./openRange.ts"
+import type { Chart, ChartPoint, ChartQuery, ChartState } from "./api.ts"
+import { findStream, openCursor, openRange } from "./openRange.ts"
 import { costOfReading, maxPayloadBytes, type ValueReader, valueReaders } from "./valueReaders.ts"
 
 const defaultIntervals = 300
 const maxIntervals = 5_000
 const messagesAtOnce = 2_000
 const maxStatesOfInterval = 8
+/** So many messages show whether a device repeats its state, and at which pace. */
+const earlierMessages = 20
+
+function* valueOf({ payload }: StreamMessage, reader: ValueReader): Work<unknown> {
+  let size = payload.length
+  const value = size > maxPayloadBytes ? undefined : reader.valueOf(payload, (bytes) => size += bytes)
+  yield costOfReading(size)
+  return value
+}
 
 /** Adds the messages from the index `from` on, as long as the reader is valid. Returns the index of the next one. */
 function* add(intervals: Intervals, messages: ReadonlyArray<StreamMessage>, from: number, reader: ValueReader) {
   let index = from
   for (let next = messages[index]; next !== undefined && next.time < reader.validBefore; next = messages[++index]) {
-    const { correctedTime, payload, time } = next
-    let size = payload.length
-    intervals.add(
-      intervals.has(correctedTime) ? correctedTime : time,
-      payload.length > maxPayloadBytes ? undefined : reader.valueOf(payload, (bytes) => size += bytes)
-    )
-    yield costOfReading(size)
+    const { correctedTime, time } = next
+    intervals.add(intervals.has(correctedTime) ? correctedTime : time, yield* valueOf(next, reader))
   }
   return index
 }
+
+/** Returns no states if the field has been a number, or if the store has lost messages that may have changed it. */
+const statesBefore = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ChartQuery, since: number) {
+  const cursor = yield* openCursor(node, {
+    subject: { stream: name, filter: query.topic },
+    position: new Position(0, earlierMessages),
+    until: since - 1,
+    principal: (yield* CurrentPrincipal).name
+  })
+  const readerAt = yield* valueReaders(node, name, query, cursor.until)
+  const states: Array<ChartState> = []
+  for (;;) {
+    const { isAtEnd, losses, messages } = yield* cursor.next(earlierMessages)
+    if (losses.some(({ reason }) => reason === "damaged")) return []
+    for (const message of messages) {
+      const reader = yield* readerAt(message.time)
+      const found = yield* runInSlices(node, () => valueOf(message, reader))
+      const state = chartedState(found)
+      if (state !== undefined) states.push({ time: message.correctedTime, seen: [state] })
+      else if (chartedNumber(found) !== undefined) return []
+    }
+    if (isAtEnd) return states
+  }
+})
 
 export const reduceRange = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ChartQuery) {
   const { intervals: most = defaultIntervals, since, topic, until } = query
@@ -56,7 +86,11 @@ export const reduceRange = Effect.fnUntraced(function* (node: ManagedNode, name:
       index = yield* runInSlices(node, (): Work<number> => add(filling, messages, index, reader))
     }
     lost.push(...losses)
-    if (isAtEnd) return { ...filling.result(), lost, missing } satisfies Chart
+    if (!isAtEnd) continue
+    const result = filling.result()
+    const looksBack = cursor.position.since > 0 && (result.states !== undefined || result.points.length === 0)
+    const earlier = looksBack ? yield* statesBefore(node, name, query, result.since) : []
+    return { ...result, ...(earlier.length > 0 && { earlier_states: earlier }), lost, missing } satisfies Chart
   }
 })
 

@@ -105,6 +105,14 @@ export const stateRunsOf = ({ states = [], until }: Curve): ReadonlyArray<Run<Ch
   return repeats.length >= 0.75 * states.length ? runsOf(states, end) : [{ values: states, until: end }]
 }
 
+/** Puts the last state from before the range in front, unless an outage has followed it. */
+export const withHeldState = (curve: Curve, earlier: ReadonlyArray<ChartState> = []): Curve => {
+  const { states = [], until: end = 0 } = curve
+  const until = states[0]?.time ?? end
+  const run = stateRunsOf({ points: [], states: earlier, until }).at(-1)
+  return run === undefined || run.until < until ? curve : { ...curve, states: [...earlier.slice(-1), ...states] }
+}
+
 /** Returns the value that the chart shows at this time: the nearest number, or the state that holds. */
 export const valueAtTime = (curve: Curve, time: number, leeway: number): Point | ChartState | undefined => {
   const covers = ({ until, values }: Run<Timed>) =>

@@ -9,7 +9,7 @@ import { texts } from "../../texts.ts"
 import type { ChartedField } from "../address.ts"
 import { valueIn } from "../fields.ts"
 import { useValues } from "../useValues.ts"
-import type { Curve, LiveValue } from "./Curve.ts"
+import { type Curve, type LiveValue, withHeldState } from "./Curve.ts"
 import { fixedSpan, rangeQuery } from "./ranges.ts"
 
 interface Props extends ChartedField {
@@ -81,14 +81,15 @@ let queue: Promise<unknown> = Promise.resolve()
 const readCurve = async (path: string, report: Props["report"]): Promise<number> => {
   const begun = performance.now()
   try {
-    const { interval_millis: width, lost, missing, points, states, until } = await ask<Chart>(path)
+    const { earlier_states, interval_millis: width, lost, missing, points, states, until } = await ask<Chart>(path)
     const centred = <One extends { readonly time: number }>(one: One): One => ({
       ...one,
       time: Math.min(until, one.time + width / 2)
     })
     const values = states === undefined ? { points: points.map(centred) } : { points: [], states: states.map(centred) }
     const damaged = [...new Set(lost.map(({ node }) => node))]
-    report({ ...values, until, missing, ...(damaged.length > 0 && { error: texts.chart.damaged(damaged) }) })
+    const curve = withHeldState({ ...values, until, missing }, earlier_states)
+    report({ ...curve, ...(damaged.length > 0 && { error: texts.chart.damaged(damaged) }) })
     return Math.max(Math.min(width, longestPauseMillis), (performance.now() - begun) * pauseFactor)
   } catch (error) {
     report({ points: [], error: messageOf(error) })

@@ -47,7 +47,8 @@ export const drawLanes = (
     plot.bbox.width / ratio,
     (plot.bbox.top + plot.bbox.height) / ratio
   ]
-  const xOf = (time: number) => left + plot.valToPos(time, "x")
+  // A state may have begun long before the range.
+  const xOf = (time: number) => left + Math.max(-10, plot.valToPos(time, "x"))
   let top = bottom - heightOfLanes(lanes)
   for (const lane of lanes) {
     const { at, curve, levels } = lane

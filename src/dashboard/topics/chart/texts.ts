@@ -15,8 +15,7 @@ export const chartTexts = {
       comma: "1,5, with semicolons between columns",
       semicolon: "1.5, with semicolons between columns"
     },
-    source: "Fields (one file for each source)",
-    from: (stream: string | undefined, fields: ReadonlyArray<string>) =>
-      `${stream === undefined ? "Live" : `Stream ${stream}`}: ${fields.join(", ")}`
+    missingNode: "a node does not respond",
+    incomplete: (reason: string) => `The file is saved, but it lacks values: ${reason}.`
   }
 } as const
