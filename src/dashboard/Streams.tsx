@@ -40,7 +40,7 @@ const exportLinks = ({ name }: ListedStream) =>
       key={format}
       class="plain"
       // oxlint-disable-next-line react/forbid-dom-props -- a fixed address with an encoded name
-      href={`api/v1/streams/${inPath(name)}/export?format=${format}`}
+      href={`api/v1/streams/${inPath(name)}/export?format=${format}&bom=${format === "csv"}`}
       download={`${name}.${format}`}
     >
       {t.export(format)}

@@ -144,6 +144,12 @@ describe("an export", () => {
   })
 })
 
+it("an export begins with a byte order mark only on request", async () => {
+  const start = async (query: Query) =>
+    Buffer.from(await (await request("/home/export", { format: "csv", ...query })).arrayBuffer()).toString("utf8", 0, 4)
+  assert.deepStrictEqual([await start({}), await start({ bom: "true" })], ["time", "\ufefft"])
+})
+
 it("an export has no formula for a spreadsheet that splits at semicolons or tabs", async () => {
   await publish("=sum/a;=3*3;", "x", { contentType: "x;=4*4;" })
   const cells = (await (await request("/home/export", { filter: "=sum/#", format: "csv" })).text()).split(/[;\t\r\n]/)

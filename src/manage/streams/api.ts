@@ -125,6 +125,8 @@ export const ExportQuery = Schema.Struct({
   filter,
   ...range,
   format: Schema.optional(Schema.Literals(["jsonl", "csv"])),
+  /** "true" begins the file with a byte order mark. A table of columns always has one. */
+  bom: Schema.optional(Schema.Literals(["true", "false"])),
   /** TOPIC or TOPIC#FIELD, with a field as in a chart. The export is then CSV with one column for each. */
   column: Schema.optional(Schema.Union([Schema.String, Schema.Array(Schema.String)])),
   /** The default is "point". */
@@ -233,7 +235,7 @@ export const StreamsApi = group("streams", {
     {
       summary: "Export a range of messages",
       description:
-        `Returns one line for each message. The header emqttd-missing names the nodes that do not respond. If the range has any other gap, the response breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. filter is a topic filter. column is TOPIC or TOPIC#FIELD, and may be repeated. It makes a table for a spreadsheet, with one column for each field. decimal, separator and time_zone adapt that table to a country. ${aboutRange}`,
+        `Returns one line for each message. The header emqttd-missing names the nodes that do not respond. If the range has any other gap, the response breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. With bom=true a spreadsheet recognizes the CSV as UTF-8. filter is a topic filter. column is TOPIC or TOPIC#FIELD, and may be repeated. It makes a table for a spreadsheet, with one column for each field. decimal, separator and time_zone adapt that table to a country. ${aboutRange}`,
       showsPayloads: true,
       combining: gathered
     }

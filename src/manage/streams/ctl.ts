@@ -11,6 +11,7 @@ import {
   numberFlag,
   optionalArgument,
   requiredFlag,
+  switchFlag,
   textFlag
 } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
@@ -116,6 +117,7 @@ const exportRange = Command.make("export", {
   filter,
   ...range,
   format: choiceFlag("format", ["jsonl", "csv"], "Write JSON lines or CSV (default: jsonl)"),
+  bom: switchFlag("bom", "Begin with a byte order mark, so that a spreadsheet reads the accents of the CSV"),
   column: requiredFlag(
     "column",
     "TOPIC#FIELD",
@@ -128,12 +130,12 @@ const exportRange = Command.make("export", {
     "Separate columns by this (default: comma, or semicolon with a decimal comma)"
   ),
   time_zone: textFlag("time-zone", "ZONE", "Write the times of columns in a zone such as Europe/Berlin (default: UTC)")
-}, ({ column, name, ...query }) =>
+}, ({ bom, column, name, ...query }) =>
   Effect.gen(function* () {
     const [bytes, { headers }] = yield* ask((api) =>
       api.streams.export({
         params: { name },
-        query: { ...query, column: column.length === 0 ? undefined : column },
+        query: { ...query, bom: bom ? "true" : undefined, column: column.length === 0 ? undefined : column },
         headers: { "emqttd-gaps": "append" },
         responseMode: "decoded-and-response"
       })

@@ -27,7 +27,8 @@ const gapOf = ({ losses: [loss], missing }: CursorPage, first: CursorPage): stri
 
 const openMessages = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ExportQuery) {
   const { format = "jsonl" } = query
-  const { head, line } = exportFormats[format]
+  const { head: names, line } = exportFormats[format]
+  const head = query.bom === "true" ? `\ufeff${names}` : names
   const write = (messages: ReadonlyArray<StreamMessage>) => runInSlices(node, () => writeMessages(messages, line))
   return { cursor: yield* openRange(node, name, query), format, head, write }
 })
