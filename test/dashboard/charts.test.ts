@@ -108,7 +108,7 @@ describe("charts and streams in the page", patient, () => {
     await legend(1).getByText("closed").waitFor()
     const exported = async () => {
       await ui.press("Export CSV")
-      await ui.page.getByLabel("Numbers and columns").selectOption("comma")
+      await ui.page.getByLabel("Numbers and separators").selectOption("comma")
       await savePictures("export")
       return (await ui.download("Download")).replace(/^[\d :-]{19};|;\d{13}(?=\r)/gm, "").replace("Calcutta", "Kolkata")
         .split("\r\n")

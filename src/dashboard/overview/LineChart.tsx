@@ -63,6 +63,7 @@ const stretchesOf = (values: Values, top: number) => {
 export const LineChart = ({ isBytes, lines, onPoint, pointed, range, since, until }: Props) => {
   const steps = lines[0]?.length ?? 1
   const { labels, top } = valueAxis(Math.max(0, ...lines.flat().map(Number)), isBytes)
+  const hasValues = lines.some((values) => values.some((value) => value !== null))
   const pointedAt = `${100 * ((pointed ?? 0) + 0.5) / steps}%`
   return (
     <div class="axes">
@@ -77,7 +78,7 @@ export const LineChart = ({ isBytes, lines, onPoint, pointed, range, since, unti
         {labels.map((label, index) => (
           <g key={index}>
             <line x2="100%" y1={`${50 * index}%`} y2={`${50 * index}%`} />
-            <text x="-6" y={`${50 * index}%`} dy="0.35em" text-anchor="end">{label}</text>
+            {hasValues && <text x="-6" y={`${50 * index}%`} dy="0.35em" text-anchor="end">{label}</text>}
           </g>
         ))}
         {timeTicks(range, since, until).map(({ at, isMinor }) => {

@@ -44,7 +44,7 @@ export const AuditLog = () => {
           { title: t.time, cell: ({ at }) => <Time at={at} /> },
           { title: t.by, cell: ({ by }) => by },
           { title: texts.columns.action, cell: ({ action }) => action },
-          { title: texts.page.details, cell: detailsOf },
+          { title: texts.page.details, cell: (entry) => detailsOf(entry) || undefined },
           response.value?.missing !== undefined && { title: texts.columns.node, cell: ({ node }) => node }
         ]}
       />

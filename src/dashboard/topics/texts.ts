@@ -7,7 +7,7 @@ export const topicTexts = {
     retained: "Retained",
     isRetained: "retained",
     emptyLevel: "(empty)",
-    search: "Search: a text, or a filter such as tele/+/SENSOR",
+    search: "Search by text or topic filter",
     filter: "Topic filter, such as sensors/#",
     none: "No message has arrived yet.",
     noMatch: "No topic contains this text.",

@@ -9,11 +9,11 @@ export const chartTexts = {
     verb: "Download",
     title: "Export the chart as CSV",
     effect: "The file has every value of this range, with one column for each field.",
-    style: "Numbers and columns",
+    style: "Numbers and separators",
     styles: {
-      point: "1.5, with commas between columns",
-      comma: "1,5, with semicolons between columns",
-      semicolon: "1.5, with semicolons between columns"
+      point: "1.5 and commas",
+      comma: "1,5 and semicolons",
+      semicolon: "1.5 and semicolons"
     },
     missingNode: "a node does not respond",
     incomplete: (reason: string) => `The file is saved, but it lacks values: ${reason}.`
