@@ -177,6 +177,12 @@ const reading = async (): Promise<void> => {
   })
 }
 
+const askTree = ({ get }: Stage, query = "") => get<Branches>(`/../topics/tree?${query}`)
+
+const complete = async (stage: Stage): Promise<void> => {
+  while ((await askTree(stage)).streams_unread) await sleep(20)
+}
+
 /** The topic tree after a restart. One sensor has been silent since the first message of the stream. */
 const tree = (): Promise<void> =>
   withBroker(1_000 * messages + 64 * mebibyte, async (first) => {
@@ -191,15 +197,16 @@ const tree = (): Promise<void> =>
     } as const
     await publish(first, generate(silent, { protocolVersion: 5 }), 1)
     await publish(first, roundOf(topics), rounds)
-    const { get, pid, port } = await first.restart()
-    const ask = (query: string) => get<Branches>(`/../topics/tree?${query}`)
-    const before = residentBytes(pid)
-    const wait = await longestWait(port, async () => {
-      reportMillis("the first response of the tree after a restart", await millisOf(() => ask("")), 1_000)
-      const rest = await millisOf(async () => {
-        while ((await ask("")).streams_unread) await sleep(100)
-      })
-      report("from then until the whole stream is read", `${grouped(rest)} ms`)
+    // In the life of a broker, the read-ahead does this while the messages come.
+    const unindexed = await longestWait(first.port, async () => {
+      report("reading the whole stream, without an index", `${grouped(await millisOf(() => complete(first)))} ms`)
+    })
+    report("longest wait of another client meanwhile", `${unindexed.toFixed(1)} ms`)
+    await publish(first, roundOf(topics), 1)
+    const stage = await first.restart()
+    const before = residentBytes(stage.pid)
+    const wait = await longestWait(stage.port, async () => {
+      reportMillis("the complete tree after a restart", await millisOf(() => complete(stage)), 1_000)
       const totals = {
         "parent=plant": topics,
         "search=silent": 1,
@@ -207,12 +214,13 @@ const tree = (): Promise<void> =>
         "search=%2B/%2B/climate": topics
       }
       for (const [query, total] of Object.entries(totals)) {
-        const times = await repeated(runs, () => millisOf(async () => expect(query, (await ask(query)).total, total)))
+        const check = async () => expect(query, (await askTree(stage, query)).total, total)
+        const times = await repeated(runs, () => millisOf(check))
         reportMillis(`the tree with ${decodeURIComponent(query)}, slowest`, Math.max(...times), 1_000)
       }
     })
     reportMillis("longest wait of another client meanwhile", wait, 30)
-    report("memory that this has added", `${grouped((residentBytes(pid) - before) / mebibyte)} MiB`)
+    report("memory that this has added", `${grouped((residentBytes(stage.pid) - before) / mebibyte)} MiB`)
   })
 
 const keeping = async (): Promise<void> => {

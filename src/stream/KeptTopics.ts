@@ -1,5 +1,6 @@
 // The topics that the logs of this node hold, as a tree with the last message of each. It is a cache in memory: passes
 // in the background read each segment once, the newest first, and nothing of it is on the way of a message.
+// A log stores an index of the blocks with these messages, so after a start the first pass skips all other blocks.
 // A log deletes its oldest messages first. So a topic has left a log as soon as its last message there is deleted.
 // Invariant: topics are added only while their estimated memory is below the limit.
 import { Deferred, Effect, Option } from "effect"
@@ -10,7 +11,7 @@ import type { StoreFailure } from "../store/Engine.ts"
 import { RecordWriter } from "../store/records/RecordWriter.ts"
 import { Items, TopicChoice } from "./log/items.ts"
 import type { Segment } from "./log/records.ts"
-import type { SegmentReader } from "./log/SegmentReader.ts"
+import type { BlockRange, SegmentReader } from "./log/SegmentReader.ts"
 import { keptAt, type Span, type StreamLog } from "./log/StreamLog.ts"
 import type { Sources } from "./reading/Sources.ts"
 import { StreamMessage } from "./reading/StreamMessage.ts"
@@ -51,6 +52,8 @@ interface ReadLog {
 export interface KeptValue {
   readonly of: ReadLog
   offset: number
+  /** Its block in its segment. 0 if it was read from the head. */
+  block: number
   /** By the broker's clock. */
   at: number
   /** The start of the payload, with a character for each byte. */
@@ -129,7 +132,7 @@ class Tree {
   }
 
   /** Takes the items below the offset `end`. Those of one topic come in their order. */
-  *take(of: ReadLog, items: Items, { behind, end, first }: Pick<Span, "behind" | "end" | "first">): Steps<void> {
+  *take(of: ReadLog, items: Items, { behind, end, first }: Span, block = 0): Steps<void> {
     const { oldestAllowed } = of.stream
     for (let at = 0, seen = 1, run = 1; at < items.length; at = items.end(at), seen++, run++) {
       if (seen % itemsPerStep === 0) yield
@@ -139,13 +142,14 @@ class Tree {
       const time = items.time(at) - behind
       const value = time < oldestAllowed ? undefined : this.valueOf(of, items.topic(at), time, run)
       run = 0
-      if (value === undefined || value.offset >= offset) continue
+      if (value === undefined || value.offset > offset) continue
       const { payload } = new StreamMessage(items, at, anyClock)
       this.bytes -= value.start.length
       value.start = payload.toString("latin1", 0, shortValueBytes)
       this.bytes += value.start.length
       value.bytes = payload.length
       value.offset = offset
+      value.block = block
       value.at = time
       noteAge(value)
     }
@@ -154,13 +158,12 @@ class Tree {
   /** Finds or adds the value of a topic. Returns undefined if a limit keeps it and its `messages` out. */
   private valueOf(of: ReadLog, topic: string, time: number, messages: number): KeptValue | undefined {
     let node = this.topics.get(topic)
-    let value = node?.values
-    while (value !== undefined && value.of !== of) value = value.next
+    let value = valueIn(node?.values, of)
     if (node === undefined || value === undefined) {
       const isFull = this.bytes >= this.maxBytes
       this.wasFull ||= isFull
       if (isFull || (node ??= this.add(topic)) === undefined) return void (this.leftOut += messages)
-      value = node.values = { of, offset: -1, at: time, start: "", bytes: 0, next: node.values }
+      value = node.values = { of, offset: -1, block: 0, at: time, start: "", bytes: 0, next: node.values }
       this.bytes += valueBytes
     }
     for (let up: KeptTopic | undefined = node; up !== undefined && up.lastAt < time; up = up.parent) up.lastAt = time
@@ -179,6 +182,24 @@ class Tree {
     this.bytes += 2 * topic.length
     this.topics.set(topic, node)
     return node
+  }
+
+  /** Stores a new index if the next start would have to read much without it. */
+  *index(of: ReadLog): Steps<void> {
+    const { log } = of
+    const segments = log.segments.filter(({ end }) => end <= of.end)
+    const unindexed = segments.filter(({ end }) => end > (log.index?.end ?? 0))
+    if (this.wasFull || sumOf(unindexed, ({ bytes }) => bytes) <= readAheadBytes) return
+    const blocks = new Map<number, Set<number>>()
+    let seen = 0
+    for (const { values } of this.topics.values()) {
+      if (++seen % itemsPerStep === 0) yield
+      const value = valueIn(values, of)
+      if (value === undefined || !isKept(of, value)) continue
+      const segment = segments[firstWhere(segments, ({ end }) => end > value.offset)]
+      if (segment !== undefined) getOrInsert(blocks, segment.first, () => new Set()).add(value.block)
+    }
+    if (of.stream.logs.get(log.id) === log) log.recordIndex({ end: segments.at(-1)?.end ?? 0, blocks })
   }
 
   /** Removes the topics that have left their logs. */
@@ -223,6 +244,23 @@ class Tree {
     this.bytes -= valueBytes + value.start.length
     return value.next
   }
+}
+
+const valueIn = (value: KeptValue | undefined, of: ReadLog): KeptValue | undefined =>
+  value === undefined || value.of === of ? value : valueIn(value.next, of)
+
+/** The blocks of a segment that may have the last message of a topic, in ranges for one read each. */
+const rangesOf = ({ index }: StreamLog, { blocks, end, first }: Segment): ReadonlyArray<BlockRange> => {
+  const listed = index?.blocks.get(first)
+  const isWhole = end > (index?.end ?? 0) || listed?.has(0) === true
+  const ranges: Array<{ from: number; count: number }> = []
+  for (let block = 1; block <= blocks && (isWhole || listed !== undefined); block++) {
+    if (!isWhole && listed?.has(block) !== true) continue
+    const last = ranges.at(-1)
+    if (last !== undefined && last.from + last.count === block && last.count < blocksAtOnce) last.count++
+    else ranges.push({ from: block, count: 1 })
+  }
+  return ranges
 }
 
 const noteAge = ({ at, of: { oldest }, offset }: KeptValue): void => {
@@ -355,15 +393,16 @@ export class KeptTopics {
     }
     for (const { of, segment } of unread.sort((one, other) => keptAt(other.segment) - keptAt(one.segment))) {
       const last = { offset: segment.end - 1, at: keptAt(segment) }
-      for (let from = 1; from <= segment.blocks && isKept(of, last); from += blocksAtOnce) {
+      for (const { count, from } of rangesOf(of.log, segment)) {
+        if (!isKept(of, last)) break
         const began = performance.now()
-        const count = Math.min(blocksAtOnce, segment.blocks + 1 - from)
-        for (const bytes of yield* this.parts.segments.read(of.log, segment, from, count)) {
-          if (bytes !== undefined) yield* inTimeSlices(tree.take(of, new Items(bytes), segment))
+        for (const [nth, bytes] of (yield* this.parts.segments.read(of.log, segment, from, count)).entries()) {
+          if (bytes !== undefined) yield* inTimeSlices(tree.take(of, new Items(bytes), segment, from + nth))
         }
         yield* Effect.sleep(pass.isWanted ? 0 : Math.min(longestRestMillis, restFactor * (performance.now() - began)))
       }
     }
     for (const [of, end] of ends) of.end = end
+    for (const of of ends.keys()) yield* inTimeSlices(tree.index(of))
   }
 }

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import type { Settings, StreamSettings } from "../../src/config/Settings.ts"
 import type { Branches, TopicValues } from "../../src/manage/topicTree/api.ts"
+import { SegmentReader } from "../../src/stream/log/SegmentReader.ts"
 import { BrokerCluster, type ClusteredBroker } from "../cluster/BrokerCluster.ts"
 import { eventually } from "../support/eventually.ts"
 import { basic, startHttpBroker } from "../support/httpBroker.ts"
@@ -43,6 +44,7 @@ describe("the topics of streams", () => {
       if (found.streams_unread === undefined && !found.missing?.length) return found
     }
   }
+  const logOf = ({ broker }: ClusteredBroker) => broker.services.streams.find("s")?.ownLog()
   const previews = ({ branches }: Branches) => Object.fromEntries(branches.map((one) => [one.topic, one.preview]))
 
   it("are in the tree and the search of every node after a restart, with the last value and its time", async () => {
@@ -94,6 +96,33 @@ describe("the topics of streams", () => {
     assert.isTrue(total > 100 && total < 500)
     assert.strictEqual(total + left_out, 1_001)
     assert.hasAllKeys(previews(await tree(node, "search=newest")), ["t/newest"])
+    assert.isUndefined(logOf(node)?.index, "a full tree does not know all topics")
+  })
+
+  it("are found after a restart in the few blocks that the index names, and in the messages after it", async () => {
+    const [first] = await start().start("a")
+    const client = await first.connect(5)
+    await publishAll(client, "t/silent", ["old", "last"])
+    await publishAll(client, "t/later", ["old"])
+    // The tree takes these from the head, and does not read their segment.
+    await tree(first, "")
+    logOf(first)?.seal()
+    for (let n = 0; n < 1_200; n++) {
+      publishInside(first.broker, n === 600 ? "t/middle" : "t/busy", Buffer.alloc(18_000, `${n} `))
+    }
+    await publishAll(client, "t/head", ["1"])
+    await tree(first, "")
+    await publishAll(client, "t/later", ["new"])
+    const expected = previews(await tree(first, "parent=t"))
+    assert.deepInclude(expected, { "t/silent": "last", "t/later": "new", "t/middle": `${"600 ".repeat(20)}…` })
+
+    const read = vi.spyOn(SegmentReader.prototype, "read")
+    const node = await restart("a")
+    assert.deepStrictEqual(previews(await tree(node, "parent=t")), expected)
+    assert.isBelow(read.mock.calls.reduce((sum, [, , , count]) => sum + count, 0), 300)
+
+    await ask(node, "streams/s/messages", "DELETE")
+    assert.deepStrictEqual(previews(await tree(await restart("a"), "parent=t")), {})
   })
 })
 

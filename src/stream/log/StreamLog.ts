@@ -10,6 +10,7 @@ import type { Journal } from "../../store/Journal.ts"
 import type { BlockStore } from "./BlockStore.ts"
 import { Head } from "./Head.ts"
 import {
+  indexKind,
   logKind,
   type LogRow,
   nameKind,
@@ -19,6 +20,8 @@ import {
   segmentKey,
   segmentKind,
   type Timing,
+  type TopicIndex,
+  writeIndex,
   writeLog,
   writeSegment,
   writeTopics
@@ -68,6 +71,7 @@ export class StreamLog {
   formerHead: Head | undefined = undefined
   /** The batch that has the newest segment. */
   sealedIn = 0
+  index: TopicIndex | undefined = undefined
   /** Called with the last offset of a new gap, and when the log is closed. */
   readonly gapWatchers = new Set<(offset: number) => void>()
   private readonly parts: LogParts
@@ -157,6 +161,11 @@ export class StreamLog {
 
   recordName(): void {
     this.journal.putRecordLazily(nameKind, this.id, Buffer.from(this.row.stream))
+  }
+
+  recordIndex(index: TopicIndex): void {
+    this.index = index
+    this.journal.putRecordLazily(indexKind, this.id, writeIndex(index))
   }
 
   // --- the start ---------------------------------------------------------------------------------------------------
@@ -369,7 +378,7 @@ export class StreamLog {
   /** Deletes the log with its segments. Its head is empty. */
   delete(): void {
     while (this.segments.length > 0) this.deleteOldest()
-    this.journal.deleteRecordLazily(nameKind, this.id)
+    for (const kind of [nameKind, indexKind]) this.journal.deleteRecordLazily(kind, this.id)
     this.journal.deleteRecord(logKind, this.id)
   }
 }

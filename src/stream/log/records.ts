@@ -5,6 +5,7 @@
 //   stream_segment   LOG/FIRST            the size and the times of a segment
 //   stream_block     LOG/FIRST/NUMBER     0: the last topic of each block. From 1 on: items, sorted by topic
 //   stream_name      LOG                  the stream again, so that a damaged stream_log costs no message
+//   stream_index     LOG                  the blocks with the last message of a topic. Only a cache (KeptTopics.ts)
 //   stream_loss      LOSS                 nothing. The logs have their gaps for this loss of the store
 //   stream_holder    STREAM/MEMBER        the logs that another member had (cluster/streams/LogCatalog.ts)
 //
@@ -18,6 +19,7 @@ export const runKind = "stream_run"
 export const segmentKind = "stream_segment"
 export const blockKind = "stream_block"
 export const nameKind = "stream_name"
+export const indexKind = "stream_index"
 export const seenLossKind = "stream_loss"
 export const holderKind = "stream_holder"
 
@@ -162,6 +164,27 @@ export const readSegment = (first: number, value: Uint8Array): Segment => {
     isDated: from.atEnd || from.uint8() === 1,
     gap: from.atEnd ? undefined : gaps[from.uint8()]
   }
+}
+
+/** A sparse index of the segments below the offset `end`. Segments never change, so it stays valid. */
+export interface TopicIndex {
+  readonly end: number
+  /** The blocks with the last message of a topic, by the first offset of their segment. 0 stands for all blocks. */
+  readonly blocks: ReadonlyMap<number, ReadonlySet<number>>
+}
+
+export const writeIndex = ({ blocks, end }: TopicIndex): Uint8Array => {
+  const to = new RecordWriter()
+  to.varint(end)
+  for (const [first, numbers] of blocks) for (const value of [first, numbers.size, ...numbers]) to.varint(value)
+  return to.written()
+}
+
+export const readIndex = (value: Uint8Array): TopicIndex => {
+  const [from, blocks] = [new RecordReader(value), new Map<number, Set<number>>()]
+  const end = from.varint()
+  while (!from.atEnd) blocks.set(from.varint(), new Set(Array.from({ length: from.varint() }, () => from.varint())))
+  return { end, blocks }
 }
 
 /** No topic has U+0000. */

@@ -7,18 +7,21 @@ import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow } from "../../store/Engine.ts"
 import { Head } from "./Head.ts"
 import {
+  indexKind,
   logKind,
   type LogRow,
   nameKind,
   newLogRow,
   parseKey,
+  readIndex,
   readLog,
   readSegment,
   runKind,
   type Segment,
   segmentKey,
   segmentKind,
-  type Timing
+  type Timing,
+  type TopicIndex
 } from "./records.ts"
 import { clockStepMillis, keptAt, type LogParts, StreamLog } from "./StreamLog.ts"
 
@@ -28,6 +31,7 @@ const firstStreamsAt = Date.UTC(2026, 0)
 interface Records {
   row?: LogRow
   name?: string
+  index?: TopicIndex
   readonly segments: Array<Segment>
   readonly runs: Array<RecordRow>
 }
@@ -57,6 +61,7 @@ export const readLogRecords = Effect.fnUntraced(
       })
     yield* read(logKind, (records, { value }) => records.row = readLog(value))
     yield* read(nameKind, (records, { value }) => records.name = Buffer.from(value).toString())
+    yield* read(indexKind, (records, { value }) => records.index = readIndex(value))
     yield* read(segmentKind, ({ segments }, { key, value }) => segments.push(readSegment(parseKey(key).first, value)))
     yield* read(runKind, ({ runs }, row) => runs.push(row))
     return byLog
@@ -79,10 +84,11 @@ export const restoreLogs = (byLog: ReadonlyMap<string, Records>, parts: Parts): 
       restored.hadOrphans ||= hasMessages
       for (const { key } of runs) journal.deleteRecordLazily(runKind, key)
       for (const { first } of segments) journal.deleteRecordLazily(segmentKind, segmentKey(id, first))
-      journal.deleteRecordLazily(nameKind, id)
+      for (const kind of [nameKind, indexKind]) journal.deleteRecordLazily(kind, id)
       continue
     }
     const log = new StreamLog(id, row, parts)
+    log.index = records.index
     if (name === undefined) log.recordName()
     if (Number.isNaN(row.behind)) restored.unchecked.add(log)
     fill(log, records, parts)
