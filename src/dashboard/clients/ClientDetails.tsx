@@ -195,11 +195,12 @@ const Trace = ({ of }: { readonly of: { readonly client: string } | { readonly a
       <h3>{t.packets}</h3>
       <Alert of={error} />
       <ol class="events scroll" tabIndex={0}>
-        {lines.map(({ at, kind, name, text }, index) => (
+        {lines.map(({ at, by_text, kind, name, text }, index) => (
           <li key={index} class="idle">
             <Time at={at} />
             <p>
-              {(kind === "received" || kind === "sent") && <b>{t[kind](name)}</b>} <Text of={text} />
+              {(kind === "received" || kind === "sent") && <b>{t[kind](name)}</b>}{" "}
+              <Text of={by_text ? `${text}: ${by_text}` : text} />
             </p>
           </li>
         ))}

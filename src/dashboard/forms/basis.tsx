@@ -7,7 +7,6 @@ import type { Fetched } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Alert } from "../widgets/notices.tsx"
 import { type Basis, type Draft, freeName, textIn } from "./draft.ts"
-import { useKept } from "./useKept.ts"
 
 interface Loaded extends Basis {
   readonly isWritable: boolean
@@ -79,8 +78,8 @@ export const useDraft = (
   propose: (entered: Draft["entries"]) => Proposal = () => ({})
 ): OpenDraft => {
   const basis = useBasis()
-  const [entered, setEntered] = useKept<Draft["entries"]>(`${kind}.${name} entries`, {})
-  const [typedName, rename] = useKept<string | undefined>(`${kind}.${name} name`, undefined)
+  const [entered, setEntered] = useState<Draft["entries"]>({})
+  const [typedName, rename] = useState<string>()
   const table = basis.tables.find((one) => one.name === kind)
   if (table === undefined) throw new Error(`The broker has no table [${kind}].`)
   const proposal = name === undefined ? propose(entered) : {}

@@ -12,7 +12,6 @@ import { Editor } from "../forms/Editor.tsx"
 import { FieldRow, Fields, MoreFields, NameField, SettingField } from "../forms/Fields.tsx"
 import type { FormProps } from "../forms/ListOrForm.tsx"
 import { type DryRun, useDryRun } from "../forms/useDryRun.ts"
-import { useKept } from "../forms/useKept.ts"
 import { inPath, mayChange, messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
@@ -58,19 +57,19 @@ export const RuleForm = ({ name }: FormProps) => {
   const sinks = namesOf(useBasis(), "sinks")
   const filter = route.value.parameters.get("filter") ?? "sensors/#"
   const typed = useDraft("message_rules", name, () => ({ name: nameFor(filter), entries: { sql: sqlFor(filter) } }))
-  const [target, setTarget] = useKept("target", typed.isNew ? sinks[0] ?? newSink : typed.text("sink") || anotherTopic)
+  const [target, setTarget] = useState(typed.isNew ? sinks[0] ?? newSink : typed.text("sink") || anotherTopic)
   const [fresh, present] = [useSink(undefined), useSink(target)]
   const sink = target === newSink ? fresh : target === anotherTopic ? undefined : present
   const type = sink?.text("type")
   const isDatabase = type === "postgres" || type === "mysql"
 
   const [example, setExample] = useState<Example>()
-  const [wantsTable, setWantsTable] = useKept("wants table", typed.isNew)
+  const [wantsTable, setWantsTable] = useState(typed.isNew)
   const proposesTable = isDatabase && wantsTable && mayChange()
-  const [typedTable, setTable] = useKept<string | undefined>("table", undefined)
+  const [typedTable, setTable] = useState<string>()
   const table = typedTable ?? typed.name.toLowerCase().replaceAll("-", "_")
   const tried = { sql: typed.text("sql"), messages: example ? [example] : [] }
-  const [splits, setSplits] = useKept("splits", true)
+  const [splits, setSplits] = useState(true)
   const latest = useDryRun<ProposedTable>(
     "POST",
     "trials/table",
@@ -79,7 +78,7 @@ export const RuleForm = ({ name }: FormProps) => {
   )
   // Later messages may have other fields, but the template has to fit the table that was created.
   const subject = JSON.stringify([tried.sql, target, sink?.text("url"), table, splits])
-  const [created, setCreated] = useKept<{ subject: string; value: ProposedTable } | undefined>("created", undefined)
+  const [created, setCreated] = useState<{ subject: string; value: ProposedTable }>()
   const isCreated = created?.subject === subject
   const proposal: DryRun<ProposedTable> = isCreated ? { value: created.value, isStale: false } : latest
 
