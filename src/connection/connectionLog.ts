@@ -22,7 +22,7 @@ interface Logged
 /** The names are those that the client claims, until authentication has checked them. */
 const refused = (
   connection: Logged,
-  { reason, reasonCode }: Refusal,
+  { cause, reason, reasonCode }: Refusal,
   { clientId, userName }: Pick<Subject, "clientId" | "userName">
 ): void => {
   const { counters, log } = connection.services
@@ -32,6 +32,7 @@ const refused = (
     user_name: shownName(userName),
     peer: connection.remoteAddress,
     reason_code: reasonCode,
+    ...cause && { cause },
     reason
   }))
 }

@@ -27,7 +27,12 @@ const t = {
   tooLate: "A message can wait at most 497 days.",
   disabled: "The broker would not delay this message, because delayed.enabled is false.",
   add: { verb: "Schedule", title: "Schedule a message", effect: "The broker publishes it after the delay." },
-  cancel: { verb: "Cancel message", title: "Cancel this message?", effect: "The broker will not publish it." }
+  cancel: {
+    verb: "Cancel message",
+    cancelVerb: "Keep message",
+    title: "Cancel this message?",
+    effect: "The broker will not publish it."
+  }
 } as const
 
 /** The broker would read a larger number as a Unix time. */

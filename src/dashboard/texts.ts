@@ -99,7 +99,6 @@ export const texts = {
     about: (version: string, nodes: number, uptime: string) =>
       `Version ${version} · ${counted(nodes, "node")} · up ${uptime}`,
     old: (age: string) => `The data is ${age} old. The page keeps trying.`,
-    loggedIn: (role: string) => `You have the role ${role}.`,
     api: "API",
     light: "Light mode",
     dark: "Dark mode",
@@ -133,11 +132,19 @@ export const texts = {
     subscribe: "Subscribe",
     publish: "Publish",
     script: "With MQTT.js",
+    asUser: "As a user",
+    onlyLocal: "Only clients on the broker's machine can connect without a user name and a password.",
+    otherHosts: (hosts: ReadonlyArray<string>) =>
+      `Other devices need a name or an address of the broker's machine, such as ${hosts.join(" or ")}.`,
+    needsCa: "If the broker has made the certificate, TLS clients need its CA: --cafile emqttd-ca.crt",
     needsUser: "Clients need a user name and a password at this address. You can add a user under Access."
   },
   clients: {
     connected: "Connected",
     away: "Offline",
+    refused: "Refused",
+    lastClient: "Last client id",
+    noneRefused: "No client was refused in the last five minutes.",
     search: "Search by client id, user or address",
     searchAway: "Search by client id",
     none: "No client is connected.",

@@ -25,12 +25,18 @@ const causes: Readonly<Record<RefusalCause, (user: string) => string>> = {
   authenticator_failed: (user) => `an authenticator has failed, and no other knows the ${user}`
 }
 
-/** Says why a client was refused. The reason of the log follows if it names the settings to check. */
-export const describeRefusal = ({ cause, reason = "", userName }: EventInfo): string => {
+/** Says in a few words why a client was refused. */
+export const briefRefusal = ({ cause, reason = "", userName }: EventInfo): string => {
   const user = userName === undefined ? "user" : `user "${userName}"`
   if (cause === undefined) return userName === undefined ? reason : `${reason} (${user})`
-  const isSaid = cause === "no_password" || cause === "wrong_password" || cause === "no_scram_keys"
-  return isSaid ? causes[cause](user) : `${causes[cause](user)} (${reason})`
+  return causes[cause](user)
+}
+
+/** The reason of the log follows if it names the settings to check. */
+export const describeRefusal = (info: EventInfo): string => {
+  const { cause, reason = "" } = info
+  const isSaid = cause === undefined || ["no_password", "wrong_password", "no_scram_keys"].includes(cause)
+  return isSaid ? briefRefusal(info) : `${briefRefusal(info)} (${reason})`
 }
 
 /** `times` is how often the same event happened. */

@@ -5,7 +5,7 @@ export const counted = (count: number, noun: string): string => `${count} ${noun
 
 /** As in "1.5 MiB". */
 export const bytesText = (count: number): string => {
-  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"]
+  const units = [Math.round(count) === 1 ? "byte" : "bytes", "KiB", "MiB", "GiB", "TiB"]
   const power = Math.min(units.length - 1, count < 1 ? 0 : Math.floor(Math.log2(count) / 10))
   const value = count / 1024 ** power
   return `${power > 0 && value < 10 ? value.toFixed(1) : Math.round(value)} ${units[power] ?? ""}`

@@ -35,6 +35,8 @@ describe("emqttd --help", () => {
         "--set KEY=VALUE",
         "check",
         "config",
+        "like emqttd ctl status",
+        "Print the version",
         "EXAMPLES",
         "emqttd --config /etc/emqttd/emqttd.toml"
       ]

@@ -1,5 +1,6 @@
 // The account of `emqttd init` in Chromium: its login survives a restart, and the local ctl resets its password.
 import { assert, it } from "@effect/vitest"
+import mqtt from "mqtt"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { FreshNode } from "./FreshNode.ts"
@@ -21,6 +22,13 @@ it("an operator logs in with a password, and stays logged in through a restart",
   await ui.checkAccessibility("login", { isNarrow: true })
   await ui.fill(ui.page, { Password: "for péople" }, "Log in")
   await ui.sees("Healthy")
+  await ui.sees("-u ann -P PASSWORD", ui.region("Connect your first client"))
+  const stranger = { clientId: "door", username: "anna", password: "x", reconnectPeriod: 0 }
+  await mqtt.connectAsync(`mqtt://127.0.0.1:${node.port}`, stranger).then(() => assert.fail("accepted"), () => {})
+  await ui.open("Clients")
+  await ui.press("Refused")
+  await ui.press("door")
+  await ui.sees(`unknown user "anna"`, ui.details)
 
   await node.stop()
   await ui.sees("No connection")
@@ -43,6 +51,9 @@ it("an operator logs in with a password, and stays logged in through a restart",
   await ui.fill(ui.page, { Name: "wall", Password: "on the wall" }, "Log in")
   await ui.region("API keys").waitFor()
   assert.strictEqual(await ui.region("Dashboard accounts").count(), 0)
+  await ui.sees("wall · viewer", ui.page.getByRole("navigation"))
+  await ui.sees("ann", ui.region("Users"))
+  assert.strictEqual(await ui.page.getByRole("columnheader", { name: "Actions" }).count(), 0)
 
   await ui.press("My password")
   const dialog = ui.page.getByRole("dialog")

@@ -24,4 +24,10 @@ it("an event tells an unknown user from a wrong password, and the CONNACK does n
     [`wrong password (user "bob")`, "wrong password", 1],
     [`no password for user "bob"`, "wrong password", 1]
   ])
+  assert.include(inner.lines.join("\n"), `"cause":"unknown_user","reason":"${unknown}"`)
+  assert.strictEqual(
+    (await adminCall(inner, "GET", "/api/v1/attention")).body.concerns.find(({ kind }) => kind === "refused").message,
+    `4 connections refused. Last reason: no password for user "bob". ` +
+      `Other reasons: wrong password (user "bob"); unknown user "anna"`
+  )
 })

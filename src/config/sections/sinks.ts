@@ -26,7 +26,7 @@ const fields = {
     The address, without a password: "postgres://user@host/database", "mysql://user@host/database", "redis://host",
     "http://host:8086/api/v2/write?org=o&bucket=b" for InfluxDB, or the address of a web service.`,
   password: setting("password", "Password", secret, "")`
-    The password of a database, or the token of InfluxDB. "file://PATH" = a file with it.`,
+    The password or the token for the database. InfluxDB takes a token. "file://PATH" = a file with it.`,
   headers: setting("headers", "Headers", secretHeaders, [])`
     The headers of each request; for "http" and "influx", as in ["X-Key: secret"]. Logs and dumps do not show the
     values.`,

@@ -1,6 +1,7 @@
-// The connected clients, or the sessions of those that are away, with a search above them.
+// The connected clients, the sessions of those that are away, or the refused ones, with a search above them.
 import { useState } from "preact/hooks"
 import type { ClientsPage } from "../../manage/clients/api.ts"
+import type { Attention } from "../../manage/overview/api.ts"
 import type { SessionsPage } from "../../manage/sessions/api.ts"
 import { protocolText } from "../format/numbers.ts"
 import { fitsInPath, withQuery } from "../state/api.ts"
@@ -12,7 +13,7 @@ import { Card, Details } from "../widgets/Card.tsx"
 import { ctl, curl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
 import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
-import { Name, NameLink, Time } from "../widgets/Text.tsx"
+import { Name, NameLink, Text, Time } from "../widgets/Text.tsx"
 import { ClientDetails } from "./ClientDetails.tsx"
 
 const t = texts.clients
@@ -21,10 +22,34 @@ const limit = 50
 
 const ClientLink = ({ id }: { readonly id: string }) => <NameLink of={id} open={() => go("clients", id)} />
 
+const views = [["connected", t.connected], ["away", t.away], ["refused", t.refused]] as const
+
+/** The alerts name the addresses. The events of an address name all its refused clients. */
+const Refused = ({ find }: { readonly find: string }) => {
+  const response = useLive<Attention>("attention")
+  return (
+    <Table
+      stacks
+      response={response}
+      rows={response.value?.concerns.filter(({ client_id, kind, message, subject }) =>
+        kind === "refused" && [subject, client_id, message].some((text) => text?.includes(find))
+      )}
+      keyOf={(row) => `${row.node} ${row.subject}`}
+      empty={find ? t.noMatch : t.noneRefused}
+      columns={[
+        { title: c.address, cell: (row) => <ClientLink id={row.subject} /> },
+        { title: t.lastClient, cell: (row) => row.client_id ? <ClientLink id={row.client_id} /> : "–" },
+        { title: c.reason, cell: (row) => <Text of={row.message} most={480} /> }
+      ]}
+    />
+  )
+}
+
 export const Clients = () => {
   const { subject } = useShared(route)
   const [find, setFind] = useState("")
-  const [isAway, setAway] = useState(false)
+  const [view, setView] = useState<(typeof views)[number][0]>("connected")
+  const [isAway, isRefused] = [view === "away", view === "refused"]
   const [sorting, setSorting] = useState<Sorting>({ sort: "client_id", order: "asc" })
   const list = isAway
     ? withQuery("sessions", { connected: "false", sort: "owed", order: "desc", prefix: find, limit })
@@ -49,12 +74,12 @@ export const Clients = () => {
     <div class="split">
       <Card
         title={texts.parts.clients}
-        count={total}
-        command={command}
-        tools={<Switch options={[[false, t.connected], [true, t.away]]} chosen={isAway} choose={setAway} />}
+        count={isRefused ? undefined : total}
+        command={isRefused ? ctl("attention") : command}
+        tools={<Switch options={views} chosen={view} choose={setView} />}
       >
         <Search label={isAway ? t.searchAway : t.search} onSearch={setFind} />
-        {isAway
+        {isRefused ? <Refused find={find} /> : isAway
           ? (
             <Table
               key="away"
@@ -106,7 +131,7 @@ export const Clients = () => {
               ]}
             />
           )}
-        <Pager pages={pages} next={next} />
+        {!isRefused && <Pager pages={pages} next={next} />}
       </Card>
       {subject !== undefined && (
         <Details key={subject} name={subject}>

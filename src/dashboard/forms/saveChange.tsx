@@ -15,7 +15,7 @@ import { Differences } from "./Differences.tsx"
 
 const t = texts.outcome
 
-const saved = new Shared<ConfigChanged | undefined>(undefined)
+const saved = new Shared<(ConfigChanged & { readonly undone: ConfigChange["undo"] }) | undefined>(undefined)
 let savedAt = ""
 route.listeners.add(() => location.hash !== savedAt && saved.set(undefined))
 
@@ -37,7 +37,7 @@ export const saveChange = async (wanted: ConfigChange, { asks, onSaved }: Saving
       .json()
     await onSaved?.()
     savedAt = location.hash
-    saved.set(outcome)
+    saved.set({ ...outcome, undone: wanted.undo })
     scrollTo(0, 0)
   }
   if (asks === undefined && !dryRun.nodes.some((node) => disrupts(node) || node.state === "failed")) return run()
@@ -103,14 +103,23 @@ export const Saved = () => {
   const undo = (revision: number) => saveChange({ undo: revision }, { onSaved: renewForms }).catch(showError)
   const tools = (
     <>
-      {outcome && outcome.difference.length > 0 && <button onClick={() => undo(outcome.revision)}>{t.undo}</button>}
+      {outcome && outcome.undone === undefined && outcome.difference.length > 0 && (
+        <button onClick={() => undo(outcome.revision)}>{t.undo}</button>
+      )}
       <button class="plain" onClick={() => saved.set(undefined)}>{texts.page.close}</button>
     </>
   )
   return (
     <div class={`saved ${outcome?.nodes.some(({ state }) => state === "failed") ? "bad" : "good"}`} role="status">
       {outcome && (
-        <Card title={outcome.difference.length === 0 ? t.same : t.saved(outcome.revision)} tools={tools}>
+        <Card
+          title={outcome.difference.length === 0
+            ? t.same
+            : outcome.undone !== undefined
+            ? t.undone(outcome.undone, outcome.revision)
+            : t.saved(outcome.revision)}
+          tools={tools}
+        >
           <Effects of={outcome} />
         </Card>
       )}

@@ -44,6 +44,8 @@ export const formTexts = {
     confirm: { verb: "Save anyway", title: "Save this change?" },
     saved: (revision: number) => `Saved as revision ${revision}`,
     undo: "Undo",
+    undone: (undone: string | number, revision: number) =>
+      `Revision ${undone} is undone. Saved as revision ${revision}`,
     same: "The settings were like this already",
     noEffect: "interrupts nothing",
     removed: "removed",

@@ -11,6 +11,7 @@ import { useKey } from "../state/useKey.ts"
 import { texts } from "../texts.ts"
 import { Icon } from "../widgets/Icon.tsx"
 import { showError } from "../widgets/notices.tsx"
+import { Name } from "../widgets/Text.tsx"
 import { discardFrame } from "./KeptFrame.tsx"
 
 const t = texts.navigation
@@ -51,13 +52,15 @@ export const Navigation = () => {
         </div>
       ))}
       <div class="account">
+        <p class="quiet">
+          <Name of={login.value?.name.replace(/^account /, "") ?? ""} /> · {login.value?.role}
+        </p>
         {/* oxlint-disable-next-line react/forbid-dom-props -- a fixed address */}
         <a class="plain" href="docs">{texts.state.api}</a>
         <button class="plain" onClick={switchTheme}>{useShared(isDark) ? texts.state.light : texts.state.dark}</button>
         <OwnPassword />
         <button
           class="plain"
-          title={texts.state.loggedIn(login.value?.role ?? "")}
           onClick={() => logOut().then(discardFrame, showError)}
         >
           {texts.state.logOut}

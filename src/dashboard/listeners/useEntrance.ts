@@ -12,15 +12,20 @@ export interface Entrance {
   readonly flags: ReadonlyArray<string>
   readonly isWebSocket: boolean
   readonly needsUser: boolean
+  /** True if the listener also accepts other devices, but `address` works only on the broker's machine. */
+  readonly hasOtherHosts: boolean
 }
 
 /** The simplest type comes first. */
 const schemes = new Map([["tcp", "mqtt"], ["tls", "mqtts"], ["ws", "ws"], ["wss", "wss"]])
 
+export const isLoopback = (host: string): boolean => /^(?:127\.|::1$|localhost$)/.test(host)
+
 const entranceOf = ({ address, name, port, type }: ListenerStatus): Entrance => {
-  const host = address === "0.0.0.0" || address === "::" ? location.hostname.replace(/^\[|]$/g, "") : address
+  const isOnAll = address === "0.0.0.0" || address === "::"
+  const host = isOnAll ? location.hostname.replace(/^\[|]$/g, "") : address
   const { anonymous, paths } = login.value ?? {}
-  const needsUser = anonymous !== "anywhere" && !(anonymous === "loopback" && /^(?:127\.|::1$|localhost$)/.test(host))
+  const needsUser = anonymous !== "anywhere" && !(anonymous === "loopback" && isLoopback(host))
   const isWebSocket = type.startsWith("ws")
   const endpoint = `${host.includes(":") ? `[${host}]` : host}:${port}${isWebSocket ? paths?.[name] ?? "" : ""}`
   const url = `${schemes.get(type)}://${needsUser ? "USER:PASSWORD@" : ""}${endpoint}`
@@ -29,10 +34,11 @@ const entranceOf = ({ address, name, port, type }: ListenerStatus): Entrance => 
     host,
     "-p",
     String(port),
-    ...type === "tls" ? ["--cafile", "ca.crt"] : [],
+    ...type === "tls" ? ["--cafile", "emqttd-ca.crt"] : [],
     ...needsUser ? ["-u", "USER", "-P", "PASSWORD"] : []
   ]
-  return { url, address: `${schemes.get(type)}://${endpoint}`, flags, isWebSocket, needsUser }
+  const hasOtherHosts = isOnAll && isLoopback(host)
+  return { url, address: `${schemes.get(type)}://${endpoint}`, flags, isWebSocket, needsUser, hasOtherHosts }
 }
 
 /** The simplest comes first. */

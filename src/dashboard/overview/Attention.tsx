@@ -57,7 +57,7 @@ export const Attention = () => {
               open={() =>
                 openConcern(concern)}
             />
-            <Paragraph of={concern.message} most={240} />
+            <Paragraph of={concern.message} most={480} />
             {concern.since !== null && (
               <span class="quiet">
                 {t.since} <Time at={concern.since} />

@@ -1,26 +1,62 @@
 // Explains how to connect. Its badge turns green when the broker gets its first client.
 import { useEffect, useState } from "preact/hooks"
+import type { Certificates } from "../../manage/certificates/api.ts"
 import type { Config } from "../../manage/config/api.ts"
 import type { CurrentLoad } from "../../manage/overview/api.ts"
+import type { UsersPage } from "../../manage/users/api.ts"
 import { commandText } from "../format/names.ts"
-import { type Entrance, useEntrances } from "../listeners/useEntrance.ts"
-import { loadLogin } from "../state/api.ts"
+import { CaButton } from "../listeners/Files.tsx"
+import { type Entrance, isLoopback, useEntrances } from "../listeners/useEntrance.ts"
+import { loadLogin, login } from "../state/api.ts"
 import { useLive, useResponses } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Command } from "../widgets/Copy.tsx"
 import { Badge } from "../widgets/notices.tsx"
+import { Paragraph } from "../widgets/Text.tsx"
 import { overviewTexts } from "./texts.ts"
 
 const t = texts.firstStart
 
-const commandsFor = ({ flags, isWebSocket, url }: Entrance) => {
+const commandsFor = ({ flags, isWebSocket, needsUser, url }: Entrance, user: string | undefined) => {
+  const publish = (...more: ReadonlyArray<string>) =>
+    commandText(["mosquitto_pub", ...flags, ...more, "-t", "hello/world", "-m", "hi", "-r"])
   const commands = [
     [t.subscribe, commandText(["mosquitto_sub", ...flags, "-t", "hello/#", "-v"])],
-    [t.publish, commandText(["mosquitto_pub", ...flags, "-t", "hello/world", "-m", "hi", "-r"])],
+    [t.publish, publish()],
+    ...user === undefined || needsUser ? [] : [[t.asUser, publish("-u", user, "-P", "PASSWORD")] as const],
     [t.script, `require("mqtt").connect(${JSON.stringify(url)}).publish("hello/world", "hi")`]
   ] as const
   // Most versions of the Mosquitto clients have no WebSocket.
   return commands.slice(isWebSocket ? -1 : 0)
+}
+
+/** The commands, and what a device on another machine needs. */
+const Steps = (
+  { entrance, entrances }: { readonly entrance: Entrance; readonly entrances: ReadonlyArray<Entrance> }
+) => {
+  const user = useLive<UsersPage>("users?limit=1").value?.users[0]?.name
+  const { authority, hosts = [] } = useLive<Certificates>("certificates").value ?? {}
+  const others = entrances.some((one) => one.hasOtherHosts) ? hosts.filter((one) => !isLoopback(one)).slice(0, 3) : []
+  const notes = [
+    entrance.needsUser ? t.needsUser : login.value?.anonymous === "loopback" && t.onlyLocal,
+    others.length > 0 && t.otherHosts(others)
+  ].filter(Boolean).join(" ")
+  return (
+    <>
+      {commandsFor(entrance, user).map(([label, text]) => (
+        <div key={label} class="step">
+          <span>{label}</span>
+          <Command text={text} />
+        </div>
+      ))}
+      {notes !== "" && <Paragraph class="note" of={notes} />}
+      {authority && entrances.some(({ address }) => /^(?:mqtts|wss):/.test(address)) && (
+        <p class="note row">
+          {t.needsCa} <CaButton pem={authority} />
+        </p>
+      )}
+    </>
+  )
 }
 
 export const FirstStart = () => {
@@ -52,13 +88,7 @@ export const FirstStart = () => {
           {[...new Set(entrances.map(({ address }) => address))].map((one) => <li key={one}>{one}</li>)}
         </ul>
       </div>
-      {commandsFor(entrance).map(([label, text]) => (
-        <div key={label} class="step">
-          <span>{label}</span>
-          <Command text={text} />
-        </div>
-      ))}
-      {entrance.needsUser && <p class="note">{t.needsUser}</p>}
+      <Steps entrance={entrance} entrances={entrances} />
     </section>
   )
 }

@@ -16,8 +16,16 @@ interface Props {
 }
 
 const compact = new Intl.NumberFormat(undefined, { notation: "compact", maximumSignificantDigits: 3 })
-const clock = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", hourCycle: "h23" })
+const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "short" })
 const weekday = new Intl.DateTimeFormat(undefined, { weekday: "short" })
+const hours = new Intl.DateTimeFormat(undefined, { hour: "numeric" })
+
+/** "12:30 AM" is too wide for a label, so a 12-hour clock reads "12:30" and "1 AM". */
+const clockLabel = (at: number): string => {
+  if (!hours.resolvedOptions().hour12) return clock.format(at)
+  const date = new Date(at)
+  return date.getMinutes() === 0 ? hours.format(at) : `${date.getHours() % 12 || 12}:${date.getMinutes()}`
+}
 
 /** The axis goes from 0 to a round number whose half is round too. */
 const valueAxis = (highest: number, isBytes: boolean) => {
@@ -87,7 +95,7 @@ export const LineChart = ({ isBytes, lines, onPoint, pointed, range, since, unti
             <g key={at} class={isMinor ? "minor-tick" : undefined}>
               <line x1={x} x2={x} y2="100%" />
               <text x={x} y="100%" dy="1.4em" text-anchor="middle">
-                {(range === "week" ? weekday : clock).format(at)}
+                {range === "week" ? weekday.format(at) : clockLabel(at)}
               </text>
             </g>
           )

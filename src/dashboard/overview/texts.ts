@@ -17,7 +17,7 @@ export const overviewTexts = {
     size: "Stored data"
   },
   lines: { in: "in", out: "out", matched: "matched", written: "written" },
-  peak: (value: string) => `peak ${value}`,
+  highest: (value: string) => `highest mean ${value}`,
   room: (bytes: string) => `${bytes} free`,
   noValues: "No values",
   means: (step: string) => `Means of ${step}. A gap is downtime.`,

@@ -56,7 +56,12 @@ const listOf = (
 
 const nameOf = ({ key, setting }: Listed): string => `${key} ${setting?.declaration.label ?? ""}`
 
-/** Settings whose label or key has all the words come first, then those that have some in their explanation. */
+const labelLength = ({ setting }: Listed): number => setting?.declaration.label.length ?? 0
+
+/**
+ * The shortest label with the phrase comes first. Then come settings whose label or key has all the words, and then
+ * those that have some in their explanation.
+ */
 const found = (rows: ReadonlyArray<Listed>, search: string): ReadonlyArray<Listed> => {
   const words = search.toLowerCase().split(/\s+/)
   const within = (textOf: (row: Listed) => string) =>
@@ -64,7 +69,8 @@ const found = (rows: ReadonlyArray<Listed>, search: string): ReadonlyArray<Liste
   const phrase = words.join(" ")
   return [
     ...new Set([
-      ...rows.filter(({ setting }) => setting?.declaration.label.toLowerCase().includes(phrase)),
+      ...rows.filter(({ setting }) => setting?.declaration.label.toLowerCase().includes(phrase))
+        .sort((one, other) => phrase === "" ? 0 : labelLength(one) - labelLength(other)),
       ...within(nameOf),
       ...within((row) => `${nameOf(row)} ${row.setting?.declaration.explanation.join(" ")}`)
     ])

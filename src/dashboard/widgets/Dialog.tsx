@@ -9,7 +9,12 @@ import { tell } from "./notices.tsx"
 import { Code } from "./Text.tsx"
 
 export interface Question extends Pick<FormProps, "isDangerous" | "run"> {
-  readonly words: { readonly verb: string; readonly title: string; readonly effect?: string }
+  readonly words: {
+    readonly verb: string
+    readonly title: string
+    readonly effect?: string
+    readonly cancelVerb?: string
+  }
   /** The client, topic or other name that the change concerns. */
   readonly subject?: string
   /** True if the change shows its own outcome. */
@@ -51,6 +56,7 @@ const OpenDialog = ({ children, isDangerous = false, isQuiet, run, subject, word
         verb={words.verb}
         isDangerous={isDangerous}
         cancel={close}
+        cancelVerb={words.cancelVerb}
         run={async (field) => {
           const asked = question.value
           await run(field)

@@ -14,10 +14,11 @@ export interface FormProps {
   readonly isDisabled?: boolean
   readonly run: (field: Fields) => unknown
   readonly cancel?: () => void
+  readonly cancelVerb?: string | undefined
   readonly children?: ComponentChildren
 }
 
-export const Form = ({ cancel, children, isDangerous, isDisabled, run, verb }: FormProps) => {
+export const Form = ({ cancel, cancelVerb, children, isDangerous, isDisabled, run, verb }: FormProps) => {
   const [error, setError] = useState<string>()
   const [isBusy, setBusy] = useState(false)
   const submit = async (data: FormData) => {
@@ -39,7 +40,7 @@ export const Form = ({ cancel, children, isDangerous, isDisabled, run, verb }: F
     >
       {children}
       <div class="buttons">
-        {cancel && <button type="button" onClick={cancel}>{texts.page.cancel}</button>}
+        {cancel && <button type="button" onClick={cancel}>{cancelVerb ?? texts.page.cancel}</button>}
         <button class={isDangerous ? "danger" : "primary"} disabled={isDisabled} aria-disabled={isBusy}>{verb}</button>
       </div>
       <Alert of={error} />

@@ -14,7 +14,8 @@ import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
 
 export const handlers: Handlers<typeof DelayedApi> = (node) => {
   const { delayed } = node.services
-  const find = (id: string) => orNotFound(delayed.get(id), `no delayed message ${id}`)
+  const find = (id: string) =>
+    orNotFound(delayed.get(id), `no delayed message ${id}. It may have been published or cancelled already`)
   return {
     list: Effect.fnUntraced(function* ({ query }) {
       const matches = yield* matcherOf(query)

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { rejectionEffect } from "../../cluster/PeerClocks.ts"
 import { shownId } from "../../config/sessionIds.ts"
-import { describeRefusal } from "../../metrics/describeEvent.ts"
+import { briefRefusal, describeRefusal } from "../../metrics/describeEvent.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { counted } from "../../std/text.ts"
@@ -255,14 +255,23 @@ const addressOf = ({ address, info: { peer = "" } }: LostConnection): string =>
 
 const reasonOf = (lost: LostConnection | undefined): string => lost === undefined ? "" : describeRefusal(lost.info)
 
+const maxOtherReasons = 3
+
+/** Many devices may share one address, and each may have its own reason. The latest comes first. */
+const otherReasons = (all: ReadonlyArray<LostConnection>): string => {
+  const [, ...others] = new Set(all.map(({ info }) => briefRefusal(info)).reverse())
+  const more = others.length > maxOtherReasons ? `; and ${others.length - maxOtherReasons} more` : ""
+  return others.length === 0 ? "" : `. Other reasons: ${others.slice(0, maxOtherReasons).join("; ")}${more}`
+}
+
 function* ofConnections(node: ManagedNode): Iterable<FoundConcern> {
   const { clock, now } = node.services.scheduler
   const recent = recordersOf(node).lost.since(now - recentMillis)
   const mostFrequent = (event: string, subjectOf: (one: LostConnection) => string) =>
     [...Map.groupBy(recent.filter(({ info }) => info.event === event), subjectOf)]
       .sort(([, one], [, other]) => other.length - one.length).slice(0, maxOfKind)
-  const described = (all: ReadonlyArray<LostConnection>, what: string) => ({
-    message: `${counted(all.length, "connection")} ${what}. Last reason: ${reasonOf(all.at(-1))}`,
+  const described = (all: ReadonlyArray<LostConnection>, what: string, rest = "") => ({
+    message: `${counted(all.length, "connection")} ${what}. Last reason: ${reasonOf(all.at(-1))}${rest}`,
     since: clock.toSystemTime(all[0]?.at ?? now),
     client_id: all.at(-1)?.clientId || undefined
   })
@@ -272,6 +281,6 @@ function* ofConnections(node: ManagedNode): Iterable<FoundConcern> {
     }
   }
   for (const [subject, all] of mostFrequent("refused", addressOf)) {
-    yield { kind: "refused", subject, ...described(all, "refused") }
+    yield { kind: "refused", subject, ...described(all, "refused", otherReasons(all)) }
   }
 }
