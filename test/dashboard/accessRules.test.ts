@@ -23,11 +23,15 @@ it("the page limits a user, changes access rules, and undoes each change", patie
   const mayPublish = (topic: string) => ann.publishAsync(topic, "", { qos: 1 }).then(() => true, () => false)
   assert.deepStrictEqual([await mayPublish("ann/a"), await mayPublish("news")], [true, false])
 
-  const rule = { effect: "allow", user: ["ann"], topics: ["news", { eq: "a/#" }], qos: [1] }
+  const rule = { effect: "allow", user: ["ann"], topics: ["news", { eq: "a/#" }], qos: [0, 1] }
   await broker.api("POST", "rules", { rule })
   await ui.sees("Never applies: rule 1 decides first", card)
   await ui.checkAccessibility("a covered rule", { isNarrow: true })
+  const check = ui.region("May this client do that?")
+  await ui.fill(check, { User: "ann", Topic: "news" }, "Check")
+  await ui.sees("Denied", check)
   await ui.press("Move rule 3 up")
+  await ui.sees("Allowed", check)
   await ui.sees("Rule 3 was moved", card)
   await card.getByText("Never applies").waitFor({ state: "detached" })
   assert.isTrue(await mayPublish("news"))
@@ -38,7 +42,15 @@ it("the page limits a user, changes access rules, and undoes each change", patie
   const rules = async () => (await broker.api("GET", "rules")).map((one) => one.rule)
   const before = await rules()
   await ui.press("Edit", row("news"))
-  await ui.confirm("Save", { "Topic filter": `sport\n{"eq":"a/#"}`, "Before rule no.": "2" })
+  await dialog.getByLabel("Position").selectOption("#2")
+  const positions = await dialog.getByLabel("Position").locator("option").allTextContents()
+  assert.deepStrictEqual(positions.map((one) => one.split(":")[0]), [
+    "where it is",
+    "at the end",
+    "before ID 2",
+    "before ID 1"
+  ])
+  await ui.confirm("Save", { "Topic filter": `sport\n{"eq":"a/#"}` })
   assert.deepStrictEqual((await rules())[0], { ...rule, topics: ["sport", { eq: "a/#" }] })
   await row("sport").waitFor()
   await ui.press("Undo", card)

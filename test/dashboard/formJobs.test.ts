@@ -108,5 +108,17 @@ describe("an operator in the forms", patient, () => {
     const query = `SELECT topic, temp, "order", battery_low, topic_2, "0", a_b FROM sensors`
     await eventually("PostgreSQL has the row", () => database.query(query) !== "")
     assert.strictEqual(database.query(query), "sensors/hall|21.5|a|f|x|[1]|1")
+
+    await client.publishAsync("sensors/hall", JSON.stringify({ ...payload, temp: "unavailable" }), { qos: 1 })
+    await ui.show("rules?open=sensors")
+    const refused = ui.region("Refused results")
+    await ui.sees("the column temp of the type double precision", refused)
+    await ui.checkAccessibility("a refused result", { isNarrow: true })
+    await ui.press("Discard", refused)
+    await ui.confirm("Discard")
+    await refused.waitFor({ state: "detached" })
+    assert.deepInclude(JSON.parse(await node.ask("message-rules", "show", "sensors", "--json")), {
+      dropped: { discarded: 1 }
+    })
   })
 })

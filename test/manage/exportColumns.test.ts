@@ -1,6 +1,7 @@
 // The export of chosen fields as a table for a spreadsheet.
 import { afterAll, assert, beforeAll, it, vi } from "@effect/vitest"
 import { streamDefaults } from "../../src/config/sections/streams.ts"
+import { EmptyColumns } from "../../src/manage/streams/EmptyColumns.ts"
 import { commonFilter } from "../../src/manage/streams/fieldTable.ts"
 import { encoded } from "../sparkplug/eclipse.ts"
 import { type HttpBroker, startHttpBroker } from "../support/httpBroker.ts"
@@ -106,6 +107,16 @@ it("names the parameter that is wrong, and hides payloads from viewers", async (
   ] as const
   for (const [name, response] of cases) assert.match((await (await response).json()).message, new RegExp(`^${name}: `))
   assert.strictEqual((await request(["a"], {}, broker.as.viewer)).status, 403)
+})
+
+it("finds the columns without a value, wherever the parts of the table end", async () => {
+  await publish("typo", JSON.stringify({ n: 1.5, text: 'a;"b",\nc;d', last: 1 }))
+  const columns = ["typo#n", "typo#m", "typo#text", "tpyo#n", "typo#last"]
+  for (const decimal of ["point", "comma"] as const) {
+    const empty = new EmptyColumns(columns, { decimal })
+    for (const byte of await (await request(columns, { decimal })).bytes()) empty.read(Uint8Array.of(byte))
+    assert.deepStrictEqual(empty.names, ["typo#m", "tpyo#n"])
+  }
 })
 
 it("one filter covers several topics", () => {

@@ -71,6 +71,24 @@ describe("the broker behind the dashboard", () => {
     const { branches, total } = await broker.api("GET", "topics/tree?parent=many")
     assert.deepStrictEqual([branches.length, total], [200, 300])
     assert.deepStrictEqual(await topics("search=y/399"), ["many/399"])
+
+    await broker.api("POST", "publish", ["h/küche/Füllstand", "h/se\u0301jour", "h/Straße"].map((one) => message(one)))
+    const searches = ["KUCHE", "füllstand", "séjour", "strasse", "Y/399", "H/#", "m.ny", "(["]
+    const found = (loose: boolean) =>
+      Promise.all(searches.map((one) => topics(String(new URLSearchParams({ search: one, loose: String(loose) })))))
+    assert.deepStrictEqual(await found(true), [
+      ["h/küche"],
+      ["h/küche/Füllstand"],
+      ["h/se\u0301jour"],
+      ["h/Straße"],
+      [
+        "many/399"
+      ],
+      [],
+      [],
+      []
+    ])
+    assert.isEmpty((await found(false)).flat())
   })
 
   it("takes a search with a wildcard as a topic filter [MQTT-4.7.2-1]", async () => {

@@ -1,7 +1,8 @@
 // Shows users, access rules and their test, bans, accounts and API keys.
-import { useState } from "preact/hooks"
+import { useEffect, useState } from "preact/hooks"
 import type { AccessResult } from "../../manage/accessRules/api.ts"
 import { ask, mayChange, withQuery } from "../state/api.ts"
+import { useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Field, type Fields, Form } from "../widgets/Form.tsx"
@@ -34,11 +35,20 @@ const names = ["user_name", "action", "topic", "client_id", "address", "listener
 
 /** Asks the broker whether a client may publish or subscribe, and shows the access rule that decides. */
 const AccessTest = () => {
-  const [response, setResponse] = useState<AccessResult>()
+  const [response, setResponse] = useState<AccessResult & { readonly path: string }>()
+  // The response follows each change of the access rules.
+  const rules = useLive(withQuery("rules/page", {}))
+  useEffect(() => {
+    if (response === undefined) return
+    const { path } = response
+    const replace = (next: typeof response | undefined) => setResponse((shown) => shown?.path === path ? next : shown)
+    ask<AccessResult>(path).then((result) => replace({ ...result, path }), () => replace(undefined))
+  }, [rules])
   const run = async (field: Fields) => {
     setResponse(undefined)
     const query = Object.fromEntries(names.map((name) => [name, field(name) || undefined]))
-    setResponse(await ask<AccessResult>(withQuery("rules/test", query)))
+    const path = withQuery("rules/test", query)
+    setResponse({ ...await ask<AccessResult>(path), path })
   }
   return (
     <Card title={t.title}>

@@ -1,5 +1,6 @@
 // The access rules in the store of the broker, in the order in which it asks them.
 import type { KeptRule, RuleChange, RuleChanged, RulesPage } from "../../manage/accessRules/api.ts"
+import { shortened, withMarks } from "../format/names.ts"
 import { mayChange, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { Shared, useShared } from "../state/Shared.ts"
@@ -26,6 +27,8 @@ const sentenceOf = ({ rule: { action = "pubsub", topics = t.allTopics, ...who } 
   ].join(
     " · "
   )
+
+const subjectOf = (row: KeptRule): string => `${listed(row.rule["effect"])} ${sentenceOf(row)}`
 
 type RuleTable = KeptRule["rule"]
 
@@ -85,7 +88,16 @@ const ruleOf = (field: Fields, former: RuleTable = {}): RuleTable => {
   return JSON.parse(JSON.stringify(rule))
 }
 
-const beforeOf = (field: Fields) => field("before") === "" ? {} : { before: Number(field("before")) }
+/** The keys begin with "#", because an object would sort numbers. */
+const positionsOf = (others: ReadonlyArray<KeptRule>, isNew: boolean): Record<string, string> => ({
+  ...isNew ? { "": t.last } : { "": t.stays, end: t.last },
+  ...Object.fromEntries(
+    others.map((row) => [`#${row.number}`, t.before(row.number, shortened(withMarks(subjectOf(row)), 80))])
+  )
+})
+
+const beforeOf = (field: Fields) =>
+  field("before") === "" ? {} : { before: field("before") === "end" ? null : Number(field("before").slice(1)) }
 
 const add = async (field: Fields) => {
   const rule = ruleOf(field)
@@ -94,7 +106,7 @@ const add = async (field: Fields) => {
   await offerActivation("rules")
 }
 
-const RuleFields = ({ rule }: { readonly rule?: RuleTable }) => {
+const RuleFields = ({ others, rule }: { readonly others: ReadonlyArray<KeptRule>; readonly rule?: RuleTable }) => {
   const of = (name: string) => {
     const defaultValue = linesOf(rule?.[name])
     return { name, defaultValue, ...defaultValue.includes("\n") && { type: "lines" as const } }
@@ -114,20 +126,21 @@ const RuleFields = ({ rule }: { readonly rule?: RuleTable }) => {
       <Field label={c.user} {...of("user")} placeholder={t.any} />
       <Field label={c.client} {...of("client")} placeholder={t.any} />
       <Field label={c.address} {...of("address")} placeholder={t.any} />
-      <Field label={t.before} name="before" type="number" placeholder={rule === undefined ? t.last : t.stays} />
+      <Field label={t.position} name="before" options={positionsOf(others, rule === undefined)} wide />
     </>
   )
 }
 
 interface RowProps {
   readonly row: KeptRule
+  readonly rules: ReadonlyArray<KeptRule>
   /** The rules that it has to precede after a step up and a step down. Undefined if there is no such step. */
   readonly up: number | undefined
   readonly down: number | null | undefined
 }
 
-const RuleActions = ({ down, row, up }: RowProps) => {
-  const subject = `${listed(row.rule["effect"])} ${sentenceOf(row)}`
+const RuleActions = ({ down, row, rules, up }: RowProps) => {
+  const subject = subjectOf(row)
   const step = (label: string, sign: string, before: RowProps["down"]) => (
     <button
       aria-label={label}
@@ -143,7 +156,7 @@ const RuleActions = ({ down, row, up }: RowProps) => {
       words: t.edit,
       subject,
       run: (field) => changeRule(row, { rule: ruleOf(field, row.rule), ...beforeOf(field) }),
-      children: <RuleFields rule={row.rule} />
+      children: <RuleFields rule={row.rule} others={rules.filter((one) => one !== row)} />
     })
   return (
     <div class="rule-actions">
@@ -162,14 +175,21 @@ export const AccessRules = () => {
   const end = Number(pages.after ?? 0) + (rules?.length ?? 0)
   const adding = (
     <Action words={t.add} run={add}>
-      <RuleFields />
+      <RuleFields others={rules ?? []} />
     </Action>
   )
   const actions = (row: KeptRule) => {
     const at = rules?.indexOf(row) ?? -1
     if (rules === undefined || at < 0) return null
     const isLastButOne = at + 2 === rules.length && end === total
-    return <RuleActions row={row} up={rules[at - 1]?.number} down={isLastButOne ? null : rules[at + 2]?.number} />
+    return (
+      <RuleActions
+        row={row}
+        rules={rules}
+        up={rules[at - 1]?.number}
+        down={isLastButOne ? null : rules[at + 2]?.number}
+      />
+    )
   }
   return (
     <Card title={t.title} count={total} command={ctl("acl", "list")} tools={adding}>
@@ -195,6 +215,7 @@ export const AccessRules = () => {
         ]}
         actions={mayChange() && actions}
       />
+      {Boolean(total) && <footer>{t.order}</footer>}
       {mayChange() && <Undo />}
       <Pager pages={pages} next={end < (total ?? 0) ? String(end) : null} />
     </Card>

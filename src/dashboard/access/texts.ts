@@ -16,11 +16,13 @@ export const accessTexts = {
   accessRules: {
     title: "Access rules",
     none: "The store has no rules. Rules in files and databases are not listed here.",
-    number: "No.",
-    numbered: (number: number) => `No. ${number}`,
+    number: "ID",
+    numbered: (number: number) => `ID ${number}`,
+    order: "The broker asks the rules from top to bottom. An ID names a rule, and is not its position.",
     rule: "Rule",
     effect: "Effect",
-    before: "Before rule no.",
+    position: "Position",
+    before: (number: number, rule: string) => `before ID ${number}: ${rule}`,
     last: "at the end",
     any: "any",
     allTopics: "all topics",
@@ -31,7 +33,7 @@ export const accessTexts = {
       effect:
         "The first rule that matches decides. By default, all else is allowed. %u stands for the user name, %c for the client id."
     },
-    edit: { verb: "Save", title: "Edit this access rule", effect: "The rule gets a new number if you change it." },
+    edit: { verb: "Save", title: "Edit this access rule", effect: "The rule gets a new ID if you change it." },
     editVerb: "Edit",
     stays: "where it is",
     up: (number: number) => `Move rule ${number} up`,

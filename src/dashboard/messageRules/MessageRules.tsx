@@ -1,19 +1,18 @@
 // The message rules and their sinks, and what the sinks have done with the results.
 import type { Config } from "../../manage/config/api.ts"
-import type { ListedMessageRule, MessageRulesList } from "../../manage/messageRules/api.ts"
-import { AddButton, FormLink, ListOrForm } from "../forms/ListOrForm.tsx"
+import type { MessageRulesList } from "../../manage/messageRules/api.ts"
+import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { PartFigures } from "../overview/Figures.tsx"
-import { inPath } from "../state/api.ts"
-import { change, useLive } from "../state/live.ts"
+import { useLive } from "../state/live.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { Counts, RuleState } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
-import { Action } from "../widgets/Dialog.tsx"
 import { Sql } from "../widgets/Sql.tsx"
 import { Table } from "../widgets/Table.tsx"
+import { DeadLetters, retryAction } from "./DeadLetters.tsx"
 import { RuleForm } from "./RuleForm.tsx"
 import { SinkForm } from "./SinkForm.tsx"
 
@@ -24,20 +23,18 @@ const ofSinks = { table: "sinks" }
 export const MessageRules = () => {
   const isSink = useShared(route).parameters.get("table") === ofSinks.table
   return (
-    <ListOrForm kind={isSink ? "sinks" : "message_rules"} form={isSink ? SinkForm : RuleForm}>
+    <ListOrForm kind={isSink ? "sinks" : "message_rules"} form={isSink ? SinkForm : RulePage}>
       <Lists />
     </ListOrForm>
   )
 }
 
-const actionFor = ({ name, set_aside }: ListedMessageRule) =>
-  set_aside > 0 && (
-    <Action
-      words={t.retry(set_aside)}
-      subject={name}
-      run={() => change("POST", `message-rules/${inPath(name)}/set-aside/retry`)}
-    />
-  )
+const RulePage = ({ name }: FormProps) => (
+  <>
+    {name !== undefined && <DeadLetters name={name} />}
+    <RuleForm name={name} />
+  </>
+)
 
 const Lists = () => {
   const response = useLive<MessageRulesList>("message-rules")
@@ -81,7 +78,7 @@ const Lists = () => {
             { title: t.refused, kind: "number minor", cell: (row) => row.set_aside },
             { title: c.dropped, kind: "number minor", cell: (row) => <Counts of={row.dropped} /> }
           ]}
-          actions={actionFor}
+          actions={retryAction}
         />
       </Card>
       <PartFigures kind="message_rule" of={rules} />

@@ -56,7 +56,7 @@ const TopicList = ({ current }: { readonly current: string | undefined }) => {
     <Card
       title={texts.parts.topics}
       command={isTree
-        ? ctl("topics", "tree", ...search ? [`--search=${search}`] : [])
+        ? ctl("topics", "tree", ...search ? [`--search=${search}`, "--loose"] : [])
         : ctl("retained", "list", "--", filter || "#")}
       tools={<Switch options={[[true, t.tree], [false, t.retained]]} chosen={isTree} choose={setTree} />}
     >

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks"
 import { chartedNumber, chartedState } from "../../manage/topicTree/chartedNumber.ts"
 import { firstError } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { type Content, differences, toBase64 } from "../format/payload.ts"
+import { inPath, withQuery } from "../state/api.ts"
 import { go } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Properties } from "../widgets/Card.tsx"
@@ -78,7 +79,7 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
             value.publisher && <NameLink of={value.publisher} open={() => go("clients", value.publisher)} />
           ],
           [c.qos, value.retain ? `${value.qos} · ${texts.topics.isRetained}` : value.qos],
-          [t.stream, stream]
+          [t.stream, stream && <StoredMessages stream={stream} topic={topic} />]
         ]}
       />
       {before && <Changes before={before.content} after={value.content} />}
@@ -124,6 +125,22 @@ export const Values = ({ followed: { response, values }, stream, topic }: Props)
     </>
   )
 }
+
+const StoredMessages = ({ stream, topic }: { readonly stream: string; readonly topic: string }) => (
+  <>
+    <Name of={stream} />
+    <div>
+      <a
+        class="stored-messages"
+        // oxlint-disable-next-line react/forbid-dom-props -- a fixed address with encoded names
+        href={withQuery(`api/v1/streams/${inPath(stream)}/export`, { filter: topic, format: "csv", bom: "true" })}
+        download={`${stream}.csv`}
+      >
+        {t.stored}
+      </a>
+    </div>
+  </>
+)
 
 const FieldButton = ({ children, field }: { readonly field: ChartedField; readonly children: ComponentChildren }) => {
   const toggle = () => {

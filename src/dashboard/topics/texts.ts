@@ -43,6 +43,7 @@ export const topicTexts = {
     same: "The value is the same as before.",
     shown: (shown: number, all: number) => `${shown} of ${numberText(all)} shown`,
     stream: "Kept in stream",
+    stored: "Download its stored messages",
     noStream: "No stream keeps the history of this topic.",
     addsStream: `"Keep history" adds one.`,
     othersAddStream: "An administrator can add one.",

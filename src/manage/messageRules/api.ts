@@ -155,14 +155,14 @@ export const MessageRulesApi = group("messageRules", {
   endpoint(
     HttpApiEndpoint.get("setAside", "/:name/set-aside", {
       ...name,
-      query: { skip: Schema.optional(Schema.FiniteFromString) },
+      query: { skip: Schema.optional(Schema.FiniteFromString), last: Schema.optional(Schema.FiniteFromString) },
       success: DeadLetterList,
       error: NotFound
     }),
     {
       summary: "List the refused results of a rule",
       description:
-        "Returns the results that the sink refuses for good, at most 1,000 of each node. skip leaves out this number of the oldest on each node.",
+        "Returns the results that the sink refuses for good, at most 1,000 of each node. skip leaves out this number of the oldest on each node. last returns only this number of the latest on each node.",
       showsPayloads: true,
       combining: merged("members", combinedDeadLetters, { addsMissing: false })
     }

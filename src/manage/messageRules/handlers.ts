@@ -27,7 +27,7 @@ export const handlers: Handlers<typeof MessageRulesApi> = (node) => {
       Effect.flatMap(listed, (all) => orNotFound(all.find((one) => one.name === name), noRule(name))),
     setAside: Effect.fnUntraced(function* ({ params: { name }, query }) {
       const refused = yield* orNotFound(node.messageRules.current?.deadLettersOf(name), noRule(name))
-      const skip = Math.max(0, query.skip ?? 0)
+      const skip = Math.max(0, query.skip ?? 0, refused.length - (query.last ?? Infinity))
       return {
         total: refused.length,
         results: refused.slice(skip, skip + maxListed).map(({ at, reason, result }) => ({

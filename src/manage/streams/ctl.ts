@@ -18,6 +18,7 @@ import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/re
 import type { Missing } from "../combining.ts"
 import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"
+import { EmptyColumns } from "./EmptyColumns.ts"
 
 const name = namedArgument("name", "The name of the stream")
 const filter = optionalArgument("topic-filter", "Only topics that match (default: all of the stream)")
@@ -142,10 +143,13 @@ const exportRange = Command.make("export", {
     )
     /** A zero byte and the reason follow the messages of a range with a gap. */
     const gap: Array<Uint8Array> = []
+    const empty = new EmptyColumns(column, query)
     const write = (part: Uint8Array) => {
       const end = gap.length > 0 ? 0 : part.indexOf(0)
       if (end >= 0) gap.push(part.subarray(end))
-      return writeOut(end < 0 ? part : part.subarray(0, end))
+      const rows = end < 0 ? part : part.subarray(0, end)
+      empty.read(rows)
+      return writeOut(rows)
     }
     // The callback of the write reports the error.
     process.stdout.on("error", () => {})
@@ -155,6 +159,9 @@ const exportRange = Command.make("export", {
         : exitWith(ExitCode.Unavailable, [
           "emqttd: the export has broken off. The log of the node says why."
         ]))
+    for (const one of empty.names) {
+      yield* Console.error(`emqttd: the column ${plain(one)} has no value in this range. Check its topic and field.`)
+    }
     const named = readRoundedJson(headers["emqttd-missing"] ?? "[]")
     const missing: ReadonlyArray<Missing> = Array.isArray(named) ? named : []
     const lines = [...missingLines(missing)]

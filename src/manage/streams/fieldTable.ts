@@ -48,7 +48,7 @@ const controlCharacters = new RegExp(controlCharacter, "gu")
 const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
 
 export class FieldTable {
-  private readonly separator: string
+  readonly separator: string
   private readonly hasDecimalComma: boolean
   private readonly zone: string
   private readonly calendar: Intl.DateTimeFormat

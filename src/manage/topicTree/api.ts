@@ -41,7 +41,9 @@ export const Branches = Schema.Struct({
 export const BranchesQuery = Schema.Struct({
   /** Without a parent, the response has the first level. */
   parent: Schema.optional(Schema.String),
-  search: Schema.optional(Schema.String)
+  search: Schema.optional(Schema.String),
+  /** The search for a text ignores case and accents. Nodes of older versions refuse it, and are `missing`. */
+  loose: Schema.optional(Schema.Literals(["true", "false"]))
 })
 
 export const TopicValue = Schema.Struct({
@@ -155,7 +157,7 @@ export const TopicTreeApi = group("topicTree", {
   endpoint(HttpApiEndpoint.get("branches", "/tree", { query: BranchesQuery.fields, success: Branches }), {
     summary: "List one level of the topic tree",
     description:
-      "Returns at most 200 topics directly below parent. With search it responds with topics at any depth that contain this text. If search has + or #, it is a topic filter, and the response has the topics that match it. The node counts messages for two minutes after each request. Retained topics and those that a stream holds are always there.",
+      "Returns at most 200 topics directly below parent. With search it responds with topics at any depth that contain this text. With loose=true, case and accents of the text do not matter. If search has + or #, it is a topic filter, and the response has the topics that match it. The node counts messages for two minutes after each request. Retained topics and those that a stream holds are always there.",
     combining: merged("members", combinedBranches)
   }),
   endpoint(HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues }), {

@@ -1,6 +1,6 @@
 // `emqttd ctl topics tree`.
 import { Command } from "effect/cli"
-import { optionalArgument, textFlag } from "../../terminal/flags.ts"
+import { optionalArgument, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { askAndPrint } from "../ctl/subcommand.ts"
 import type { Branches } from "./api.ts"
@@ -20,10 +20,16 @@ const branchLines = ({ branches, streams_unread, total }: Branches): ReadonlyArr
   ...streams_unread ? ["The broker still reads its streams, so topics may be missing. Run the command again."] : []
 ]
 
-export const topicTreeCommand = Command.make("tree", {
-  parent: optionalArgument("topic", "Show the level below this topic"),
-  search: textFlag("search", "TEXT", "Show topics at any depth that contain this text, or match this topic filter")
-}, (query) => askAndPrint((api) => api.topicTree.branches({ query }), branchLines)).pipe(
+export const topicTreeCommand = Command.make(
+  "tree",
+  {
+    parent: optionalArgument("topic", "Show the level below this topic"),
+    search: textFlag("search", "TEXT", "Show topics at any depth that contain this text, or match this topic filter"),
+    loose: switchFlag("loose", "Ignore case and accents in the text of --search. A topic filter stays exact")
+  },
+  ({ loose, ...query }) =>
+    askAndPrint((api) => api.topicTree.branches({ query: { ...query, ...loose && { loose: "true" } } }), branchLines)
+).pipe(
   Command.withDescription(
     "Show one level of the published topics. The node then counts messages for two minutes, so run it again for rates and values."
   ),

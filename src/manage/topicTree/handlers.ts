@@ -35,6 +35,26 @@ const download = {
   headers: { "content-disposition": `attachment; filename="payload.bin"`, "x-content-type-options": "nosniff" }
 }
 
+const beyondAscii = /[^\0-\x7f]/
+
+/** Upper case also turns "ß" into "SS". */
+const folded = (text: string): string => text.normalize("NFD").replace(/[\u0300-\u036f]/g, "").toUpperCase()
+
+/** A longer text is compared exactly, because normalizing can take quadratic time. */
+const maxFoldedLength = 256
+
+type Matcher = (entry: TopicEntry) => boolean
+
+const containing = (search: string, isLoose: boolean): Matcher => {
+  const wanted = isLoose && search.length <= maxFoldedLength ? folded(search) : ""
+  // For ASCII a pattern is faster, because it makes no copy of the topic.
+  const pattern = new RegExp(wanted.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"), "i")
+  return ({ topic = "" }) => {
+    if (wanted === "" || topic.length > maxFoldedLength) return topic.includes(search)
+    return beyondAscii.test(topic) ? folded(topic).includes(wanted) : pattern.test(topic)
+  }
+}
+
 export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   const { publish: { hooks }, retainer, scheduler, settings, streams } = node.services
   const watch = trafficWatchOf(node)
@@ -105,7 +125,7 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   }
 
   /** Finds the highest topics that contain the text. All topics below them also contain the text. */
-  function* matchesBelow(entry: TopicEntry, search: string): Iterable<TopicEntry | undefined> {
+  function* matchesBelow(entry: TopicEntry, matches: Matcher): Iterable<TopicEntry | undefined> {
     const path = [childrenOf(entry)]
     for (let level = path.at(-1); level !== undefined; level = path.at(-1)) {
       const next = level.next()
@@ -114,7 +134,7 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
         continue
       }
       const child = next.value
-      if (child !== undefined && childCountOf(child) > 0 && !child.topic?.includes(search)) path.push(childrenOf(child))
+      if (child !== undefined && childCountOf(child) > 0 && !matches(child)) path.push(childrenOf(child))
       yield child
     }
   }
@@ -140,9 +160,11 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   }
 
   /** No topic contains a wildcard, so a text with one is a filter. */
-  const listing = (parent: string | undefined, search: string) => {
+  const listing = (parent: string | undefined, search: string, isLoose: boolean) => {
+    if (search === "") return { entries: childrenOf(find(parent)) }
     if (!hasWildcard(search)) {
-      return { search, entries: search === "" ? childrenOf(find(parent)) : matchesBelow(find(parent), search) }
+      const matches = containing(search, isLoose)
+      return { matches, entries: matchesBelow(find(parent), matches) }
     }
     const entries = validateTopicFilter(search) ? filteredBelow(find(undefined), search) : []
     return { prefix: parent === undefined ? "" : `${parent}/`, entries }
@@ -183,14 +205,14 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   }
 
   return {
-    branches: Effect.fnUntraced(function* ({ query: { parent, search = "" } }) {
+    branches: Effect.fnUntraced(function* ({ query: { loose, parent, search = "" } }) {
       const withPayloads = yield* maySeePayloads(node)
       yield* runInSlices(node, () => watch.addKnownNames())
       const isCurrent = yield* streams.topics.refresh
-      const { entries, ...wanted } = listing(parent, search)
+      const { prefix, ...found } = listing(parent, search, loose === "true")
       const { rows, total } = yield* runInSlices(node, () =>
-        makePage({ limit: maxBranches, ...wanted }, {
-          entries,
+        makePage({ limit: maxBranches, prefix }, {
+          ...found,
           nameOf: ({ topic = "" }) => topic,
           rowOf: (child) => child
         }))

@@ -195,6 +195,7 @@ const Reading = ({ none, of }: { readonly of: Point | ChartState | undefined; re
   const others = othersText(of)
   return (
     <p>
+      {"mean" in of && others && <span class="quiet">{t.mean}{" "}</span>}
       <strong>{"seen" in of ? <Name of={of.seen.at(-1) ?? ""} /> : meanText(of)}</strong>{" "}
       <span class="quiet">
         {others && <Text of={`${others} · `} />}

@@ -2,7 +2,8 @@
 
 export const chartTexts = {
   noValueThen: "No value at this time.",
-  alsoSeen: (states: ReadonlyArray<string>) => `also ${states.join(", ")}`,
+  alsoSeen: (states: ReadonlyArray<string>) => `(before that: ${states.join(", ")})`,
+  mean: "mean",
   otherStates: "(other)",
   export: {
     open: "Export CSV",
