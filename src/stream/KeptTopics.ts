@@ -102,6 +102,11 @@ export class KeptTopic {
     return this.below instanceof Map ? this.below.keys() : this.below === undefined ? [] : [this.below.level]
   }
 
+  *all(): Iterable<KeptTopic> {
+    yield this
+    for (const level of this.levels()) yield* this.child(level)?.all() ?? []
+  }
+
   add(level: string): KeptTopic {
     const [{ below }, child] = [this, new KeptTopic(level, this)]
     if (below === undefined) this.below = child
@@ -124,7 +129,6 @@ class Tree {
   wasFull = false
   private bytes = 0
   private readonly maxBytes: number
-  private readonly topics = new Map<string, KeptTopic>()
 
   constructor(maxBytes: number, madeAt: number) {
     this.maxBytes = maxBytes
@@ -157,12 +161,12 @@ class Tree {
 
   /** Finds or adds the value of a topic. Returns undefined if a limit keeps it and its `messages` out. */
   private valueOf(of: ReadLog, topic: string, time: number, messages: number): KeptValue | undefined {
-    let node = this.topics.get(topic)
+    const isFull = this.bytes >= this.maxBytes
+    const node = this.nodeOf(topic, isFull)
     let value = valueIn(node?.values, of)
     if (node === undefined || value === undefined) {
-      const isFull = this.bytes >= this.maxBytes
       this.wasFull ||= isFull
-      if (isFull || (node ??= this.add(topic)) === undefined) return void (this.leftOut += messages)
+      if (isFull || node === undefined) return void (this.leftOut += messages)
       value = node.values = { of, offset: -1, block: 0, at: time, start: "", bytes: 0, next: node.values }
       this.bytes += valueBytes
     }
@@ -170,17 +174,16 @@ class Tree {
     return value
   }
 
-  private add(topic: string): KeptTopic | undefined {
+  private nodeOf(topic: string, isFull: boolean): KeptTopic | undefined {
     const levels = topic.split("/", maxLevels + 1)
     if (topic.length > longestName || levels.length > maxLevels) return undefined
     let node = this.root
     for (const level of levels) {
       const child = node.child(level)
+      if (child === undefined && isFull) return undefined
       if (child === undefined) this.bytes += levelBytes + 2 * level.length
       node = child ?? node.add(level)
     }
-    this.bytes += 2 * topic.length
-    this.topics.set(topic, node)
     return node
   }
 
@@ -192,7 +195,7 @@ class Tree {
     if (this.wasFull || sumOf(unindexed, ({ bytes }) => bytes) <= readAheadBytes) return
     const blocks = new Map<number, Set<number>>()
     let seen = 0
-    for (const { values } of this.topics.values()) {
+    for (const { values } of this.root.all()) {
       if (++seen % itemsPerStep === 0) yield
       const value = valueIn(values, of)
       if (value === undefined || !isKept(of, value)) continue
@@ -210,24 +213,21 @@ class Tree {
       oldest.offset = oldest.at = Infinity
       if (stream.logs.get(log.id) !== log) this.logs.delete(log)
     }
-    yield* this.sweepBelow(this.root, "")
+    yield* this.sweepBelow(this.root)
   }
 
-  private *sweepBelow(parent: KeptTopic, prefix: string): Steps<number> {
+  private *sweepBelow(parent: KeptTopic): Steps<number> {
     let lastAt = 0
     for (const level of parent.levels()) {
       const node = parent.child(level)
       if (node === undefined) continue
-      const below = node.childCount === 0 ? 0 : yield* this.sweepBelow(node, `${prefix}${level}/`)
+      const below = node.childCount === 0 ? 0 : yield* this.sweepBelow(node)
       node.values = this.keptOf(node.values)
       node.lastAt = Math.max(below, node.last?.at ?? 0)
       lastAt = Math.max(lastAt, node.lastAt)
-      if (node.values === undefined) {
-        if (this.topics.delete(prefix + level)) this.bytes -= 2 * (prefix.length + level.length)
-        if (node.childCount === 0) {
-          parent.remove(level)
-          this.bytes -= levelBytes + 2 * level.length
-        }
+      if (node.values === undefined && node.childCount === 0) {
+        parent.remove(level)
+        this.bytes -= levelBytes + 2 * level.length
       }
       yield
     }

@@ -12,11 +12,22 @@ export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
   return loaded
 }
 
-/** Loads the library for HTTP APIs, and then the endpoints of all resources. */
-export const loadDefinition = async (): Promise<void> => {
-  await loadStage(() => import("../endpoint.ts"))
-  await loadStage(() => import("../Api.ts"))
-}
+/** The library for HTTP APIs, the largest resources, and the rest. All resources at once would take 40 ms. */
+const definition: ReadonlyArray<() => Promise<unknown>> = [
+  () => import("../endpoint.ts"),
+  () => Promise.all([import("../accessRules/api.ts"), import("../accounts/api.ts")]),
+  () => Promise.all([import("../clients/api.ts"), import("../cluster/api.ts"), import("../config/api.ts")]),
+  () => Promise.all([import("../delayed/api.ts"), import("../messages/api.ts"), import("../overview/api.ts")]),
+  () => Promise.all([import("../streams/api.ts"), import("../topicTree/api.ts"), import("../trials/api.ts")]),
+  () => import("../Api.ts")
+]
+
+let loadedDefinition: Promise<void> | undefined
+
+export const loadDefinition = (): Promise<void> =>
+  loadedDefinition ??= (async () => {
+    for (const stage of definition) await loadStage(stage)
+  })()
 
 export const lazyApi = (node: ManagedNode, unknownFields: UnknownFields): ApiHandler => {
   const load = async () => {
