@@ -361,6 +361,21 @@ const scenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.ok(client.isConnected && client.visit.sessionPresent)
   },
 
+  "a client finds its session while that waits for a claimant that has crashed": async (stage) => {
+    const { a, b, c, world } = stage
+    const { departures, ownership: { directory } } = b.broker.clusteredNode.takeover
+    const client = stage.client([..."ghijklmnopqrstuvwxyz"].find((one) => directory.view.memberFor(one) === c.name))
+    await stage.visit(client, b)
+    departures.order = (order) => {
+      delete departures.order
+      world.after(0, () => a.kill())
+      world.after(50, () => departures.order(order), b.process)
+    }
+    await stage.visit(client, a, 700)
+    await stage.visit(client, c, 10_000)
+    assert.ok(client.visit.sessionPresent)
+  },
+
   "the directory keeps a session whose node notices a lost member long before the others": async (stage) => {
     const { a, b, c, world } = stage
     const { links, takeover: { ownership: { directory } } } = b.broker.clusteredNode

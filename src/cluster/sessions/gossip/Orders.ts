@@ -41,7 +41,16 @@ export class Orders {
     if (!this.responses.has(order) && this.askIfDoubtful(order)) return "doubtful"
     if (wanted === Wanted.Merge) this.cancelOutdatedWill(clientId)
     directory.gaveUp(clientId)
-    return wanted === Wanted.End || bus.peers.has(peer) ? "ready" : "no link"
+    if (wanted === Wanted.End || bus.peers.has(peer)) return "ready"
+    this.recordWaiting(clientId)
+    return "no link"
+  }
+
+  /** The directory does not know a session that waits for a link. With a connection record, a claim searches for it. */
+  private recordWaiting(clientId: string): void {
+    const { bus, reconciler, sessions } = this.options
+    const move = sessions.get(clientId)?.move
+    if (move?.isOutdated === false) reconciler?.records.record(clientId, { node: bus.self.name, token: move.token })
   }
 
   /** The other node has said whether it still wants the session. */
