@@ -135,6 +135,14 @@ class Tree {
     this.madeAt = madeAt
   }
 
+  /** `from` is the number of the first block. A damaged one is undefined. */
+  *takeBlocks(of: ReadLog, segment: Segment, from: number, blocks: ReadonlyArray<Uint8Array | undefined>): Steps<void> {
+    for (const [nth, bytes] of blocks.entries()) {
+      if (bytes !== undefined) yield* this.take(of, new Items(bytes), segment, from + nth)
+      yield
+    }
+  }
+
   /** Takes the items below the offset `end`. Those of one topic come in their order. */
   *take(of: ReadLog, items: Items, { behind, end, first }: Span, block = 0): Steps<void> {
     const { oldestAllowed } = of.stream
@@ -396,9 +404,8 @@ export class KeptTopics {
       for (const { count, from } of rangesOf(of.log, segment)) {
         if (!isKept(of, last)) break
         const began = performance.now()
-        for (const [nth, bytes] of (yield* this.parts.segments.read(of.log, segment, from, count)).entries()) {
-          if (bytes !== undefined) yield* inTimeSlices(tree.take(of, new Items(bytes), segment, from + nth))
-        }
+        const blocks = yield* this.parts.segments.read(of.log, segment, from, count)
+        yield* inTimeSlices(tree.takeBlocks(of, segment, from, blocks))
         yield* Effect.sleep(pass.isWanted ? 0 : Math.min(longestRestMillis, restFactor * (performance.now() - began)))
       }
     }

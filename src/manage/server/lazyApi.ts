@@ -19,6 +19,9 @@ const definition: ReadonlyArray<() => Promise<unknown>> = [
   () => Promise.all([import("../clients/api.ts"), import("../cluster/api.ts"), import("../config/api.ts")]),
   () => Promise.all([import("../delayed/api.ts"), import("../messages/api.ts"), import("../overview/api.ts")]),
   () => Promise.all([import("../streams/api.ts"), import("../topicTree/api.ts"), import("../trials/api.ts")]),
+  () => Promise.all([import("../backups/api.ts"), import("../certificates/api.ts"), import("../dashboard/api.ts")]),
+  () => Promise.all([import("../keys/api.ts"), import("../messageRules/api.ts"), import("../sessions/api.ts")]),
+  () => Promise.all([import("../store/api.ts"), import("../support/api.ts"), import("../users/api.ts")]),
   () => import("../Api.ts")
 ]
 
