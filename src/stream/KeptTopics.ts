@@ -98,6 +98,13 @@ export class KeptTopic {
     return below instanceof Map ? below.get(level) : below?.level === level ? below : undefined
   }
 
+  /** The child for a part of a topic. An only child needs no new text. */
+  childIn(topic: string, start: number, end: number): KeptTopic | undefined {
+    const { below } = this
+    if (below instanceof Map) return below.get(topic.slice(start, end))
+    return below?.level.length === end - start && topic.startsWith(below.level, start) ? below : undefined
+  }
+
   levels(): Iterable<string> {
     return this.below instanceof Map ? this.below.keys() : this.below === undefined ? [] : [this.below.level]
   }
@@ -183,14 +190,16 @@ class Tree {
   }
 
   private nodeOf(topic: string, isFull: boolean): KeptTopic | undefined {
-    const levels = topic.split("/", maxLevels + 1)
-    if (topic.length > longestName || levels.length > maxLevels) return undefined
     let node = this.root
-    for (const level of levels) {
-      const child = node.child(level)
-      if (child === undefined && isFull) return undefined
-      if (child === undefined) this.bytes += levelBytes + 2 * level.length
-      node = child ?? node.add(level)
+    for (let start = 0, end = 0; start <= topic.length; start = end + 1) {
+      end = topic.indexOf("/", start)
+      if (end < 0) end = topic.length
+      const child = node.childIn(topic, start, end)
+      if (child === undefined) {
+        if (isFull || topic.length > longestName || hasTooManyLevels(topic)) return undefined
+        this.bytes += levelBytes + 2 * (end - start)
+      }
+      node = child ?? node.add(topic.slice(start, end))
     }
     return node
   }
@@ -253,6 +262,9 @@ class Tree {
     return value.next
   }
 }
+
+const hasTooManyLevels = (topic: string): boolean =>
+  topic.length >= maxLevels && topic.split("/", maxLevels + 1).length > maxLevels
 
 const valueIn = (value: KeptValue | undefined, of: ReadLog): KeptValue | undefined =>
   value === undefined || value.of === of ? value : valueIn(value.next, of)
