@@ -196,6 +196,8 @@ export interface BrokerSettings {
     readonly tls_versions?: ReadonlyArray<string> | undefined
     /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
     readonly ciphers?: string | undefined
+    /** Data in one TLS record that the broker sends, 512 bytes to "16KiB". Lower it for devices with a small TLS buffer, such as "1KiB" for an ESP8266: the broker does not see a client's request for small records. Larger messages still arrive, in several records. With Deno the broker does not start if this is below 16KiB. */
+    readonly max_record_size?: string | number | undefined
     /** Time limit for a TLS handshake, "100ms" to "10m". After it the connection is closed. */
     readonly handshake_timeout?: string | number | undefined
     /** TLS handshakes at the same time, or connections that wait for their PROXY header, 1 to 1,000,000. A further connection is closed, so that connected clients keep their service. */

@@ -102,6 +102,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
       ciphers,
       clientCertificate,
       versions: tlsVersions,
+      maxRecordSize: settings.maxRecordSize,
       handshakeTimeoutMillis,
       maxHandshakes,
       endsOldest,

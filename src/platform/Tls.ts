@@ -5,7 +5,7 @@
 import { Effect } from "effect"
 import { X509Certificate } from "node:crypto"
 import type { Socket } from "node:net"
-import { createServer, type Server as TlsServer, type TLSSocket } from "node:tls"
+import { createServer, type Server as TlsServer, TLSSocket } from "node:tls"
 import { errorMessage } from "../std/errors.ts"
 import { InputError } from "../std/InputError.ts"
 import { type Element, elementsIn, signedFields } from "./der.ts"
@@ -22,7 +22,14 @@ import {
   unixPath
 } from "./Tcp.ts"
 import { accept, createPlainServer, NodeSocket, serve } from "./TcpNode.ts"
-import { type TlsCertificates, type TlsContexts, tlsContexts, type TlsInvalid, type TlsPolicy } from "./TlsContext.ts"
+import {
+  fullRecordSize,
+  type TlsCertificates,
+  type TlsContexts,
+  tlsContexts,
+  type TlsInvalid,
+  type TlsPolicy
+} from "./TlsContext.ts"
 
 export interface TlsOptions extends TlsPolicy {
   readonly handshakeTimeoutMillis: number
@@ -154,6 +161,14 @@ const untrusted = (socket: TLSSocket, options: TlsOptions): string | undefined =
   return shown ? `client certificate: ${socket.authorizationError}` : "no client certificate"
 }
 
+/**
+ * Bun and Deno ignore a client's request for small records (max_fragment_length, record_size_limit), and do not show
+ * it to us. So the size is a setting.
+ */
+const limitRecords = (socket: Socket, { maxRecordSize = fullRecordSize }: TlsPolicy): void => {
+  if (maxRecordSize < fullRecordSize && socket instanceof TLSSocket) socket.setMaxSendFragment(maxRecordSize)
+}
+
 const drop = (socket: Socket): void => void socket.on("error", () => {}).destroy()
 
 /** Number of rejected clients that may still read the reason. Others are closed at once. */
@@ -208,6 +223,8 @@ const tlsServer = <S>(
     const isFull = handshakes.size >= options.maxHandshakes
     if (isFull) options.onRefused(address)
     if (isFull || options.handshakeLimit?.begins(socket, address) === false) return drop(socket)
+    // This also cuts the records of the handshake. It works only on Bun, and not after a PROXY header.
+    limitRecords(socket, options)
     handshakes.begin(socket, options.handshakeTimeoutMillis, (reason) => {
       options.onFailed(reason, address)
       socket.destroy()
@@ -236,6 +253,7 @@ const tlsServer = <S>(
       options.onFailed("client certificate: revoked", client?.address ?? socket.remoteAddress ?? "")
       return drop(socket)
     }
+    limitRecords(socket, options)
     accept(socket, accepted, handlers)
   })
   return server

@@ -30,7 +30,12 @@ export interface TlsPolicy {
   readonly versions: ReadonlyArray<string>
   /** As a list for OpenSSL; "" = the runtime's default. */
   readonly ciphers: string
+  /** Bytes of data in one record that we send. Undefined = `fullRecordSize`. */
+  readonly maxRecordSize?: number
 }
+
+/** The largest record that TLS allows. */
+export const fullRecordSize = 16_384
 
 export class TlsInvalid extends Data.TaggedError("TlsInvalid")<{ readonly message: string }> {}
 
@@ -85,6 +90,12 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
   }
   if (runtime === "deno" && policy.ciphers !== "") {
     return yield* new TlsInvalid({ message: "ciphers: Deno does not support this setting. Run emqttd with Bun." })
+  }
+  // Deno has `setMaxSendFragment`, but it only returns true.
+  if (runtime === "deno" && (policy.maxRecordSize ?? fullRecordSize) < fullRecordSize) {
+    return yield* new TlsInvalid({
+      message: "max_record_size: Deno does not support this setting. Run emqttd with Bun."
+    })
   }
   const cas = pemBlocks(ca ?? "", "CERTIFICATE")
   if (ca !== undefined && cas.length === 0) {

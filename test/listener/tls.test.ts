@@ -4,7 +4,7 @@ import { afterEach, assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { spawn } from "node:child_process"
 import { copyFileSync, writeFileSync } from "node:fs"
-import { connect as connectTcp, type Socket } from "node:net"
+import { type AddressInfo, connect as connectTcp, createServer, type Socket } from "node:net"
 import { join } from "node:path"
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from "node:tls"
 import { defaultListener, defaultSettings, type ListenerSettings } from "../../src/config/Settings.ts"
@@ -143,6 +143,53 @@ describe.skipIf(opensslMissing !== undefined)("a TLS listener", () => {
       broker.lines.some((line) => line.includes("SSL routines")),
       broker.lines.join()
     )
+  })
+})
+
+describe.skipIf(opensslMissing !== undefined)("max_record_size", () => {
+  /** Sends a message of 6,000 bytes to itself through a relay. Returns the sizes of the broker's records. */
+  const recordSizes = async (broker: InnerBroker, options: ConnectionOptions, preface = "") => {
+    const chunks: Array<Buffer> = []
+    const relay = createServer((near) => {
+      const far = connectTcp({ host: "127.0.0.1", port: portOf(broker) })
+      for (const socket of [near, far]) sockets.push(socket.on("error", () => {}))
+      far.write(preface)
+      near.pipe(far).on("data", (chunk: Buffer) => chunks.push(chunk)).pipe(near)
+    })
+    await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve))
+    const client = await mqtt(broker, { ...options, port: (relay.address() as AddressInfo).port })
+    relay.close()
+    await client.subscribe("big")
+    const handshakeBytes = Buffer.concat(chunks).length
+    await client.publish("big", "x".repeat(6_000))
+    assert.strictEqual((await client.receive("publish")).payload.length, 6_000)
+    const wire = Buffer.concat(chunks)
+    const sizes = { handshake: 0, message: 0 }
+    for (let at = 0; at < wire.length; at += 5 + wire.readUInt16BE(at + 3)) {
+      const part = at < handshakeBytes ? "handshake" : "message"
+      sizes[part] = Math.max(sizes[part], wire.readUInt16BE(at + 3))
+    }
+    return sizes
+  }
+  /** Encryption adds up to 24 bytes. */
+  const limit = 512 + 24
+
+  it.each(["TLSv1.2", "TLSv1.3"] as const)("limits the records of %s on the wire", async (maxVersion) => {
+    assert.isAbove((await recordSizes(await startWith({}), { maxVersion })).message, 6_000)
+    await inner?.stop()
+    inner = undefined
+    if (onDeno) {
+      const failed = await startWith({ maxRecordSize: 512 }).then(() => "started", String)
+      return assert.include(failed, "listener tls: max_record_size: Deno does not support this setting")
+    }
+    const sizes = await recordSizes(await startWith({ maxRecordSize: 512 }), { maxVersion })
+    assert.isAtMost(sizes.message, limit)
+    if (onBun) assert.isAtMost(sizes.handshake, limit)
+  })
+
+  it("also applies after a PROXY header", onlyIf(!onDeno), async () => {
+    const broker = await startWith({ maxRecordSize: 512, proxyProtocol: true })
+    assert.isAtMost((await recordSizes(broker, {}, "PROXY TCP4 127.0.0.9 127.0.0.1 4711 8883\r\n")).message, limit)
   })
 })
 

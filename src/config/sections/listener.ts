@@ -214,6 +214,10 @@ const fields = {
     The accepted TLS versions: "1.2" and "1.3".`,
   ciphers: setting("ciphers", "Ciphers", anyText, "")`
     The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default.`,
+  maxRecordSize: setting("max_record_size", "Maximum TLS record size", size("512B", "16KiB"), "16KiB")`
+    Data in one TLS record that the broker sends, {range}. Lower it for devices with a small TLS buffer, such as "1KiB"
+    for an ESP8266: the broker does not see a client's request for small records. Larger messages still arrive, in
+    several records. With Deno the broker does not start if this is below 16KiB.`,
   handshakeTimeoutMillis: setting("handshake_timeout", "Time limit for the handshake", duration("100ms", "10m"), "10s")`
     Time limit for a TLS handshake, {range}. After it the connection is closed.`,
   maxHandshakes: setting("max_handshakes", "Maximum handshakes", integer(1, 1_000_000), 1_000)`
@@ -251,7 +255,8 @@ export const listeners = namedSection({
     onlyIf(fields.type, ["ws", "wss"], ...Object.values(webSocketFields)),
     onlyIf(fields.type, ["tls", "wss"], fields.certificate, fields.key, fields.sniCertificates, fields.ca, fields.crl),
     onlyIf(fields.type, ["tls", "wss"], fields.clientCertificate, fields.certificateAs),
-    onlyIf(fields.type, ["tls", "wss"], fields.tlsVersions, fields.ciphers, fields.handshakeTimeoutMillis)
+    onlyIf(fields.type, ["tls", "wss"], fields.tlsVersions, fields.ciphers, fields.handshakeTimeoutMillis),
+    onlyIf(fields.type, ["tls", "wss"], fields.maxRecordSize)
   ],
   fields
 }, tableSchema(fields, defaultsOf(fields)))

@@ -45,9 +45,11 @@ const encryptedListeners = (settings: Settings): ReadonlyArray<readonly [table: 
 /** Uses the messages that a start of the broker would end with. */
 export const certificateErrors = Effect.fnUntraced(function* (settings: Settings) {
   const [, errors] = yield* Effect.partition(encryptedListeners(settings), ([table, listener]) => {
-    const { ciphers, clientCertificate, name, tlsVersions: versions } = listener
+    const { ciphers, clientCertificate, maxRecordSize, name, tlsVersions: versions } = listener
     return readCertificates(listener).pipe(
-      Effect.flatMap((certificates) => tlsContexts(certificates, { ciphers, clientCertificate, versions })),
+      Effect.flatMap((certificates) =>
+        tlsContexts(certificates, { ciphers, clientCertificate, maxRecordSize, versions })
+      ),
       Effect.mapError(({ message }) => ({ key: `${table}.certificate`, message: `listener ${name}: ${message}` }))
     )
   })
