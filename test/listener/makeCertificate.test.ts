@@ -1,14 +1,20 @@
 // The certificates that the broker makes, as OpenSSL and the runtime read them. test/cli/init.test.ts lets clients
 // connect with them.
 import { afterAll, assert, describe, it } from "@effect/vitest"
-import { Result } from "effect"
+import { Effect, Result } from "effect"
 import { spawnSync } from "node:child_process"
 import { createPrivateKey, X509Certificate } from "node:crypto"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { ownHosts, readHosts } from "../../src/listener/certificates/hostNames.ts"
-import { type CertifiedKey, makeCa, makeCertificate } from "../../src/listener/certificates/makeCertificate.ts"
+import { caOf, issueCertificate, newKeys } from "../../src/listener/certificates/issueCertificate.ts"
+import {
+  type CertifiedKey,
+  makeCa,
+  makeCertificate,
+  renewCertificate
+} from "../../src/listener/certificates/makeCertificate.ts"
 import { opensslMissing } from "../support/certificates.ts"
 
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-made-"))
@@ -49,6 +55,34 @@ describe.skipIf(opensslMissing !== undefined)("a certificate that the broker mak
       [-23, 819 * 24, 824 * 24].map((hours) => verifies(ca, server, ...at(hours))),
       [true, true, false]
     )
+  })
+
+  it("has each address also as a DNS name, for mbedTLS 2", () => {
+    const names = new X509Certificate(server.certificate).subjectAltName?.split(", ")
+    assert.includeMembers(names ?? [], addresses.map((address) => `DNS:${address}`))
+  })
+
+  it("is renewed with the same key, subject and hosts", () => {
+    const first = makeCertificate(ca, ["broker", "192.0.2.1", "2001:db8::1"], now - 900 * 86_400_000)
+    const renewed = { ...first, certificate: renewCertificate(ca, first.certificate + ca.certificate, now) }
+    assert.deepStrictEqual([first, renewed].map((one) => verifies(ca, one, "-verify_ip", "2001:db8::1")), [false, true])
+    const [before, after] = [new X509Certificate(first.certificate), new X509Certificate(renewed.certificate)]
+    assert.deepStrictEqual([after.subject, after.subjectAltName], [before.subject, before.subjectAltName])
+    assert.isTrue(after.checkPrivateKey(createPrivateKey(first.key)))
+  })
+
+  it("has a CA of its key type, which its signature identifies", async () => {
+    const ecdsa = issueCertificate([], ["broker"], now)
+    const rsa = issueCertificate(ecdsa.uploads, ["broker"], now, await Effect.runPromise(newKeys("rsa")))
+    const all = [...ecdsa.uploads, ...rsa.uploads]
+    const typeOf = (pem: string) => new X509Certificate(pem).publicKey.asymmetricKeyType
+    for (const [issued, type] of [[ecdsa, "ec"], [rsa, "rsa"]] as const) {
+      const certificate = all.find(({ name }) => name === issued.files.certificate)?.text ?? ""
+      assert.strictEqual(caOf(all, certificate)?.certificate, issued.ca)
+      assert.deepStrictEqual([certificate, issued.ca].map(typeOf), [type, type])
+      assert.isTrue(verifies({ certificate: issued.ca, key: "" }, { certificate, key: "" }, "-auth_level", "2"))
+    }
+    assert.deepStrictEqual([caOf(all, server.certificate), caOf(all, "")], [undefined, undefined])
   })
 
   it("can be valid beyond the year 2049", () => {

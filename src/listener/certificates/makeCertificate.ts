@@ -1,10 +1,21 @@
 // Makes a CA, and certificates for servers that it signs (RFC 5280). `emqttd init` and the API use it. The
-// runtime makes the keys and signatures: ECDSA on the curve P-256, which small devices support too.
+// runtime makes the keys and signatures: ECDSA on the curve P-256, or RSA for devices that know nothing else.
 // The certificates have all extensions that strict clients demand, such as Python from 3.13 on.
-import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto"
+import { Effect } from "effect"
+import {
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPair,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+  X509Certificate
+} from "node:crypto"
 import { isIP } from "node:net"
-import { signedFields } from "../../platform/der.ts"
-import { derOf } from "../../platform/pem.ts"
+import { type Element, elementsIn, signedFields } from "../../platform/der.ts"
+import { derOf, pemBlocks } from "../../platform/pem.ts"
 import * as der from "./writeDer.ts"
 
 /** Both texts are in the format PEM. */
@@ -12,6 +23,8 @@ export interface CertifiedKey {
   readonly certificate: string
   readonly key: string
 }
+
+export type KeyType = "ecdsa" | "rsa"
 
 const caTitle = "emqttd authority"
 
@@ -29,6 +42,8 @@ const identifiers = {
   authorityKey: "2.5.29.35",
   extendedKeyUsage: "2.5.29.37",
   serverAuthentication: "1.3.6.1.5.5.7.3.1",
+  clientAuthentication: "1.3.6.1.5.5.7.3.2",
+  rsaWithSha256: "1.2.840.113549.1.1.11",
   ecdsaWithSha256: "1.2.840.10045.4.3.2"
 } as const
 
@@ -38,23 +53,32 @@ const identifier = (name: keyof typeof identifiers): Buffer => der.objectIdentif
 interface Party {
   readonly name: Uint8Array
   readonly publicKey: Uint8Array
-  readonly key: string
 }
 
-const newParty = (commonName: string): Party => {
-  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" })
-  return {
-    name: der.sequence(der.setOf(der.sequence(identifier("commonName"), der.utf8String(commonName)))),
-    publicKey: publicKey.export({ type: "spki", format: "der" }),
-    key: privateKey.export({ type: "pkcs8", format: "pem" }).toString()
-  }
-}
+const pemOf = (key: KeyObject): string => key.export({ type: "pkcs8", format: "pem" }).toString()
 
-const partyOf = ({ certificate, key }: CertifiedKey): Party => {
+const newEcdsaKey = (): string => pemOf(generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey)
+
+/** An RSA key takes up to a second, so another thread makes it. Small devices have no room for more than 2048 bits. */
+export const newKey = (type: KeyType): Effect.Effect<string> =>
+  type === "ecdsa" ? Effect.sync(newEcdsaKey) : Effect.callback((resume) => {
+    generateKeyPair("rsa", { modulusLength: 2048 }, (error, _, key) => {
+      resume(error ? Effect.die(error) : Effect.succeed(pemOf(key)))
+    })
+  })
+
+export const keyTypeOf = (key: string): KeyType => createPrivateKey(key).asymmetricKeyType === "rsa" ? "rsa" : "ecdsa"
+
+const newParty = (commonName: string, key: string): Party => ({
+  name: der.sequence(der.setOf(der.sequence(identifier("commonName"), der.utf8String(commonName)))),
+  publicKey: createPublicKey(createPrivateKey(key)).export({ type: "spki", format: "der" })
+})
+
+const partyOf = (certificate: string): Party => {
   const bytes = derOf(certificate)
   const [name, publicKey] = signedFields(bytes).slice(4).map(({ end, start }) => bytes.subarray(start, end))
-  if (name === undefined || publicKey === undefined) throw new Error("The certificate of the CA is damaged.")
-  return { name, publicKey, key }
+  if (name === undefined || publicKey === undefined) throw new Error("The certificate is damaged.")
+  return { name, publicKey }
 }
 
 const keyIdentifier = ({ publicKey }: Party): Buffer => createHash("sha256").update(publicKey).digest().subarray(0, 20)
@@ -68,13 +92,18 @@ const criticalExtension = (name: keyof typeof identifiers, value: Buffer): Buffe
 interface Content {
   readonly subject: Party
   readonly issuer: Party
+  readonly issuerKey: string
   readonly now: number
   readonly days: number
   readonly extensions: ReadonlyArray<Buffer>
 }
 
-const certify = ({ days, extensions, issuer, now, subject }: Content): CertifiedKey => {
-  const algorithm = der.sequence(identifier("ecdsaWithSha256"))
+const extensionsTag = 0xa3
+
+const certify = ({ days, extensions, issuer, issuerKey, now, subject }: Content): string => {
+  const algorithm = keyTypeOf(issuerKey) === "rsa"
+    ? der.sequence(identifier("rsaWithSha256"), der.nullValue)
+    : der.sequence(identifier("ecdsaWithSha256"))
   const version3 = der.element(0xa0, der.integer(Uint8Array.of(2)))
   const serialNumber = der.integer(Uint8Array.of(1, ...randomBytes(16)))
   // The clock of a client may be behind.
@@ -92,21 +121,22 @@ const certify = ({ days, extensions, issuer, now, subject }: Content): Certified
     validity,
     subject.name,
     subject.publicKey,
-    der.element(0xa3, allExtensions)
+    der.element(extensionsTag, allExtensions)
   )
-  const whole = der.sequence(signed, algorithm, der.bitString(sign("sha256", signed, issuer.key)))
+  const whole = der.sequence(signed, algorithm, der.bitString(sign("sha256", signed, issuerKey)))
   const lines = whole.toString("base64").replace(/.{1,64}/g, "$&\n")
-  return { certificate: `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`, key: subject.key }
+  return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`
 }
 
 /** `now` is in ms since 1970. The name has a random part, so a client can trust the CAs of several brokers. */
-export const makeCa = (now: number): CertifiedKey => {
-  const ca = newParty(`${caTitle} ${randomBytes(4).toString("hex")}`)
+export const makeCa = (now: number, key = newEcdsaKey()): CertifiedKey => {
+  const ca = newParty(`${caTitle} ${randomBytes(4).toString("hex")}`, key)
   const signsNoCas = der.sequence(der.booleanTrue, der.integer(Uint8Array.of(0)))
   const signsCertificatesAndLists = der.bitString(Uint8Array.of(0b0000_0110), 1)
-  return certify({
+  const certificate = certify({
     subject: ca,
     issuer: ca,
+    issuerKey: key,
     now,
     days: caDays,
     extensions: [
@@ -114,12 +144,13 @@ export const makeCa = (now: number): CertifiedKey => {
       criticalExtension("keyUsage", signsCertificatesAndLists)
     ]
   })
+  return { certificate, key }
 }
 
 /** True for the result of `makeCa`. Other CAs may need other kinds of signatures. */
 export const isOwnCa = (pair: CertifiedKey): boolean => {
   const [certificate, key] = [new X509Certificate(pair.certificate), createPrivateKey(pair.key)]
-  return certificate.ca && key.asymmetricKeyType === "ec" && certificate.checkPrivateKey(key) &&
+  return certificate.ca && ["ec", "rsa"].includes(key.asymmetricKeyType ?? "") && certificate.checkPrivateKey(key) &&
     certificate.subject?.startsWith(`CN=${caTitle} `) === true
 }
 
@@ -131,25 +162,81 @@ const ipv6Bytes = (address: string): Buffer => {
   return Buffer.from(groups.map((group) => group.padStart(4, "0")).join(""), "hex")
 }
 
+const dnsTag = 0x82
+const addressTag = 0x87
+
+const dnsName = (host: string): Buffer => der.element(dnsTag, Buffer.from(host))
+
 const alternativeName = (host: string): Buffer =>
   isIP(host) === 0
-    ? der.element(0x82, Buffer.from(host))
-    : der.element(0x87, isIP(host) === 4 ? Uint8Array.from(host.split("."), Number) : ipv6Bytes(host))
+    ? dnsName(host)
+    : der.element(addressTag, isIP(host) === 4 ? Uint8Array.from(host.split("."), Number) : ipv6Bytes(host))
 
-/** `ca` comes from `makeCa`, and `hosts` from hostNames.ts. */
-export const makeCertificate = (ca: CertifiedKey, hosts: ReadonlyArray<string>, now: number): CertifiedKey => {
+/**
+ * mbedTLS 2 compares an address only with DNS names, so each address is there in both forms. These DNS names come
+ * last, because some clients stop at the first name that they find invalid.
+ */
+const alternativeNames = (hosts: ReadonlyArray<string>): Buffer => {
+  const names = [...hosts.map(alternativeName), ...hosts.map(dnsName)]
+  return der.sequence(...new Map(names.map((name) => [name.toString("hex"), name])).values())
+}
+
+const addressText = (bytes: Buffer): string =>
+  bytes.length === 4
+    ? bytes.join(".")
+    : new URL(`http://[${bytes.toString("hex").replace(/.{4}(?!$)/g, "$&:")}]`).hostname.slice(1, -1)
+
+const hostsIn = (certificate: string): ReadonlyArray<string> => {
+  const bytes = derOf(certificate)
+  const inside = (element: Element | undefined) => element === undefined ? [] : [...elementsIn(bytes, element)]
+  const [extensions] = inside(signedFields(bytes).find(({ tag }) => tag === extensionsTag))
+  const wanted = identifier("alternativeNames")
+  const found = inside(extensions).map(inside).find(([id]) => id && wanted.equals(bytes.subarray(id.start, id.end)))
+  return inside(inside(found?.at(-1))[0]).flatMap(({ content, end, tag }) => {
+    const value = bytes.subarray(content, end)
+    return tag === dnsTag ? value.toString() : tag === addressTag ? addressText(value) : []
+  })
+}
+
+const leafExtensions = ({ publicKey }: Party, purpose: "serverAuthentication" | "clientAuthentication") => {
   const signsHandshakes = der.bitString(Uint8Array.of(0b1000_0000), 7)
-  return certify({
-    // A common name has at most 64 characters. Clients read the alternative names.
-    subject: newParty(hosts.find((host) => host.length <= 64) ?? "emqttd"),
-    issuer: partyOf(ca),
+  const alsoEncryptsKeys = der.bitString(Uint8Array.of(0b1010_0000), 5)
+  const isRsa =
+    createPublicKey({ key: Buffer.from(publicKey), format: "der", type: "spki" }).asymmetricKeyType === "rsa"
+  return [
+    criticalExtension("basicConstraints", der.sequence()),
+    criticalExtension("keyUsage", isRsa ? alsoEncryptsKeys : signsHandshakes),
+    extension("extendedKeyUsage", der.sequence(identifier(purpose)))
+  ]
+}
+
+const certifyServer = (ca: CertifiedKey, subject: Party, hosts: ReadonlyArray<string>, now: number): string =>
+  certify({
+    subject,
+    issuer: partyOf(ca.certificate),
+    issuerKey: ca.key,
     now,
     days: serverDays,
     extensions: [
-      criticalExtension("basicConstraints", der.sequence()),
-      criticalExtension("keyUsage", signsHandshakes),
-      extension("extendedKeyUsage", der.sequence(identifier("serverAuthentication"))),
-      extension("alternativeNames", der.sequence(...hosts.map(alternativeName)))
+      ...leafExtensions(subject, "serverAuthentication"),
+      extension("alternativeNames", alternativeNames(hosts))
     ]
   })
+
+/** `ca` comes from `makeCa`, and `hosts` from hostNames.ts. */
+export const makeCertificate = (
+  ca: CertifiedKey,
+  hosts: ReadonlyArray<string>,
+  now: number,
+  key = newEcdsaKey()
+): CertifiedKey => {
+  // A common name has at most 64 characters. Clients read the alternative names.
+  const subject = newParty(hosts.find((host) => host.length <= 64) ?? "emqttd", key)
+  return { certificate: certifyServer(ca, subject, hosts, now), key }
+}
+
+/** Certifies the public key, the subject and the hosts of a server's certificate again. So its key file stays. */
+export const renewCertificate = (ca: CertifiedKey, certificatePem: string, now: number): string => {
+  const [certificate = ""] = pemBlocks(certificatePem, "CERTIFICATE")
+  return certifyServer(ca, partyOf(certificate), hostsIn(certificate), now)
 }

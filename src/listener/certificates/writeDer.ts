@@ -14,6 +14,8 @@ export const sequence = (...parts: ReadonlyArray<Uint8Array>): Buffer => element
 
 export const setOf = (part: Uint8Array): Buffer => element(0x31, part)
 
+export const nullValue = element(0x05)
+
 export const booleanTrue = element(0x01, Uint8Array.of(0xff))
 
 /** `bytes` is the shortest form of a positive number, so its first byte is below 0x80. */
