@@ -147,7 +147,7 @@ describe.skipIf(opensslMissing !== undefined)("a TLS listener", () => {
 })
 
 describe.skipIf(opensslMissing !== undefined)("max_record_size", () => {
-  /** Sends a message of 6,000 bytes to itself through a relay. Returns the sizes of the broker's records. */
+  /** Receives a message of 6,000 bytes through a relay. Returns the sizes of the largest records of the broker. */
   const recordSizes = async (broker: InnerBroker, options: ConnectionOptions, preface = "") => {
     const chunks: Array<Buffer> = []
     const relay = createServer((near) => {
@@ -161,7 +161,7 @@ describe.skipIf(opensslMissing !== undefined)("max_record_size", () => {
     relay.close()
     await client.subscribe("big")
     const handshakeBytes = Buffer.concat(chunks).length
-    await client.publish("big", "x".repeat(6_000))
+    client.send({ cmd: "publish", topic: "big", payload: "x".repeat(6_000), qos: 0, dup: false, retain: false })
     assert.strictEqual((await client.receive("publish")).payload.length, 6_000)
     const wire = Buffer.concat(chunks)
     const sizes = { handshake: 0, message: 0 }
