@@ -6,9 +6,9 @@ import { Effect } from "effect"
 import { X509Certificate } from "node:crypto"
 import type { Socket } from "node:net"
 import { createServer, type Server as TlsServer, TLSSocket } from "node:tls"
-import { errorMessage } from "../std/errors.ts"
 import { InputError } from "../std/InputError.ts"
 import { type Element, elementsIn, signedFields } from "./der.ts"
+import { explainHandshake, type HandshakeFailure, handshakeFailureOf } from "./explainHandshake.ts"
 import { latePreface, PrefaceReader, tooManyWait } from "./Preface.ts"
 import { certificateId } from "./revocation.ts"
 import { runtime } from "./runtimeName.ts"
@@ -36,7 +36,9 @@ export interface TlsOptions extends TlsPolicy {
   readonly maxHandshakes: number
   /** True closes the oldest unfinished handshake at the limit, and not the new connection. */
   readonly endsOldest?: boolean
-  /** A handshake failed: the client made an error, or it rejected our certificate. */
+  /** True on the cluster's port. Its failures get no remedy, because the remedies name the settings of a listener. */
+  readonly isForNodes?: boolean
+  /** A handshake failed: the client made an error, or it rejected our certificate. `reason` has the likely cause. */
   readonly onFailed: (reason: string, remoteAddress: string) => void
   /** A connection was closed before a byte was read, because too many handshakes were under way. */
   readonly onRefused: (remoteAddress: string) => void
@@ -97,11 +99,23 @@ export class TlsNodeSocket extends NodeSocket<TLSSocket> {
   }
 }
 
+const tooLong: HandshakeFailure = { code: "ERR_TLS_HANDSHAKE_TIMEOUT", reason: "the handshake took too long" }
+const closedEarly: HandshakeFailure = { code: "ECONNRESET", reason: "the connection was closed during the handshake" }
+const closedUnused: HandshakeFailure = { code: "ECONNRESET", reason: "closed after the handshake, without any data" }
+const revoked: HandshakeFailure = { code: "CERT_REVOKED", reason: "client certificate: revoked" }
+
+/** A closed socket waits this long for the runtime's report, which normally comes in the same turn. */
+const reportMillis = 100
+
+interface Handshake {
+  /** A socket forgets its address when it is closed. */
+  readonly address: string
+  readonly timer: ReturnType<typeof setTimeout>
+  readonly fail: (failure: HandshakeFailure) => void
+}
+
 class Handshakes {
-  private readonly under = new Map<
-    object,
-    { readonly timer: ReturnType<typeof setTimeout>; readonly fail: (reason: string) => void }
-  >()
+  private readonly under = new Map<object, Handshake>()
   private readonly onEnd: (socket: object) => void
 
   constructor(onEnd: (socket: object) => void) {
@@ -113,27 +127,30 @@ class Handshakes {
   }
 
   /** Both runtimes have their own time limit, but it does not cover every kind of silent client. */
-  begin(socket: Socket, timeoutMillis: number, failed: (reason: string) => void): void {
-    const fail = (reason: string) => {
-      if (this.end(socket)) failed(reason)
+  begin(socket: Socket, address: string, timeoutMillis: number, failed: (failure: HandshakeFailure) => void): void {
+    const fail = (failure: HandshakeFailure) => {
+      if (this.end(socket) !== undefined) failed(failure)
     }
-    this.under.set(socket, { timer: setTimeout(() => fail("the handshake took too long"), timeoutMillis), fail })
-    socket.once("close", () => fail("the connection was closed during the handshake"))
+    this.under.set(socket, { address, timer: setTimeout(() => fail(tooLong), timeoutMillis), fail })
+    socket.once("close", () => {
+      // Deno closes the socket first, and then reports the certificate that it has rejected.
+      if (this.under.has(socket)) setTimeout(() => fail(closedEarly), reportMillis)
+    })
   }
 
   endOldest(): void {
     const [oldest] = this.under.values()
-    oldest?.fail("too many handshakes are under way, and this one was the oldest")
+    oldest?.fail({ code: "", reason: "too many handshakes are under way, and this one was the oldest" })
   }
 
-  /** Returns false if no handshake of this socket was under way. */
-  end(socket: object): boolean {
-    const timer = this.under.get(socket)?.timer
-    if (timer === undefined) return false
-    clearTimeout(timer)
+  /** Returns the client's address, or undefined if no handshake of this socket was under way. */
+  end(socket: object): string | undefined {
+    const handshake = this.under.get(socket)
+    if (handshake === undefined) return undefined
+    clearTimeout(handshake.timer)
     this.under.delete(socket)
     this.onEnd(socket)
-    return true
+    return handshake.address
   }
 }
 
@@ -141,24 +158,60 @@ class Handshakes {
 const under = (socket: object): object =>
   "_parent" in socket && typeof socket._parent === "object" && socket._parent !== null ? socket._parent : socket
 
-/**
- * Turns "error:100000c0:SSL routines:OPENSSL_internal:PEER_DID_NOT_RETURN_A_CERTIFICATE" into readable words. Node.js
- * has more fields before and after these.
- */
-const reasonOf = (error: unknown): string => {
-  const text = errorMessage(error)
-  const name = /\berror:[0-9a-f]+:SSL routines:[^:]*:([^:]+)/i.exec(text)?.[1]
-  return name === undefined ? text : name.toLowerCase().replaceAll("_", " ")
-}
+const badCertificate = ({ authorizationError }: TLSSocket): HandshakeFailure => ({
+  code: String(authorizationError),
+  reason: `client certificate: ${authorizationError}`
+})
 
 /**
  * Returns the reason to reject a client. An optional certificate may be missing, but an invalid one is always rejected.
  */
-const untrusted = (socket: TLSSocket, options: TlsOptions): string | undefined => {
+const untrusted = (socket: TLSSocket, options: TlsOptions): HandshakeFailure | undefined => {
   if (options.clientCertificate === "off" || socket.authorized) return undefined
   const shown = socket.getPeerCertificate()?.raw !== undefined
   if (!shown && options.clientCertificate === "optional") return undefined
-  return shown ? `client certificate: ${socket.authorizationError}` : "no client certificate"
+  return shown ? badCertificate(socket) : { code: "PEER_DID_NOT_RETURN_A_CERTIFICATE", reason: "no client certificate" }
+}
+
+/** Deno and Node.js report a client certificate that they have rejected as a reset. */
+const failureOf = (error: Error, socket: TLSSocket): HandshakeFailure => {
+  const failure = handshakeFailureOf(error)
+  return failure.code === "ECONNRESET" && socket.authorizationError ? badCertificate(socket) : failure
+}
+
+/** A client that leaves later has had another reason. Browsers, for example, open connections in advance. */
+const rejectionMillis = 3_000
+
+/** Some clients, such as Node.js, check our certificate only after the handshake. Then they close without a word. */
+const onRejection = (socket: TLSSocket, rejected: () => void): void => {
+  const since = performance.now()
+  const stop = () => void socket.off("data", stop).off("end", left).off("error", left)
+  const left = () => {
+    stop()
+    if (!socket.writableEnded && performance.now() - since < rejectionMillis) rejected()
+  }
+  socket.on("data", stop).on("end", left).on("error", left)
+}
+
+/** The bytes that a Certificate message adds for itself, and for each certificate. */
+const [chainOverhead, certificateOverhead] = [8, 5]
+
+const explained = (failure: HandshakeFailure, socket: Socket, options: TlsOptions, contexts: TlsContexts): string => {
+  const { isForNodes = false, maxRecordSize = fullRecordSize, versions } = options
+  const serverName = "servername" in socket && typeof socket.servername === "string" ? socket.servername : undefined
+  // Deno tells the name only after the handshake.
+  const chain = contexts.chainOf(runtime === "deno" ? serverName : serverName ?? "")
+  const chainBytes = () => chain.reduce((sum, { raw }) => sum + raw.length + certificateOverhead, chainOverhead)
+  return explainHandshake(failure, {
+    certificate: chain[0],
+    // A node need not be listed in its certificate under the name that others dial.
+    serverName: isForNodes ? "" : serverName ?? "",
+    versions,
+    isChainCut: maxRecordSize < fullRecordSize && chainBytes() > maxRecordSize,
+    hidesExpiry: runtime === "deno",
+    // oxlint-disable-next-line no-restricted-properties -- Certificates follow the system's clock.
+    now: Date.now()
+  }, !isForNodes)
 }
 
 /**
@@ -182,7 +235,7 @@ let farewells = 0
  * certificate there is only close_notify.
  */
 const closeWithAlert = (socket: Socket): void => {
-  if (farewells >= farewellsAtATime) return drop(socket)
+  if (socket.destroyed || farewells >= farewellsAtATime) return drop(socket)
   socket.on("error", () => {})
   farewells++
   const timer = setTimeout(() => socket.destroy(), farewellMillis)
@@ -217,6 +270,8 @@ const tlsServer = <S>(
     SNICallback: (serverName, respond) => respond(null, contexts().of(serverName))
   })
   const isUnix = unixPath(listenOptions.address) !== undefined
+  const failed = (failure: HandshakeFailure, socket: Socket, address: string) =>
+    options.onFailed(explained(failure, socket, options, contexts()), address)
   server.on("connection", (socket: Socket) => {
     const address = named.get(socket)?.address ?? socket.remoteAddress ?? ""
     if (options.endsOldest === true && handshakes.size >= options.maxHandshakes) handshakes.endOldest()
@@ -225,36 +280,38 @@ const tlsServer = <S>(
     if (isFull || options.handshakeLimit?.begins(socket, address) === false) return drop(socket)
     // This also cuts the records of the handshake. It works only on Bun, and not after a PROXY header.
     limitRecords(socket, options)
-    handshakes.begin(socket, options.handshakeTimeoutMillis, (reason) => {
-      options.onFailed(reason, address)
+    handshakes.begin(socket, address, options.handshakeTimeoutMillis, (failure) => {
+      failed(failure, socket, address)
       socket.destroy()
     })
   })
   server.on("tlsClientError", (error, socket) => {
     const raw = under(socket)
     // The runtime may report one failure several times. Only the first report counts.
-    if (!handshakes.end(raw)) return
-    options.onFailed(reasonOf(error), named.get(raw)?.address ?? socket.remoteAddress ?? "")
+    const address = handshakes.end(raw)
+    if (address === undefined) return
+    failed(failureOf(error, socket), socket, address)
     closeWithAlert(socket)
   })
   server.on("secureConnection", (socket) => {
     const raw = under(socket)
     handshakes.end(raw)
     const client = isUnix ? { address: "127.0.0.1", port: 0 } : named.get(raw)
-    const reason = untrusted(socket, options)
-    if (reason !== undefined) {
-      options.onFailed(reason, client?.address ?? socket.remoteAddress ?? "")
+    const failure = untrusted(socket, options)
+    if (failure !== undefined) {
+      failed(failure, socket, client?.address ?? socket.remoteAddress ?? "")
       closeWithAlert(socket)
       return
     }
     const accepted = new TlsNodeSocket(socket, client)
     // The revocation list may have changed since the handshake began.
     if (contexts().revoked.has(accepted.peerCertificate?.id ?? "")) {
-      options.onFailed("client certificate: revoked", client?.address ?? socket.remoteAddress ?? "")
+      failed(revoked, socket, accepted.remoteAddress)
       return drop(socket)
     }
     limitRecords(socket, options)
     accept(socket, accepted, handlers)
+    if (options.isForNodes !== true) onRejection(socket, () => failed(closedUnused, socket, accepted.remoteAddress))
   })
   return server
 }

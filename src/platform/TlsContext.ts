@@ -43,6 +43,8 @@ export interface TlsContexts {
   /** For clients that send no server name. */
   readonly usual: SecureContextOptions
   readonly of: (serverName: string) => SecureContext
+  /** The chain that a client gets, our own certificate first. Empty if that depends on a name that we do not know. */
+  readonly chainOf: (serverName: string | undefined) => ReadonlyArray<X509Certificate>
   /** The ids of revoked client certificates, see revocation.ts. */
   readonly revoked: ReadonlySet<string>
 }
@@ -109,22 +111,25 @@ export const tlsContexts = Effect.fnUntraced(function* (certificates: TlsCertifi
 
   const contextOf = Effect.fnUntraced(function* (name: string, pair: CertificatePair) {
     yield* checkedPair(name, pair)
-    return yield* validated(name, () => createSecureContext(contextOptions(pair, certificates, policy)))
+    const context = yield* validated(name, () => createSecureContext(contextOptions(pair, certificates, policy)))
+    return { context, chain: pemBlocks(pair.certificate, "CERTIFICATE").map((one) => new X509Certificate(one)) }
   })
 
   const usual = yield* contextOf("certificate", certificates)
-  const byName = new Map<string, SecureContext>()
+  const byName = new Map<string, typeof usual>()
   for (const one of names) {
     byName.set(one.serverName.toLowerCase(), yield* contextOf(`certificate of ${one.serverName}`, one))
+  }
+  const shownTo = (serverName: string) => {
+    if (byName.size === 0) return usual
+    const name = serverName.toLowerCase()
+    return byName.get(name) ?? byName.get(name.replace(/^[^.]+/, "*")) ?? usual
   }
   const contexts: TlsContexts = {
     usual: contextOptions(certificates, certificates, policy),
     revoked: yield* revokedIn(crl),
-    of: (serverName) => {
-      if (byName.size === 0) return usual
-      const name = serverName.toLowerCase()
-      return byName.get(name) ?? byName.get(name.replace(/^[^.]+/, "*")) ?? usual
-    }
+    of: (serverName) => shownTo(serverName).context,
+    chainOf: (serverName) => serverName === undefined && byName.size > 0 ? [] : shownTo(serverName ?? "").chain
   }
   return contexts
 })

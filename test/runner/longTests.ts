@@ -25,6 +25,7 @@ const groups = {
     "{connection,e2e}/databases",
     "bridge/{cloud,loopsMosquitto,remoteBrokers}",
     "library/crash",
+    "listener/tlsErrors",
     "messageRules/sinks/{sinks,roundTrips,*Sink,manual}",
     "platform/{connectPostgres,dialBrokers}",
     "store/{Postgres*,log,migration,compaction}",

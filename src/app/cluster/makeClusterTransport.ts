@@ -27,6 +27,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
   const repeated = new RepeatedLines(log, clock)
   const secured = yield* Effect.mapError(
     makeTls({
+      isForNodes: true,
       ciphers: "",
       clientCertificate: "required",
       versions: ["1.2", "1.3"],
