@@ -67,6 +67,7 @@ const readsOwnJson = [
   // Records of the store, and its export.
   "access/accounts/",
   "access/bans/Ban.ts",
+  "access/certificates/ClientCertificates.ts",
   "access/keys/ApiKey.ts",
   "access/rules/RuleDatabase.ts",
   "access/users/User.ts",

@@ -203,6 +203,7 @@ const makeServices = (
     rules: rules.inForce,
     authentication: authentication.inForce,
     scram: builtIn.scram,
+    clientCertificates: builtIn.clientCertificates,
     isStillSuperuser: superuserCheck(authentication.inForce, builtIn.scram, () => builtIn.settings().auth_users.key),
     bans,
     scheduler,

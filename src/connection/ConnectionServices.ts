@@ -3,6 +3,7 @@
 // zone.
 import type { AuthenticationInForce } from "../access/authentication/Authentication.ts"
 import type { Bans } from "../access/bans/Bans.ts"
+import type { ClientCertificates } from "../access/certificates/ClientCertificates.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import type { Scram } from "../access/scram/Scram.ts"
 import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
@@ -23,6 +24,7 @@ export interface ConnectionServices extends SessionServices {
   readonly scram: Scram
   readonly ownerRates: OwnerRates
   readonly bans: Bans
+  readonly clientCertificates: Pick<ClientCertificates, "isRevoked">
   readonly budget: SpaceBudget
   readonly arena: Arena
   readonly publishLimits: PublishLimits

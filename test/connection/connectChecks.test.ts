@@ -62,6 +62,7 @@ interface Scene {
   readonly listener: ListenerSettings
   readonly limits: Partial<Settings["connection"]>
   readonly banned: ReadonlyArray<readonly ["client_id" | "user_name" | "address", string]>
+  readonly revoked: ReadonlySet<string>
   readonly result: ReturnType<Authenticator["check"]>
   readonly hook: Connecting["services"]["clientHooks"]["connecting"]
 }
@@ -76,6 +77,7 @@ const good: Scene = {
   listener: defaultListener,
   limits: {},
   banned: [],
+  revoked: new Set(),
   result: allowed,
   hook: null
 }
@@ -120,6 +122,7 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const services = {
     authentication: { chain },
     bans,
+    clientCertificates: { isRevoked: ({ id }: { id: string }) => scene.revoked.has(id) },
     clientHooks,
     counters,
     rewriter,
@@ -157,7 +160,7 @@ const banning = (...ban: Scene["banned"][number]) => (scene: Scene): Scene => ({
 })
 const certificate = (commonName: string) => (scene: Scene): Scene => ({
   ...scene,
-  socket: { ...scene.socket, peerCertificate: { commonName, distinguishedName: `CN=${commonName}`, mark: "" } }
+  socket: { ...scene.socket, peerCertificate: { commonName, distinguishedName: `CN=${commonName}`, id: commonName } }
 })
 const both = (...changes: ReadonlyArray<Violation["put"]>) => (scene: Scene): Scene =>
   changes.reduce((changed, change) => change(changed), scene)
@@ -175,6 +178,12 @@ const violations: ReadonlyArray<Violation> = [
     put: (scene) => ({ ...scene, socket: { ...scene.socket, remoteAddress: "" } }),
     reasonCode: 0x87,
     reason: /^its address is not known any more$/
+  },
+  {
+    check: "checkRevocation",
+    put: both(certificate("lost"), (scene) => ({ ...scene, revoked: new Set(["lost"]) })),
+    reasonCode: 0x87,
+    reason: /^the client certificate was revoked$/
   },
   {
     check: "takeCertificateName",
@@ -250,6 +259,15 @@ const violations: ReadonlyArray<Violation> = [
     put: (scene) => ({ ...scene, hook: (_, done) => done({ reasonCode: 0x87, reason: "not you" }) }),
     reasonCode: 0x87,
     reason: /^not you$/
+  },
+  {
+    check: "checkRevocation",
+    put: both(certificate("late"), (scene) => {
+      const revoked = new Set<string>()
+      return { ...scene, revoked, hook: (_, done) => (revoked.add("late"), done(undefined)) }
+    }),
+    reasonCode: 0x87,
+    reason: /^the client certificate was revoked$/
   },
   {
     check: "chooseMountpoint",

@@ -129,6 +129,7 @@ describe("stored settings in a cluster", () => {
         ["POST", "bans", { kind: "client_id", value: "x", reason: "", milliseconds: null }],
         ["POST", "files", { name: "a.pem", content: "" }],
         ["POST", "certificates", { hosts: [] }],
+        ["POST", "certificates/clients", { name: "x" }],
         ["POST", "bridges/x/stop"],
         ...["users/x", "rules/1", "keys/x", "files/x", "bridges/x", "bans?kind=client_id&value=x"].map((one) =>
           ["DELETE", one] as const

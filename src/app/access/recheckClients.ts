@@ -1,6 +1,6 @@
-// Checks connected clients again after a reload and whenever access rules are added or removed. Each session checks its
-// own subscriptions in its own turn. Clients that are still allowed notice nothing. The clients are checked in batches,
-// with a pause after each, so a large broker keeps serving.
+// Checks connected clients again after a reload, a change of access rules, and the revocation of a certificate. Each
+// session checks its own subscriptions in its own turn. Clients that are still allowed notice nothing. The clients are
+// checked in batches, with a pause after each, so a large broker keeps serving.
 import { Effect, Queue } from "effect"
 import { type AuthenticationInForce, chainFor } from "../../access/authentication/Authentication.ts"
 import { offersScram } from "../../access/scram/Scram.ts"
@@ -31,6 +31,7 @@ const reasonToDisconnect = (
 ): string | undefined => {
   const { address = "", by, certificateName, clientId, listener: name = "", superuser, userName } = subject
   if (!listener.admits(address)) return "its listener does not allow its address any more"
+  if (builtIn.clientCertificates.isRevoked(socket.peerCertificate)) return "its certificate was revoked"
   // SCRAM is not an authenticator of the chain. It uses the same users as the authenticator "users".
   if (by?.startsWith("SCRAM-") === true) {
     if (!offersScram(settings, name)) return "its listener does not offer SCRAM any more"
@@ -114,7 +115,9 @@ export const clientRecheck = (broker: CheckedBroker, live: LiveSettings): ChildS
   const recheck = () => recheckClients(broker, live.current)
   live.afterChange(recheck)
   const changes = Effect.runSync(Queue.sliding<true>(1))
-  broker.services.rules.replaced = () => void Queue.offerUnsafe(changes, true)
+  const changed = () => void Queue.offerUnsafe(changes, true)
+  broker.services.rules.replaced = changed
+  broker.builtIn.clientCertificates.onRevoked = changed
   return {
     id: "rejudging",
     kind: "worker",

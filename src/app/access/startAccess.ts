@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto"
 import { Accounts } from "../../access/accounts/Accounts.ts"
 import { Logins } from "../../access/accounts/Logins.ts"
 import { Bans } from "../../access/bans/Bans.ts"
+import { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
 import { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
@@ -68,8 +69,8 @@ export const startAccess = Effect.fn("startAccess")(function* (
 })
 
 /**
- * Reads the node's own users, access rules (the rule source "built_in"), API keys, accounts, logins, uploads and
- * bans from the store at the start.
+ * Reads the node's own users, access rules (the rule source "built_in"), API keys, accounts, logins, uploads, client
+ * certificates and bans from the store at the start.
  */
 const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   { log, scheduler, settings }: Foundation,
@@ -88,8 +89,9 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const accounts = new Accounts(journal)
   const logins = new Logins(journal, { accounts, keys }, scheduler.clock)
   const uploads = new Uploads(settings.node, journal, log)
+  const clientCertificates = new ClientCertificates(journal)
   const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
-  const state = recordState(store, loadersOf(rules, users, keys, accounts, scram, uploads, bans))
+  const state = recordState(store, loadersOf(rules, users, keys, accounts, scram, uploads, clientCertificates, bans))
   yield* state.restore
   // A lost login gives nobody a right, so it does not lock the node.
   yield* recordState(store, loadersOf(logins)).restore
@@ -101,6 +103,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     accounts,
     logins,
     uploads,
+    clientCertificates,
     scram,
     state,
     settings: () => inUse,

@@ -2,6 +2,7 @@
 // lose against those of the cluster. Sessions and messages stay.
 // No tombstone remains, so the node deletes nothing in the cluster.
 import { Effect } from "effect"
+import { clientCertificateKind, isRevocationKey } from "../../access/certificates/ClientCertificates.ts"
 import { rankedLast, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { noProvenance, provenanceRecord } from "../../cluster/membership/Provenance.ts"
 import { losingTimestampOf, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
@@ -22,7 +23,7 @@ export const archivedKinds = [...mergedByKey, ...otherKinds, recordTimeKind, pro
 
 export const isCa = ({ key, kind }: Pick<RecordRow, "key" | "kind">): boolean => kind === uploadKind && isCaName(key)
 
-/** `merge` has the name of the node and the time, in ms since 1970. Without it, nothing is kept. */
+/** `merge` has the name of the node and the time, in ms since 1970. Without it, only revocations are kept. */
 export const changesForJoin = Effect.fnUntraced(function* (
   store: Pick<Engine, "readRecords">,
   merge?: { readonly node: string; readonly time: number }
@@ -31,6 +32,8 @@ export const changesForJoin = Effect.fnUntraced(function* (
   for (const kind of archivedKinds) yield* eachRecord(store, kind, (row) => rows.push(row))
   yield* eachRecord(store, retainedTimeKind, (row) => timestampOf(row.value)?.deleted && rows.push(row))
   const written = [provenanceRecord(merge === undefined ? noProvenance : { ...noProvenance, accepts: "all" })]
+  // The settings file of the node may still trust its former CA for clients.
+  for (const row of rows) if (row.kind === clientCertificateKind && isRevocationKey(row.key)) written.push(row)
   if (merge !== undefined) {
     // With a second CA, the cluster might sign its next certificate with one that its clients do not trust.
     const kept = rows.filter((row) => mergedByKey.includes(row.kind) && !isCa(row))

@@ -2,6 +2,7 @@
 import { accountKind } from "../../access/accounts/Account.ts"
 import { loginKind } from "../../access/accounts/Logins.ts"
 import { banRecords } from "../../access/bans/Bans.ts"
+import { clientCertificateKind } from "../../access/certificates/ClientCertificates.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { scramKind } from "../../access/scram/Scram.ts"
@@ -19,6 +20,7 @@ export const replicatedKinds = [
   { kind: ruleKind, part: "rules", isMergedByKey: false },
   { kind: scramKind, part: "scram", isMergedByKey: true },
   { kind: uploadKind, part: "uploads", isMergedByKey: true },
+  { kind: clientCertificateKind, part: "clientCertificates", isMergedByKey: true },
   { kind: revisionKind, part: "revisions", isMergedByKey: false },
   { kind: banRecords, part: "bans", isMergedByKey: true },
   { kind: bridgeRecords, part: "bridges", isMergedByKey: false }

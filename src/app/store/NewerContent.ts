@@ -1,5 +1,6 @@
 // Counts the content of an export that earlier releases import without an error, but never use. For `emqttd store export`.
 import { accountKind } from "../../access/accounts/Account.ts"
+import { clientCertificateKind } from "../../access/certificates/ClientCertificates.ts"
 import { keyKind } from "../../access/keys/ApiKey.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
@@ -18,6 +19,10 @@ const after1 = (content: string) => `release 0.1.0 cannot use ${content}`
 
 const ofRecords = new Map([
   [accountKind, after2("accounts for the dashboard")],
+  [
+    clientCertificateKind,
+    "releases without `ctl certificates revoke` ignore client certificates and their revocations"
+  ],
   [delayedKind, after2("delayed messages")],
   [logKind, after2("logs of streams")],
   [revisionKind, after2("revisions of stored settings, with their authentication and access rules")],

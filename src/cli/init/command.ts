@@ -4,7 +4,7 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { type ExitWith, failIfInterrupted } from "../../terminal/Exit.ts"
-import { switchFlag, textFlag } from "../../terminal/flags.ts"
+import { choiceFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import type { SharedFlags } from "./newFiles.ts"
 
 export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>
@@ -20,6 +20,11 @@ export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) 
       "hosts",
       "LIST",
       "Make the certificate for these names and addresses, separated by commas (default: those of this machine)"
+    ),
+    keyType: choiceFlag(
+      "key-type",
+      ["ecdsa", "rsa"],
+      "Choose the keys of the certificate and its CA. Some older devices need RSA (default: ecdsa)"
     ),
     noTls: switchFlag("no-tls", "Make no certificate and no TLS listener")
   }, (flags) =>

@@ -13,8 +13,9 @@ import type { Settings } from "../../config/Settings.ts"
 import { changeValues } from "../../config/stored/changeValues.ts"
 import { shownValue } from "../../config/stored/shownValues.ts"
 import { errorLine, fixedAt, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
-import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
-import { issueCertificate } from "../../listener/certificates/issueCertificate.ts"
+import { hostWarnings, ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
+import { issueCertificate, newKeys } from "../../listener/certificates/issueCertificate.ts"
+import type { KeyType } from "../../listener/certificates/makeCertificate.ts"
 import { planForAccessRules, planForUsers } from "../../manage/activation/plans.ts"
 import { hasPerson } from "../../terminal/askLine.ts"
 import { askPassword } from "../../terminal/askPassword.ts"
@@ -43,8 +44,14 @@ const tryValues = (base: LoadedSettings, set: Values) =>
 
 /** Returns the uploads for the store, and the settings of the listener. */
 const prepareTls = Effect.fnUntraced(
-  function* ({ file = "", settings }: LoadedSettings, stored: ReadonlyArray<Upload>, hosts: ReadonlyArray<string>) {
-    const { ca, expiresAt, files, uploads } = issueCertificate(stored, hosts, yield* Clock.currentTimeMillis)
+  function* (
+    { file = "", settings }: LoadedSettings,
+    stored: ReadonlyArray<Upload>,
+    hosts: ReadonlyArray<string>,
+    keyType: KeyType
+  ) {
+    const keys = yield* newKeys(keyType)
+    const { ca, expiresAt, files, uploads } = issueCertificate(stored, hosts, yield* Clock.currentTimeMillis, keys)
     const caFile = path.join(path.dirname(file), "emqttd-ca.crt")
     yield* createFile(caFile, ca)
     for (const upload of uploads) yield* createUploadFile(settings.node.dataDir, upload)
@@ -64,7 +71,7 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
 
   const account = yield* firstAccount(flags, accountNames, flags.user === undefined && base.settings.http.enabled)
 
-  const tls = hosts.length === 0 ? undefined : yield* prepareTls(base, uploads, hosts)
+  const tls = hosts.length === 0 ? undefined : yield* prepareTls(base, uploads, hosts, flags.keyType ?? "ecdsa")
   const { settings, stored } = yield* tryValues(base, { ...given, ...tls?.set })
   const forUsers = planForUsers(settings, { total: userNames.length + 1, names: [user, ...userNames] })
   const forRules = planForAccessRules(settings, { total: ruleCount, stored })
@@ -119,6 +126,7 @@ export const init = (flags: InitFlags, shared: SharedFlags) =>
 interface InitFlags extends AccountFlags {
   readonly user: string | undefined
   readonly hosts: string | undefined
+  readonly keyType: KeyType | undefined
   readonly noTls: boolean
 }
 
@@ -129,11 +137,14 @@ const hostsOfFlag = (list: string) =>
 
 /** Runs before anything is written. */
 const checkFlags = Effect.fnUntraced(function* (flags: InitFlags) {
-  const { hosts, noTls, user } = flags
+  const { hosts, keyType, noTls, user } = flags
   if (user === undefined && !hasPerson()) {
     return yield* badUsage("there is no terminal for questions. Run: emqttd init --user NAME < password.txt")
   }
   if (hosts !== undefined && noTls) return yield* badUsage("--hosts and --no-tls do not fit. Remove one of the two.")
+  if (keyType !== undefined && noTls) {
+    return yield* badUsage("--key-type and --no-tls do not fit. Remove one of the two.")
+  }
   if (hosts !== undefined) yield* hostsOfFlag(hosts)
   const error = accountFlagsError(flags)
   if (error !== undefined) return yield* badUsage(error)
@@ -199,6 +210,7 @@ const reportOf = (outcome: Outcome): string => {
       ["listeners", ports.join(", ")]
     ]),
     "",
+    ...hostWarnings(outcome.certificate?.hosts ?? []).map((warning) => `Warning: ${warning}`),
     ...consequences,
     ...blocked.map(({ key, origin, value }) => `To do: ${origin} sets ${key}. Give it the value ${value} there.`),
     "",

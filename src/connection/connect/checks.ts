@@ -34,6 +34,7 @@ type Check = (attempt: ConnectAttempt) => CheckResult
 export const connectChecks: ReadonlyArray<Check> = [
   checkListener,
   checkAddress,
+  checkRevocation,
   takeCertificateName,
   checkClientIdLength,
   assignClientId,
@@ -47,6 +48,7 @@ export const connectChecks: ReadonlyArray<Check> = [
   checkOwnBridge,
   checkBans, // again: the names are now authenticated, and a ban may have come in the meantime
   askPlugins,
+  checkRevocation, // again, after the last check that waits. From here on app/access/recheckClients.ts finds the client
   chooseMountpoint,
   checkWillDestination,
   mountWill,
@@ -78,6 +80,13 @@ function checkListener({ connection }: ConnectAttempt): CheckResult {
  */
 function checkAddress({ connection: { socket } }: ConnectAttempt): CheckResult {
   return socket.remoteAddress === "" ? refuse(ReasonCode.NotAuthorized, "its address is not known any more") : undefined
+}
+
+/** The handshake does not know the certificates that the broker has revoked itself, and may be long ago. */
+function checkRevocation({ connection: { services, socket: { peerCertificate } } }: ConnectAttempt): CheckResult {
+  return peerCertificate !== undefined && services.clientCertificates.isRevoked(peerCertificate)
+    ? refuse(ReasonCode.NotAuthorized, "the client certificate was revoked")
+    : undefined
 }
 
 /** `listeners.*.certificate_as`: the name in the certificate replaces the one in CONNECT. */

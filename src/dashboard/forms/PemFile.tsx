@@ -21,7 +21,7 @@ const pemContents: ReadonlyMap<string, ListedFile["contains"][number]> = new Map
 ])
 
 /** This file has the key with which the broker signs its certificates. */
-export const isOwnCa = ({ name }: ListedFile): boolean => name.startsWith("emqttd-authority-")
+export const isOwnCa = ({ name }: ListedFile): boolean => /^emqttd-(?:client-)?authority-/.test(name)
 
 /** The broker takes far less. This limit keeps the page from reading a file that was chosen by mistake. */
 const maxBytes = 512 * 1024

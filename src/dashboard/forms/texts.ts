@@ -85,6 +85,9 @@ export const formTexts = {
       revocation_list: "revocation list"
     },
     ownCa: "the broker's CA, which signs its certificates",
+    clientCa: "the broker's CA for client certificates",
+    keyType: "Key type",
+    keyTypes: { ecdsa: "ECDSA", rsa: "RSA, for older devices" },
     usedBy: "Used by",
     remove: { verb: "Delete", title: "Delete this file?", effect: "You cannot undo this." },
     hosts: "Host names",
@@ -93,6 +96,29 @@ export const formTexts = {
       "The names and addresses that clients connect to. The broker's own CA signs the certificate. Or upload yours below.",
     trust: "Clients have to trust the broker's CA.",
     downloadCa: "Download emqttd-ca.crt"
+  },
+  clientCertificates: {
+    title: "Client certificates",
+    none: "With a certificate, a device needs no password.",
+    issue: { verb: "Issue certificate", title: "Issue a client certificate" },
+    days: { 90: "in 90 days", 365: "in 1 year", 1825: "in 5 years", 3650: "in 10 years" },
+    once: "Download both files now. The broker does not keep the key.",
+    download: (file: string) => `Download ${file}`,
+    require: (listener: string | null) =>
+      listener === null
+        ? "Add a listener named tls. To let only clients with such a certificate use it, run once:"
+        : `To let only clients with such a certificate use the listener ${listener}, run once:`,
+    connect: "Then a client connects like this:",
+    serial: "Serial number",
+    valid: "valid",
+    expired: "expired",
+    revoked: "revoked",
+    revoke: {
+      verb: "Revoke",
+      title: "Revoke this certificate?",
+      effect: "The broker refuses its client from now on. You cannot undo this."
+    },
+    notEnforced: (node: string, reason: string) => `${node} may still accept the certificate: ${reason}.`
   },
   listeners: {
     add: "Add listener",

@@ -57,7 +57,10 @@ export const Files = () => {
           { title: c.name, cell: (row) => row.name },
           {
             title: t.content,
-            cell: (row) => isOwnCa(row) ? t.ownCa : <Text of={contentOf(row)} most={64} />
+            cell: (row) =>
+              isOwnCa(row)
+                ? row.name.startsWith("emqttd-client-") ? t.clientCa : t.ownCa
+                : <Text of={contentOf(row)} most={64} />
           },
           { title: c.expires, cell: ({ certificate }) => certificate && <Time at={certificate.expires_at} /> },
           { title: t.usedBy, cell: (row) => row.used_by.join(", ") || "–" }

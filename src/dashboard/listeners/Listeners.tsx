@@ -16,6 +16,7 @@ import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { plainText } from "../widgets/Form.tsx"
 import { Table } from "../widgets/Table.tsx"
+import { ClientCertificates } from "./ClientCertificates.tsx"
 import { CaButton, Files } from "./Files.tsx"
 
 const t = texts.listeners
@@ -25,6 +26,7 @@ export const Listeners = () => (
   <ListOrForm kind="listeners" form={ListenerForm}>
     <List />
     <Files />
+    <ClientCertificates />
   </ListOrForm>
 )
 
@@ -94,7 +96,8 @@ const ListenerForm = ({ name }: FormProps) => {
 }
 
 const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
-  const proposed = useLive<Certificates>("certificates").value?.hosts ?? []
+  const { hosts: proposed = [], key_type: usualType = "ecdsa" } = useLive<Certificates>("certificates").value ?? {}
+  const [keyType, setKeyType] = useState<string>()
   const [typed, setTyped] = useState<string>()
   const [{ error, isBusy, made }, setState] = useState<{ made?: CertificateMade; error?: string; isBusy?: true }>({})
   const hosts = typed ?? [...new Set([location.hostname.replace(/^\[|]$/g, ""), ...proposed])].join(", ")
@@ -102,7 +105,8 @@ const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
     setState({ isBusy: true })
     try {
       const response = await change("POST", "certificates", {
-        hosts: hosts.split(/[\s,]+/).filter((one) => one !== "")
+        hosts: hosts.split(/[\s,]+/).filter((one) => one !== ""),
+        key_type: keyType
       })
       const made: CertificateMade = await response.json()
       of.enter({ certificate: made.certificate, key: made.key })
@@ -114,18 +118,34 @@ const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
   const help = made
     ? (
       <p class="note good row">
-        <span>{texts.files.trust}</span> <CaButton pem={made.authority} />
+        <span>{[texts.files.trust, ...made.warnings ?? []].join(" ")}</span> <CaButton pem={made.authority} />
       </p>
     )
     : <p>{texts.files.createHint}</p>
   return (
-    <FieldRow label={texts.files.hosts} errors={error === undefined ? [] : [error]} help={help}>
-      {(ties) => (
-        <div class="with-button">
-          <input {...ties} {...plainText} value={hosts} onInput={(event) => setTyped(event.currentTarget.value)} />
-          <button type="button" aria-disabled={isBusy} onClick={() => isBusy || create()}>{texts.files.create}</button>
-        </div>
-      )}
-    </FieldRow>
+    <>
+      <FieldRow label={texts.files.keyType} errors={[]} help={undefined}>
+        {(ties) => (
+          <select
+            {...ties}
+            value={keyType ?? usualType}
+            onChange={(event) => setKeyType(event.currentTarget.value)}
+          >
+            {Object.entries(texts.files.keyTypes).map(([type, text]) => <option key={type} value={type}>{text}
+            </option>)}
+          </select>
+        )}
+      </FieldRow>
+      <FieldRow label={texts.files.hosts} errors={error === undefined ? [] : [error]} help={help}>
+        {(ties) => (
+          <div class="with-button">
+            <input {...ties} {...plainText} value={hosts} onInput={(event) => setTyped(event.currentTarget.value)} />
+            <button type="button" aria-disabled={isBusy} onClick={() => isBusy || create()}>
+              {texts.files.create}
+            </button>
+          </div>
+        )}
+      </FieldRow>
+    </>
   )
 }

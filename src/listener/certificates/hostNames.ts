@@ -32,6 +32,12 @@ export const readHosts = (texts: ReadonlyArray<string>): Result.Result<ReadonlyA
   )
 }
 
+/** Whole sentences about names that are valid in a certificate, but that some clients refuse. */
+export const hostWarnings = (hosts: ReadonlyArray<string>): ReadonlyArray<string> =>
+  hosts.filter((host) => host.includes("_")).map((host) =>
+    `Java refuses the host name ${host}, because it has "_". Such clients need another name or an address.`
+  )
+
 /** The names of this machine, and its addresses. Public IPv6 addresses are left out, because they change often. */
 export const ownHosts = (): ReadonlyArray<string> => {
   const name = hostname()

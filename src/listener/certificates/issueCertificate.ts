@@ -1,5 +1,5 @@
-// Makes the certificate of a listener as uploads, which the store keeps and all nodes get. The API and `emqttd init` use
-// it. The CA is one more upload, with its certificate and its key.
+// Issues the certificates of listeners and clients, for the API and `emqttd init`. That of a listener consists of
+// uploads, which the store keeps and all nodes get. Each CA is one more upload, with its certificate and its key.
 // An existing CA signs all later certificates of its key type, so clients do not have to trust another one. Each key
 // type has its own CA, because a device that needs RSA may be unable to verify an ECDSA signature.
 import { Effect, Result } from "effect"
@@ -9,31 +9,40 @@ import { readUpload, type Upload } from "../../access/uploads/Upload.ts"
 import { ascending } from "../../std/collections.ts"
 import {
   type CertifiedKey,
+  type ClientRequest,
   isOwnCa,
   type KeyType,
   keyTypeOf,
   makeCa,
   makeCertificate,
-  newKey
+  makeClientCertificate,
+  newKey,
+  type Side
 } from "./makeCertificate.ts"
 
-const caName = "emqttd-authority"
+const caNames = { server: "emqttd-authority", client: "emqttd-client-authority" } as const
+/** This upload has the certificates of the CAs for clients, without their keys. Listeners name it in `ca`. */
+const trustedName = "emqttd-client-ca"
 
-export const isCaName = (upload: string): boolean => upload.startsWith(`${caName}-`)
+export const isCaName = (upload: string): boolean =>
+  Object.values(caNames).some((name) => upload.startsWith(`${name}-`))
 
 /** Both sides of a split may have made a CA. All nodes get the same order. */
-const casIn = (uploads: ReadonlyArray<Upload>): ReadonlyArray<CertifiedKey> =>
-  uploads.filter(({ name }) => isCaName(name))
+const casIn = (uploads: ReadonlyArray<Upload>, side: Side): ReadonlyArray<CertifiedKey> =>
+  uploads.filter(({ name }) => name.startsWith(`${caNames[side]}-`))
     .toSorted((one, other) => ascending(one.name, other.name))
     .flatMap(({ text }) => {
       const [[certificate], key] = [pemBlocks(text, "CERTIFICATE"), privateKeyIn(text)]
       return certificate === undefined || key === undefined ? [] : [{ certificate: `${certificate}\n`, key }]
     })
-    .filter(isOwnCa)
+    .filter((ca) => isOwnCa(ca, side))
 
 /** The CA that signs the next certificate of this key type. */
-export const findCa = (uploads: ReadonlyArray<Upload>, type: KeyType = "ecdsa"): CertifiedKey | undefined =>
-  casIn(uploads).find(({ key }) => keyTypeOf(key) === type)
+export const findCa = (
+  uploads: ReadonlyArray<Upload>,
+  type: KeyType = "ecdsa",
+  side: Side = "server"
+): CertifiedKey | undefined => casIn(uploads, side).find(({ key }) => keyTypeOf(key) === type)
 
 const hasSigned = (ca: CertifiedKey, certificatePem: string): boolean =>
   Result.getOrElse(
@@ -44,7 +53,7 @@ const hasSigned = (ca: CertifiedKey, certificatePem: string): boolean =>
 /** The own CA whose signature the first certificate of the text has. */
 export const caOf = (uploads: ReadonlyArray<Upload>, certificatePem: string): CertifiedKey | undefined => {
   const [certificate = ""] = pemBlocks(certificatePem, "CERTIFICATE")
-  return casIn(uploads).find((ca) => hasSigned(ca, certificate))
+  return casIn(uploads, "server").find((ca) => hasSigned(ca, certificate))
 }
 
 /** The keys for `issueCertificate`. It uses that of the CA only if there is no CA of this type yet. */
@@ -63,7 +72,7 @@ export const issueCertificate = (
   const ca = existing ?? makeCa(now, keys?.ca)
   const server = makeCertificate(ca, hosts, now, keys?.server)
   const [certificate, key] = [asUpload("server", server.certificate), asUpload("server-key", server.key)]
-  const added = existing === undefined ? [asUpload(caName, ca.certificate + ca.key)] : []
+  const added = existing === undefined ? [asUpload(caNames.server, ca.certificate + ca.key)] : []
   return {
     /** The caller has to store these. */
     uploads: [...added, certificate, key],
@@ -73,4 +82,22 @@ export const issueCertificate = (
     ca: ca.certificate,
     expiresAt: Date.parse(new X509Certificate(server.certificate).validTo)
   }
+}
+
+/** `caKeys` are for the key types that had no CA. Returns undefined if the type of the client's key still has none. */
+export const issueClientCertificate = (
+  stored: ReadonlyArray<Upload>,
+  request: ClientRequest & { readonly caKeys: ReadonlyArray<string> }
+) => {
+  const added = request.caKeys.filter((key) => findCa(stored, keyTypeOf(key), "client") === undefined)
+    .map((key) => asUpload(caNames.client, makeCa(request.now, key, "client").certificate + key))
+  const all = [...stored, ...added]
+  const ca = findCa(all, keyTypeOf(request.key), "client")
+  if (ca === undefined) return undefined
+  // A backup without secrets has lost the former CAs, but their clients must stay trusted.
+  const former = stored.filter(({ name }) => name.startsWith(`${trustedName}-`)).map(({ text }) => text)
+  const texts = [...former, ...casIn(all, "client").map(({ certificate }) => certificate)]
+  const blocks = new Set(texts.flatMap((text) => pemBlocks(text, "CERTIFICATE")))
+  const trusted = asUpload(trustedName, [...blocks].toSorted(ascending).join("\n"))
+  return { uploads: [...added, trusted], trusted: trusted.name, certificate: makeClientCertificate(ca, request) }
 }

@@ -1,4 +1,4 @@
-// Makes a CA, and certificates for servers that it signs (RFC 5280). `emqttd init` and the API use it. The
+// Makes CAs, and the certificates of servers and clients (RFC 5280). `emqttd init` and the API use it. The
 // runtime makes the keys and signatures: ECDSA on the curve P-256, or RSA for devices that know nothing else.
 // The certificates have all extensions that strict clients demand, such as Python from 3.13 on.
 import { Effect } from "effect"
@@ -24,9 +24,13 @@ export interface CertifiedKey {
   readonly key: string
 }
 
-export type KeyType = "ecdsa" | "rsa"
+export const keyTypes = ["ecdsa", "rsa"] as const
+export type KeyType = (typeof keyTypes)[number]
 
-const caTitle = "emqttd authority"
+/** Servers and clients have separate CAs, so a certificate of one side is worth nothing on the other. */
+export type Side = "server" | "client"
+
+const caTitles = { server: "emqttd authority", client: "emqttd client authority" } as const
 
 const dayMillis = 86_400_000
 const caDays = 20 * 365
@@ -129,8 +133,8 @@ const certify = ({ days, extensions, issuer, issuerKey, now, subject }: Content)
 }
 
 /** `now` is in ms since 1970. The name has a random part, so a client can trust the CAs of several brokers. */
-export const makeCa = (now: number, key = newEcdsaKey()): CertifiedKey => {
-  const ca = newParty(`${caTitle} ${randomBytes(4).toString("hex")}`, key)
+export const makeCa = (now: number, key = newEcdsaKey(), side: Side = "server"): CertifiedKey => {
+  const ca = newParty(`${caTitles[side]} ${randomBytes(4).toString("hex")}`, key)
   const signsNoCas = der.sequence(der.booleanTrue, der.integer(Uint8Array.of(0)))
   const signsCertificatesAndLists = der.bitString(Uint8Array.of(0b0000_0110), 1)
   const certificate = certify({
@@ -148,10 +152,10 @@ export const makeCa = (now: number, key = newEcdsaKey()): CertifiedKey => {
 }
 
 /** True for the result of `makeCa`. Other CAs may need other kinds of signatures. */
-export const isOwnCa = (pair: CertifiedKey): boolean => {
+export const isOwnCa = (pair: CertifiedKey, side: Side): boolean => {
   const [certificate, key] = [new X509Certificate(pair.certificate), createPrivateKey(pair.key)]
   return certificate.ca && ["ec", "rsa"].includes(key.asymmetricKeyType ?? "") && certificate.checkPrivateKey(key) &&
-    certificate.subject?.startsWith(`CN=${caTitle} `) === true
+    certificate.subject?.startsWith(`CN=${caTitles[side]} `) === true
 }
 
 const ipv6Bytes = (address: string): Buffer => {
@@ -239,4 +243,24 @@ export const makeCertificate = (
 export const renewCertificate = (ca: CertifiedKey, certificatePem: string, now: number): string => {
   const [certificate = ""] = pemBlocks(certificatePem, "CERTIFICATE")
   return certifyServer(ca, partyOf(certificate), hostsIn(certificate), now)
+}
+
+export interface ClientRequest {
+  readonly name: string
+  readonly key: string
+  readonly days: number
+  readonly now: number
+}
+
+/** The certificate ends with its CA at the latest. */
+export const makeClientCertificate = (ca: CertifiedKey, { days, key, name, now }: ClientRequest): string => {
+  const subject = newParty(name, key)
+  return certify({
+    subject,
+    issuer: partyOf(ca.certificate),
+    issuerKey: ca.key,
+    now,
+    days: Math.min(days, (Date.parse(new X509Certificate(ca.certificate).validTo) - now) / dayMillis),
+    extensions: leafExtensions(subject, "clientAuthentication")
+  })
 }

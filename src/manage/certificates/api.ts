@@ -1,18 +1,34 @@
-// The endpoints that make certificates for TLS listeners. All nodes of a cluster share one CA, so a client that
-// trusts it also trusts later certificates.
-// No response contains a private key.
+// The endpoints that make certificates for TLS listeners and clients. All nodes of a cluster share the CAs, so a
+// client that trusts one also trusts its later certificates.
+// The only private key in a response is that of a new client certificate.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
-import { alone, merged, missing } from "../combining.ts"
+import { alone, merged, Missing, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
-import { Invalid, Refused } from "../errors.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
+import { pageFields, pageQuery, paging } from "../pages.ts"
 
 /** Host names and IP addresses. A name may begin with "*.". */
 const Hosts = Schema.Array(Schema.String)
 
+const KeyType = Schema.Literals(["ecdsa", "rsa"])
+
+const ListenerCa = Schema.Struct({ name: Schema.String, authority: Schema.String })
+
+/** Each CA once, in one text. Undefined if there is none. */
+export const bundleOf = (listeners: ReadonlyArray<typeof ListenerCa.Type>): string | undefined =>
+  [...new Set(listeners.map(({ authority }) => authority))].join("") || undefined
+
 export const Certificates = Schema.Struct({
-  /** The certificate that clients have to trust, in the format PEM. Null until the first certificate is made. */
+  /**
+   * What clients have to trust, in the format PEM: the own CAs of all certificates in use. If none is in use, it is the
+   * CA of the next certificate. Null until the first certificate is made.
+   */
   authority: Schema.NullOr(Schema.String),
+  /** The listeners whose certificate an own CA has signed. Earlier releases lack this field and the next. */
+  listeners: Schema.optional(Schema.Array(ListenerCa)),
+  /** The default for a new certificate: "rsa" if such a one is in use. */
+  key_type: Schema.optional(KeyType),
   /** The names and addresses of the machines of all nodes, as a proposal. */
   hosts: Hosts,
   missing
@@ -23,37 +39,127 @@ export const CertificateMade = Schema.Struct({
   certificate: Schema.String,
   key: Schema.String,
   hosts: Hosts,
+  key_type: Schema.optional(KeyType),
+  warnings: Schema.optional(Schema.Array(Schema.String)),
   expires_at: Schema.Finite,
   /** The certificate that clients have to trust, in the format PEM. */
   authority: Schema.String
 })
 
+const ListedClientCertificate = Schema.Struct({
+  /** The common name. Several certificates may have the same. */
+  name: Schema.String,
+  serial: Schema.String,
+  key_type: Schema.String,
+  issued_at: Schema.Finite,
+  expires_at: Schema.Finite,
+  revoked_at: Schema.NullOr(Schema.Finite)
+})
+
+const ClientSelection = Schema.Struct({ name: Schema.optional(Schema.String), serial: Schema.optional(Schema.String) })
+
+const ClientCertificatesPage = Schema.Struct({ ...pageFields, certificates: Schema.Array(ListedClientCertificate) })
+
+const ClientCertificateIssued = Schema.Struct({
+  ...ListedClientCertificate.fields,
+  /** Both are in the format PEM. The broker keeps neither. */
+  certificate: Schema.String,
+  key: Schema.String,
+  /** The name of a stored file. It is the value for the setting `ca` of a listener. */
+  ca_file: Schema.String,
+  /** The listener of the two commands. Null if there is no TLS listener yet. */
+  listener: Schema.NullOr(Schema.String),
+  listener_command: Schema.String,
+  client_command: Schema.String
+})
+
+const ClientCertificatesRevoked = Schema.Struct({
+  revoked: Schema.Array(ListedClientCertificate),
+  /** The nodes and workers that have not confirmed the revocation, so they may still accept the certificates. */
+  not_enforced: Schema.Array(Missing)
+})
+
+export type ListedClientCertificate = typeof ListedClientCertificate.Type
+export type ClientSelection = typeof ClientSelection.Type
+export type ClientCertificatesPage = typeof ClientCertificatesPage.Type
+export type ClientCertificateIssued = typeof ClientCertificateIssued.Type
+export type ClientCertificatesRevoked = typeof ClientCertificatesRevoked.Type
 export type Certificates = typeof Certificates.Type
 export type CertificateMade = typeof CertificateMade.Type
 
 export const CertificatesApi = group("certificates", {
   prefix: "/api/v1/certificates",
   summary: "Certificates",
-  description: "Certificates for TLS listeners, which the broker's own CA signs."
+  description: "Certificates for TLS listeners and for clients, which the broker's own CAs sign."
 }, [
   endpoint(HttpApiEndpoint.get("show", "/", { success: Certificates }), {
     summary: "Show the CA",
-    description: "Returns the certificate that clients have to trust, and proposes hosts for a new certificate.",
-    combining: merged<Certificates>("members", (all) => ({
-      ...all[0],
-      hosts: [...new Set(all.flatMap(({ hosts }) => hosts))]
-    }))
+    description:
+      "Returns the CAs of the certificates in use, which clients have to trust, and proposes hosts for a new certificate.",
+    combining: merged<Certificates>("members", (all) => {
+      const ofNodes = all.flatMap(({ listeners = [] }) => listeners)
+      const listeners = [...new Map(ofNodes.map((one) => [one.name + one.authority, one])).values()]
+      const hosts = [...new Set(all.flatMap(({ hosts }) => hosts))]
+      return { ...all[0], authority: bundleOf(listeners) ?? all[0].authority, listeners, hosts }
+    })
   }),
   endpoint(
     HttpApiEndpoint.post("create", "/", {
-      payload: Schema.Struct({ hosts: Hosts }),
+      payload: Schema.Struct({ hosts: Hosts, key_type: Schema.optional(KeyType) }),
       success: CertificateMade,
       error: [Invalid, Refused]
     }),
     {
       summary: "Make a certificate",
       description:
-        "hosts are the names and addresses that clients connect to. Stores the certificate and its key as files, and changes no setting. The first request also makes the CA.",
+        "hosts are the names and addresses that clients connect to. Stores the certificate and its key as files, and changes no setting. The first request for a key_type also makes its CA.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.get("listClients", "/clients", {
+      query: {
+        ...pageQuery,
+        ...ClientSelection.fields,
+        sort: Schema.optional(Schema.Literals(["name", "expires_at"]))
+      },
+      success: ClientCertificatesPage,
+      error: Invalid
+    }),
+    {
+      summary: "List the client certificates",
+      description:
+        `Lists all that the broker has issued, also revoked ones. name and serial select by the whole value. ${paging}`,
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("issueClient", "/clients", {
+      payload: Schema.Struct({
+        name: Schema.String,
+        key_type: Schema.optional(KeyType),
+        days: Schema.optional(Schema.Int)
+      }),
+      success: ClientCertificateIssued,
+      error: [Invalid, Refused]
+    }),
+    {
+      summary: "Issue a client certificate",
+      description:
+        "name becomes the common name. days is 1,825 by default. Only this response has the private key. The request changes no setting.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("revokeClients", "/clients/revoke", {
+      payload: ClientSelection.annotate({ examples: [{ name: "meter-17" }] }),
+      success: ClientCertificatesRevoked,
+      error: [Invalid, NotFound, Refused]
+    }),
+    {
+      summary: "Revoke client certificates",
+      description:
+        "Revokes the certificate with this serial, or all with this name, for ever. Their clients are disconnected and refused. not_enforced names the nodes that have not confirmed it.",
       combining: alone
     }
   )

@@ -1,33 +1,61 @@
-// Makes certificates for listeners, and shows the CA that signs them.
+// Makes certificates for listeners, and shows the CAs that have signed those in use.
 import { Clock, Effect } from "effect"
-import { ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
-import { findCa, issueCertificate } from "../../listener/certificates/issueCertificate.ts"
-import { InputError } from "../../std/InputError.ts"
+import { hostWarnings, ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
+import { findCa, issueCertificate, newKeys } from "../../listener/certificates/issueCertificate.ts"
+import { keyTypeOf } from "../../listener/certificates/makeCertificate.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { commitChange, type Handlers, requireWritable } from "../server/Handlers.ts"
-import type { CertificatesApi } from "./api.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import { bundleOf, type CertificatesApi } from "./api.ts"
+import { clientHandlers } from "./clientHandlers.ts"
+import { certificatesInUse, storeUploads } from "./inUse.ts"
+
+const casInUse = Effect.fnUntraced(function* (node: ManagedNode) {
+  const used = (yield* certificatesInUse(node)).flatMap(({ ca, listener }) =>
+    ca === undefined ? [] : [{ listener: listener.name, ca, type: keyTypeOf(ca.key) }]
+  )
+  // A device that needs RSA must not lose it with the next certificate.
+  return { used, usualType: used.some(({ type }) => type === "rsa") ? "rsa" : "ecdsa" } as const
+})
 
 export const handlers: Handlers<typeof CertificatesApi> = (node) => {
   const { uploads } = node.builtIn
   return {
-    show: () => Effect.succeed({ authority: findCa(uploads.all())?.certificate ?? null, hosts: ownHosts() }),
+    ...clientHandlers(node),
+    show: Effect.fnUntraced(function* () {
+      const { used, usualType } = yield* casInUse(node)
+      const listeners = used.map(({ ca, listener }) => ({ name: listener, authority: ca.certificate }))
+      const authority = bundleOf(listeners) ??
+        (findCa(uploads.all(), "ecdsa") ?? findCa(uploads.all(), "rsa"))?.certificate ?? null
+      return { authority, listeners, key_type: usualType, hosts: ownHosts() }
+    }),
     create: Effect.fnUntraced(function* ({ payload }) {
       yield* requireWritable(node)
       const hosts = yield* Effect.mapError(
         Effect.fromResult(readHosts(payload.hosts)),
         (message) => new Invalid({ message: `hosts: ${message}` })
       )
+      const { used, usualType } = yield* casInUse(node)
+      const key_type = payload.key_type ?? usualType
+      const keys = yield* newKeys(key_type)
       const now = yield* Clock.currentTimeMillis
+      // After a split there may be two CAs. Clients trust the one in use.
+      const trusted = used.find(({ type }) => type === key_type)?.ca.certificate
       // Nothing waits between these steps, so two requests cannot make two CAs.
-      const issued = issueCertificate(uploads.all(), hosts, now)
-      for (const [index, upload] of issued.uploads.entries()) {
-        const stored = uploads.put(upload)
-        if (!(stored instanceof InputError)) continue
-        for (const { name } of issued.uploads.slice(0, index)) uploads.remove(name)
-        return yield* refuse(stored.reason)
-      }
-      yield* commitChange(node, "certificate made", { file: issued.files.certificate, hosts: hosts.join(" ") })
-      return { ...issued.files, hosts, expires_at: issued.expiresAt, authority: issued.ca }
+      const stored = uploads.all().filter(({ text }) => trusted === undefined || text.includes(trusted))
+      const issued = issueCertificate(stored, hosts, now, keys)
+      const error = storeUploads(node, issued.uploads)
+      if (error !== undefined) return yield* refuse(error)
+      yield* commitChange(node, "certificate made", {
+        file: issued.files.certificate,
+        hosts: hosts.join(" "),
+        key_type
+      })
+      const hasOtherCa = used.length > 0 && used.every(({ ca }) => ca.certificate !== issued.ca)
+      const warnings = [...hostWarnings(hosts), ...hasOtherCa ? [otherCaWarning] : []]
+      return { ...issued.files, hosts, key_type, warnings, expires_at: issued.expiresAt, authority: issued.ca }
     })
   }
 }
+
+const otherCaWarning = "Its CA is not the one in use. The clients of a listener that takes it need the new CA."

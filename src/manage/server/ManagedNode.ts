@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import type { Accounts } from "../../access/accounts/Accounts.ts"
 import type { Logins } from "../../access/accounts/Logins.ts"
 import type { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
+import type { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
 import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
@@ -70,6 +71,7 @@ export interface BuiltInAccess {
   readonly passwords: PasswordChecks
   /** The certificates and keys that stored settings name. */
   readonly uploads: Uploads
+  readonly clientCertificates: ClientCertificates
   readonly state: StoredState
   /** Returns the settings in force. */
   readonly settings: () => Settings

@@ -1,0 +1,150 @@
+// Issues, lists and revokes client certificates. A private key is only in the response that issues it.
+import { Clock, Effect, Struct } from "effect"
+import { X509Certificate } from "node:crypto"
+import { type ClientCertificate, maxClientCertificates } from "../../access/certificates/ClientCertificates.ts"
+import { findCa, issueClientCertificate } from "../../listener/certificates/issueCertificate.ts"
+import { keyTypes, newKey } from "../../listener/certificates/makeCertificate.ts"
+import { derOf } from "../../platform/pem.ts"
+import { certificateId } from "../../platform/revocation.ts"
+import { awaitReplicas } from "../cluster/awaitReplicas.ts"
+import { Invalid, NotFound, refuse } from "../errors.ts"
+import { commitChange, type Handlers, requireWritable } from "../server/Handlers.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { jsonOf, requestOf, whyRefused } from "../server/OtherNodes.ts"
+import { atMost, pageResponse } from "../server/pageResponse.ts"
+import type { CertificatesApi, ClientCertificatesPage, ClientSelection, ListedClientCertificate } from "./api.ts"
+import { certificatesInUse, storeUploads } from "./inUse.ts"
+
+type ClientHandlers = Pick<
+  ReturnType<Handlers<typeof CertificatesApi>>,
+  "issueClient" | "listClients" | "revokeClients"
+>
+
+const defaultDays = 5 * 365
+const maxDays = 20 * 365
+
+/** The name is a common name, and also a part of file names and commands. */
+const isClientName = (name: string): boolean => /^\w[\w.@:-]{0,63}$/.test(name)
+
+const listed = (one: ClientCertificate): ListedClientCertificate => Struct.omit(one, ["id"])
+
+/** Other tools write a serial number in lower case, or with colons. */
+const selectedBy = ({ name, serial }: ClientSelection) => {
+  const digits = serial?.replaceAll(":", "").toUpperCase()
+  return (one: ClientCertificate) => (name ?? one.name) === one.name && (digits ?? one.serial) === one.serial
+}
+
+export const clientHandlers = (node: ManagedNode): ClientHandlers => {
+  const { clientCertificates: records, uploads } = node.builtIn
+  return {
+    listClients: ({ query }) =>
+      pageResponse(node, "certificates", query, () => ({
+        entries: atMost(records.size, records.values()),
+        nameOf: ({ name, serial }) => `${name} ${serial}`,
+        keyOf: query.sort === "expires_at" ? ({ expires_at }) => expires_at : undefined,
+        matches: selectedBy(query),
+        rowOf: listed
+      })),
+
+    issueClient: Effect.fnUntraced(function* ({ payload: { days = defaultDays, key_type = "ecdsa", name } }) {
+      yield* requireWritable(node)
+      if (!isClientName(name)) {
+        const message = "name: expected 1 to 64 letters, digits and the signs _ . @ : -, with a letter or digit first"
+        return yield* new Invalid({ message })
+      }
+      if (days < 1 || days > maxDays) return yield* new Invalid({ message: `days: expected 1 to ${maxDays}` })
+      const key = yield* newKey(key_type)
+      // The CAs of all key types are made together, so the file that listeners trust stays the same.
+      const lacking = keyTypes.filter((type) => findCa(uploads.all(), type, "client") === undefined)
+      const caKeys = yield* Effect.forEach(lacking, newKey)
+      const now = yield* Clock.currentTimeMillis
+      // Nothing waits from here to `put`, so two requests cannot make two CAs or pass the limit.
+      if (records.isFull) {
+        node.services.log.warning("client certificate refused: a limit was reached", { limit: maxClientCertificates })
+        return yield* refuse(`the broker has issued ${maxClientCertificates} client certificates. Use a CA of your own`)
+      }
+      const issued = issueClientCertificate(uploads.all(), { name, key, caKeys, days, now })
+      if (issued === undefined) return yield* refuse("the CA for clients was deleted just now. Try again")
+      const error = storeUploads(node, issued.uploads)
+      if (error !== undefined) return yield* refuse(error)
+      const { certificate, trusted } = issued
+      const { serialNumber, validTo } = new X509Certificate(certificate)
+      const serial = serialNumber.toUpperCase().padStart(34, "0")
+      const times = { issued_at: now, expires_at: Date.parse(validTo), revoked_at: null }
+      const record = { serial, id: certificateId(derOf(certificate)), name, key_type, ...times }
+      records.put(record)
+      // Without its record on disk, nobody could revoke the certificate after a crash. Then the key stays here.
+      yield* Effect.mapError(
+        commitChange(node, "client certificate issued", { name, serial, key_type }),
+        () =>
+          refuse("the store cannot write now, so the certificate is not handed out. `emqttd ctl attention` says why")
+      )
+      yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
+      return { ...listed(record), certificate, key, ca_file: trusted, ...yield* commandsFor(node, name, trusted) }
+    }),
+
+    revokeClients: Effect.fnUntraced(function* ({ payload }) {
+      yield* requireWritable(node)
+      const asked = payload.serial ?? payload.name
+      if (asked === undefined) return yield* new Invalid({ message: "expected name or serial" })
+      const isSelected = selectedBy(payload)
+      const now = yield* Clock.currentTimeMillis
+      const revoked: Array<ClientCertificate> = []
+      yield* runInSlices(node, function* () {
+        for (const one of atMost(records.size, records.values())) {
+          if (isSelected(one)) revoked.push({ ...one, revoked_at: one.revoked_at ?? now })
+          yield 1
+        }
+      })
+      // A repeated revocation is written again, because the first may not have reached the disk or a node.
+      for (const one of revoked) records.put(one)
+      const [first] = revoked
+      if (first === undefined) {
+        return yield* new NotFound({ message: `there is no client certificate ${asked.slice(0, 100)}` })
+      }
+      const fields = { name: first.name, serial: revoked.length === 1 ? first.serial : `all ${revoked.length}` }
+      yield* commitChange(node, "client certificate revoked", fields)
+      const not_enforced = yield* Effect.promise(() => notEnforcing(node, payload, revoked.length))
+      return { revoked: revoked.map(listed), not_enforced }
+    })
+  }
+}
+
+/** Asks each member and worker whether it has the revocations. An earlier release does not know the request. */
+const notEnforcing = async (
+  { clusteredNode }: ManagedNode,
+  { name, serial }: ClientSelection,
+  count: number
+) => {
+  if (clusteredNode === undefined) return []
+  await awaitReplicas(clusteredNode)
+  const { otherNodes } = clusteredNode
+  const query = new URLSearchParams({ limit: "10000", ...name && { name }, ...serial && { serial } })
+  const others = [...new Set([...otherNodes.workers, ...otherNodes.members()])]
+  const request = requestOf({ name: otherNodes.self, role: "viewer" }, "GET", `/api/v1/certificates/clients?${query}`)
+  const results = await Promise.all(others.map(async (node) => {
+    const response = await otherNodes.ask(node, request)
+    if ("reason" in response) return [response]
+    if (response.status === 404) return [{ node, reason: "its release does not know revocations" }]
+    if (response.status !== 200) return [{ node, reason: whyRefused(response) }]
+    const { certificates, total } = jsonOf(response) as ClientCertificatesPage
+    const hasAll = total >= count && certificates.every(({ revoked_at }) => revoked_at !== null)
+    return hasAll ? [] : [{ node, reason: "the revocation has not reached it" }]
+  }))
+  return results.flat()
+}
+
+/** The commands are for a TLS listener that asks for certificates already, or else for the first one. */
+const commandsFor = Effect.fnUntraced(function* (node: ManagedNode, name: string, caFile: string) {
+  const all = (yield* certificatesInUse(node)).filter(({ isHttp, listener }) => !isHttp && listener.type === "tls")
+  const chosen = all.find(({ listener }) => listener.clientCertificate !== "off") ?? all[0]
+  const table = `listeners.${chosen?.listener.name ?? "tls"}`
+  const settings = [`ca=${caFile}`, "client_certificate=required", "authentication=certificate"]
+  const server = `-h ${chosen?.host ?? "localhost"} -p ${chosen?.listener.port ?? 8883}`
+  const trust = chosen !== undefined && chosen.ca === undefined ? "--capath /etc/ssl/certs" : "--cafile emqttd-ca.crt"
+  return {
+    listener: chosen?.listener.name ?? null,
+    listener_command: `emqttd ctl config set ${settings.map((one) => `${table}.${one}`).join(" ")}`,
+    client_command: `mosquitto_pub ${server} ${trust} --cert ${name}.crt --key ${name}.key -q 1 -t test -m hello`
+  }
+})
