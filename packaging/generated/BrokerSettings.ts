@@ -51,6 +51,8 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** The key of the certificate, a PEM file. */
     readonly key?: string | undefined
+    /** Whether the API uses HTTPS with the certificate from ACME. Until the first one is there, it refuses all clients. */
+    readonly acme?: boolean | undefined
     /** The accepted TLS versions: "1.2" and "1.3". */
     readonly tls_versions?: ReadonlyArray<string> | undefined
     /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
@@ -118,6 +120,8 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** The key of the certificate, a PEM file. */
     readonly key?: string | undefined
+    /** Whether the API uses HTTPS with the certificate from ACME. Until the first one is there, it refuses all clients. */
+    readonly acme?: boolean | undefined
     /** The accepted TLS versions: "1.2" and "1.3". */
     readonly tls_versions?: ReadonlyArray<string> | undefined
     /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
@@ -178,7 +182,7 @@ export interface BrokerSettings {
     readonly proxy_protocol?: boolean | undefined
     /** Time limit for the PROXY header, "100ms" to "10m". After it the connection is closed. */
     readonly proxy_protocol_timeout?: string | number | undefined
-    /** A PEM file with the certificate, followed by its chain. The broker reads it and the files below again after SIGHUP and whenever they change. If the new pair is invalid, the old one stays in force, and the log says why. If it is unreadable or invalid at the start, the broker exits with code 78. */
+    /** A PEM file with the certificate, followed by its chain. The broker reads it and the files below again after SIGHUP and whenever they change. If the new pair is invalid, the old one stays in force, and the log says why. If it is unreadable or invalid at the start, the broker exits with code 78. Without certificate and key, the listener uses the certificate of [acme]. */
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the certificate. */
     readonly key?: string | undefined
@@ -217,6 +221,35 @@ export interface BrokerSettings {
     /** Whether a proxy tells the broker the address of each client. true: a proxy in front of this listener writes the client's address at the end of X-Forwarded-For. The broker uses it for access.anonymous, access rules and the log; allow and deny still apply to the proxy. A request without such an address gets HTTP 400. false: the client counts as having the proxy's address. If the proxy runs on this machine and names a remote client (X-Forwarded-For, X-Real-IP or Forwarded), the client's address is 0.0.0.0, so it does not count as local. */
     readonly trust_forwarded_for?: boolean | undefined
   }> | undefined
+  /** The broker orders a certificate for these domains and renews it (docs/acme.md). Each listener of type tls or wss without certificate and key uses it, and so does each HTTP listener with acme = true. */
+  readonly acme?: {
+    /** The host names of the certificate, such as ["broker.example.com"]. At most 100. Empty = no ACME. */
+    readonly domains?: ReadonlyArray<string> | undefined
+    /** Whether you accept the terms of service of the CA. ACME needs true. Those of Let's Encrypt are at https://letsencrypt.org/repository/. */
+    readonly accept_terms?: boolean | undefined
+    /** The address at which the CA can reach you. "" = none. */
+    readonly email?: string | undefined
+    /** The URL of the directory of the ACME server. "letsencrypt" is Let's Encrypt. "staging" is its test server, whose certificates no client trusts. The limits of [outbound] apply to it, also in this file. */
+    readonly directory?: string | undefined
+    /** The type of the key in the certificate: "ecdsa" (P-256) or "rsa" (2048 bits), which some old devices need. */
+    readonly key_type?: "ecdsa" | "rsa" | undefined
+    /** How the broker proves that the domains are yours: with "http-01" the CA connects to port 80 of each domain. With "dns-01" it reads a TXT record that dns_command sets. */
+    readonly challenge?: "http-01" | "dns-01" | undefined
+    /** The address on which the broker responds to HTTP-01. "::" also covers IPv6. */
+    readonly http_address?: string | undefined
+    /** The port on which the broker responds to HTTP-01, 1 to 65,535. It serves nothing else. The CA always connects to port 80, so another port needs a proxy or a port mapping. */
+    readonly http_port?: number | undefined
+    /** A program that sets and deletes TXT records, and its first arguments. It gets three more: "present" or "cleanup", the name of the record, and its value. It runs without a shell and has five minutes. */
+    readonly dns_command?: ReadonlyArray<string> | undefined
+    /** Time for new TXT records to reach all name servers, "1s" to "30m"; "0s" = the command waits itself. */
+    readonly dns_wait?: string | number | undefined
+    /** The key id for external account binding (EAB), which some CAs require. */
+    readonly eab_key_id?: string | undefined
+    /** The HMAC key for external account binding, in base64url as the CA shows it. */
+    readonly eab_key?: string | undefined
+    /** A PEM file with the CA of the HTTPS certificate of a private ACME server. "" = the CAs of the system. */
+    readonly ca?: string | undefined
+  } | undefined
   /** Zones have other limits for the clients of some listeners: those with zone = "<name>". The tables [zones.<name>.connection], [zones.<name>.session], [zones.<name>.queue] and [zones.<name>.limits] have the keys of [connection], [session] (except max_sessions), [queue] (except max_memory) and [limits] (except those of addresses). A session keeps the limits under which it was created. For example: [zones.field.connection] max_packet_size = "4KiB" */
   readonly zones?: Named<{
     readonly limits?: {

@@ -12,7 +12,7 @@ import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import type { TableExpiry } from "../listener/expiring.ts"
 import type { Listeners } from "../listener/Listeners.ts"
 import type { Overload } from "../listener/Overload.ts"
-import { type ClusteredNode, isOutOfCluster, leavingReason } from "../manage/cluster/ClusteredNode.ts"
+import { type ClusteredNode, isOutOfCluster, leavingReason, RecoveryDetails } from "../manage/cluster/ClusteredNode.ts"
 import { hasHadStored, readDeferredHttp } from "../manage/config/stored/appliedFile.ts"
 import { NodeSettings } from "../manage/config/stored/NodeSettings.ts"
 import { SettingsPeers } from "../manage/config/stored/SettingsPeers.ts"
@@ -42,6 +42,7 @@ import { LiveSettings } from "./LiveSettings.ts"
 import { makeFoundation, withSettings } from "./makeFoundation.ts"
 import { makeListeners } from "./makeListeners.ts"
 import { ProgramParts } from "./ProgramParts.ts"
+import { startRenewal } from "./renewal/startRenewal.ts"
 import { CatchUp } from "./settings/CatchUp.ts"
 import { loadStoredSettings, type StoredAtStart } from "./settings/loadStoredSettings.ts"
 import { Shutdown } from "./Shutdown.ts"
@@ -139,6 +140,8 @@ export class Broker {
 
   /** The program that started the broker also sets this field. */
   program: HostProgram = noProgram
+
+  acmeStatus: ManagedNode["acmeStatus"] = () => undefined
 
   private constructor(parts: BrokerParts) {
     const { access, clusteredNode, core, extensions, http, listeners, run, shutdown, state, store, stored } = parts
@@ -274,6 +277,10 @@ export class Broker {
       yield* listeners.startAll
       store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))
       yield* broker.nodeSettings.follow
+      if ((yield* AdoptedAt) === undefined && (yield* RecoveryDetails) === undefined) {
+        const useNew = Effect.andThen(listeners.reloadCertificates, http?.reloadCertificates ?? Effect.void)
+        broker.acmeStatus = yield* startRenewal(broker, live, useNew)
+      }
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
       if (http !== undefined) yield* http.serve(lazySite(broker))
       health.closedBecause = () => broker.closedBecause

@@ -3,11 +3,12 @@
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Data, Effect, type FileSystem, Redacted } from "effect"
 import { isUtf8 } from "node:buffer"
-import { type ChildProcess, spawn } from "node:child_process"
+import { spawn } from "node:child_process"
 import { readPem } from "../access/readText.ts"
 import { readSecret, shownCommand } from "../config/Secret.ts"
 import type { BridgeSettings } from "../config/Settings.ts"
 import { hidden } from "../config/shownAddress.ts"
+import { killGroup } from "../platform/killGroup.ts"
 import type { DialTarget } from "../platform/outbound/dial.ts"
 import { tlsError } from "../platform/outbound/dialTls.ts"
 import { errorCode } from "../std/errors.ts"
@@ -159,13 +160,4 @@ const endError = (
   const shown = secrets.reduce((text, secret) => secret === "" ? text : text.replaceAll(secret, hidden), last)
     .slice(0, shownCharacters)
   return shown === "" ? how : `${how}: ${shown}`
-}
-
-const killGroup = ({ pid }: ChildProcess): void => {
-  if (pid === undefined) return
-  try {
-    process.kill(process.platform === "win32" ? pid : -pid, "SIGKILL")
-  } catch {
-    // The program has just ended.
-  }
 }

@@ -2,6 +2,7 @@
 // and checks them. All higher folders read the settings. Nobody changes them after the start. Durations are
 // milliseconds and end in Millis; MQTT's own seconds end in Seconds; sizes are bytes. `Infinity` means "never".
 import { Record } from "effect"
+import { acme } from "./sections/acme.ts"
 import {
   access,
   authCertificate,
@@ -91,6 +92,7 @@ const declared = {
   log,
   history,
   listeners,
+  acme,
   zones,
   streams,
   message_rules: messageRules,

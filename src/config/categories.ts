@@ -24,6 +24,7 @@ export const categories: { readonly [Table in keyof Settings]: string } = {
   rewrite: messages,
   sparkplug: messages,
   listeners: network,
+  acme: network,
   http: network,
   http_listeners: network,
   outbound: network,

@@ -6,7 +6,7 @@ import { bridgeErrors } from "./bridgeErrors.ts"
 import { withBridgePresets } from "./bridgePresets.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
-import { type CrossError, httpErrors, listenerErrors } from "./listenerErrors.ts"
+import { acmeErrors, type CrossError, httpErrors, listenerErrors } from "./listenerErrors.ts"
 import { type ListenerType, listenerTypes, usualPorts } from "./sections/listener.ts"
 import { describeValue } from "./settingCodecs.ts"
 import { defaultListener, defaultSettings, sections, type Settings } from "./Settings.ts"
@@ -133,6 +133,7 @@ const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
   const found = [
     ...listenerErrors(settings),
     ...httpErrors(settings),
+    ...acmeErrors(settings),
     ...clusterErrors(settings),
     ...streamErrors(settings),
     ...topicErrors(settings),

@@ -1,5 +1,11 @@
 // The HTTP listeners of the settings, `[http]` and `[http_listeners]`, in the forms in which others need them. Pure.
-import { defaultListener, type ListenerSettings, type NamedHttpListener, type Settings } from "./Settings.ts"
+import {
+  defaultListener,
+  type HttpListenerSettings,
+  type ListenerSettings,
+  type NamedHttpListener,
+  type Settings
+} from "./Settings.ts"
 
 /** Returns the enabled HTTP listeners. The first one has the name "http". */
 export const enabledHttpListeners = ({ http, http_listeners: others }: Settings): ReadonlyArray<NamedHttpListener> =>
@@ -18,9 +24,18 @@ export const httpConnections = (settings: Settings, openFiles: number): number =
 export const httpTable = ({ name }: Pick<NamedHttpListener, "name">): string =>
   name === "http" ? "http" : `http_listeners.${name}`
 
+export const usesHttps = ({ acme, certificate }: HttpListenerSettings): boolean => acme || certificate !== ""
+
 /** Converts an HTTP listener for the code that opens MQTT listeners. Missing settings come from `defaultListener`. */
 export const asMqttListener = (listener: NamedHttpListener): ListenerSettings => {
-  const { path: _, ...shared } = listener
-  const type = listener.certificate === "" ? "tcp" : "tls"
+  const { acme: _acme, path: _path, ...shared } = listener
+  const type = usesHttps(listener) ? "tls" : "tcp"
   return { ...defaultListener, ...shared, name: httpTable(listener), type }
 }
+
+/** The enabled listeners with TLS, for MQTT and for HTTP. */
+export const encryptedListeners = (settings: Settings): ReadonlyArray<readonly [table: string, ListenerSettings]> =>
+  [
+    ...settings.listeners.map((one) => [`listeners.${one.name}`, one] as const),
+    ...enabledHttpListeners(settings).map(asMqttListener).map((one) => [one.name, one] as const)
+  ].filter(([, { enabled, type }]) => enabled && (type === "tls" || type === "wss"))

@@ -1,6 +1,8 @@
 // Checks of MQTT and HTTP listeners that need several settings, such as two listeners on one address, an unknown zone,
 // or TLS without a certificate. Pure.
+import { Redacted } from "effect"
 import { unixPath } from "../platform/hostPort.ts"
+import { usesHttps } from "./httpListeners.ts"
 import { givesWay, httpDefaults } from "./sections/http.ts"
 import type { HttpListenerSettings, ListenerSettings, Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
@@ -39,8 +41,10 @@ const errorsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyAr
     )
   }
   if (listener.type === "tls" || listener.type === "wss") {
-    if (listener.certificate === "") error("certificate", `missing: a listener of type ${listener.type} needs one`)
-    if (listener.key === "") error("key", `missing: a listener of type ${listener.type} needs one`)
+    const usesAcme = settings.acme.domains.length > 0 && listener.certificate === "" && listener.key === ""
+    for (const key of usesAcme ? [] : ["certificate", "key"] as const) {
+      if (listener[key] === "") error(key, `missing: a listener of type ${listener.type} needs one`)
+    }
     if (listener.tlsVersions.length === 0) error("tls_versions", "expected at least one version")
     if (listener.clientCertificate !== "off" && listener.ca === "") {
       error(
@@ -100,7 +104,7 @@ const collides = (a: Binding, b: Binding): boolean => {
     (a.address === b.address || everyAddress.has(a.address) || everyAddress.has(b.address))
 }
 
-export const httpErrors = ({ http, http_listeners: others, listeners }: Settings): ReadonlyArray<CrossError> => {
+export const httpErrors = ({ acme, http, http_listeners: others, listeners }: Settings): ReadonlyArray<CrossError> => {
   const found: Array<CrossError> = []
   const taken: Array<Binding> = listeners.filter(({ enabled }) => enabled)
     .map(({ address, name, port }) => ({ table: ["listeners", name], address, port }))
@@ -110,7 +114,11 @@ export const httpErrors = ({ http, http_listeners: others, listeners }: Settings
       if (listener[given] === "" || listener[missing] !== "") continue
       found.push({ paths: [[...table, missing], [...table, given]], message: `missing: ${given} needs it` })
     }
-    if (listener.certificate !== "" && listener.tlsVersions.length === 0) {
+    if (listener.acme && (acme.domains.length === 0 || listener.certificate !== "")) {
+      const message = acme.domains.length === 0 ? "needs acme.domains" : "a listener has either acme or a certificate"
+      found.push({ paths: [[...table, "acme"]], message })
+    }
+    if (usesHttps(listener) && listener.tlsVersions.length === 0) {
       found.push({ paths: [[...table, "tls_versions"]], message: "expected at least one version" })
     }
     const binding = { table, address: listener.address, port: listener.port }
@@ -136,5 +144,30 @@ export const httpErrors = ({ http, http_listeners: others, listeners }: Settings
   if (http.usersOf !== "" && !listeners.some(({ name }) => name === http.usersOf)) {
     found.push({ paths: [["http", "users_of"]], message: `there is no table [listeners.${http.usersOf}]` })
   }
+  return found
+}
+
+const maxDomains = 100
+
+export const acmeErrors = ({ acme, listeners }: Settings): ReadonlyArray<CrossError> => {
+  const found: Array<CrossError> = []
+  const error = (key: string, message: string) => found.push({ paths: [["acme", key], ["acme", "domains"]], message })
+  if (acme.domains.length === 0) return found
+  if (acme.domains.length > maxDomains) error("domains", `a certificate has at most ${maxDomains} domains`)
+  if (!acme.acceptTerms) error("accept_terms", "read the terms of service of the CA, then set this to true")
+  const hasKey = Redacted.value(acme.eabKey) !== ""
+  if (hasKey !== (acme.eabKeyId !== "")) {
+    error(hasKey ? "eab_key_id" : "eab_key", "missing: external account binding needs eab_key_id and eab_key")
+  }
+  if (acme.challenge === "dns-01") {
+    if (acme.dnsCommand.length === 0) {
+      error("dns_command", `missing: challenge = "dns-01" needs it in the settings file`)
+    }
+    return found
+  }
+  if (acme.domains.some((domain) => domain.startsWith("*"))) error("challenge", `a wildcard domain needs "dns-01"`)
+  const binding = { table: ["acme"], address: acme.httpAddress, port: acme.httpPort }
+  const other = listeners.find((one) => one.enabled && collides({ ...one, table: [] }, binding))
+  if (other !== undefined) error("http_port", `port ${binding.port} is in use by listeners.${other.name}`)
   return found
 }

@@ -70,14 +70,24 @@ export class Listeners {
     return bind(transport, listener, settings, this.settings.node.worker > 0, this.options.services.log)
   }
 
+  /** Takes the certificates whose files have changed. */
+  get reloadCertificates(): Effect.Effect<void> {
+    return this.exclusively(
+      Effect.suspend(() =>
+        Effect.forEach(
+          [...this.running.values()],
+          (running) => this.reloadOf(running, running.transport.reloadChanged),
+          {
+            discard: true
+          }
+        )
+      )
+    )
+  }
+
   /** Polls the files instead of watching them. A poll also notices replaced links, which containers use. */
   private get watchCertificates(): Effect.Effect<never> {
-    const look = Effect.suspend(() =>
-      Effect.forEach([...this.running.values()], (running) => this.reloadOf(running, running.transport.reloadChanged), {
-        discard: true
-      })
-    )
-    return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), this.exclusively(look)))
+    return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), this.reloadCertificates))
   }
 
   /** All listeners of the settings, open or not. */
@@ -241,7 +251,12 @@ export class Listeners {
     const { overload, services, transports } = this.options
     const tcp = transports?.get(settings.name)
     if (tcp !== undefined) return Effect.succeed({ ...plainTransport, tcp })
-    return transportOf(settings, services, overload, () => this.settings.access)
+    return transportOf(
+      settings,
+      { ...services, currentSettings: () => this.settings },
+      overload,
+      () => this.settings.access
+    )
   }
 
   private readonly begin = Effect.fnUntraced({ self: this }, function* (this: Listeners, settings: ListenerSettings) {

@@ -1,12 +1,16 @@
 // Reads the files of a TLS listener.
 // If a file cannot be read, the error names its setting and the reason. No byte of a key appears in a logged text.
-import { Data, Effect } from "effect"
+import { Clock, Data, Effect } from "effect"
 import { readFileSync, statSync } from "node:fs"
+import { uploadsFolder } from "../config/guard/filesFolder.ts"
+import { encryptedListeners } from "../config/httpListeners.ts"
 import { sniEntry } from "../config/sections/listener.ts"
-import type { ListenerSettings } from "../config/Settings.ts"
+import type { ListenerSettings, Settings } from "../config/Settings.ts"
 import { decodePem } from "../platform/decodeText.ts"
-import type { TlsCertificates } from "../platform/TlsContext.ts"
+import { pemBlocks, privateKeyIn } from "../platform/pem.ts"
+import type { CertificatePair, TlsCertificates } from "../platform/TlsContext.ts"
 import { errorCode, unreadableReason } from "../std/errors.ts"
+import { acmeCertificate, readRenewed, renewedCertificate, renewedNamesIn } from "./renewedCertificates.ts"
 
 export class FileUnreadable extends Data.TaggedError("FileUnreadable")<{ readonly message: string }> {}
 
@@ -30,31 +34,63 @@ const namedPair = (text: string) => {
   return { serverName: serverName.trim(), certificate, key }
 }
 
-export const readCertificates = Effect.fnUntraced(function* (settings: ListenerSettings) {
-  const names: Array<TlsCertificates["names"][number]> = []
-  const certificate = yield* read("certificate", settings.certificate)
-  const key = yield* read("key", settings.key)
-  for (const { certificate, key, serverName } of settings.sniCertificates.map(namedPair)) {
-    names.push({
-      serverName,
-      certificate: yield* read(`certificate of ${serverName}`, certificate),
-      key: yield* read(`key of ${serverName}`, key)
+/** What a listener needs to find the certificates that the broker has ordered or renewed. */
+export type RenewalSettings = Pick<Settings, "acme" | "node">
+
+/** TLS cannot start without a pair. No client gets this one. */
+const standIn = Effect.promise(async () => {
+  const { makeCa, makeCertificate } = await import("./certificates/makeCertificate.ts")
+  return makeCertificate(makeCa(Date.now()), ["invalid"], Date.now())
+})
+
+/** `isMissing` is true while a listener waits for its first certificate from ACME. */
+export const readCertificates = Effect.fnUntraced(
+  function* (settings: ListenerSettings, { acme, node }: RenewalSettings) {
+    const renewed = readRenewed(uploadsFolder(node))
+    const now = yield* Clock.currentTimeMillis
+    const readPair = Effect.fnUntraced(function* (files: CertificatePair, of: string) {
+      const configured = yield* read(`certificate${of}`, files.certificate)
+      const key = yield* read(`key${of}`, files.key)
+      return { certificate: renewedCertificate(renewed, configured, now)?.text ?? configured, key }
     })
+    const isFromAcme = settings.certificate === "" && acme.domains.length > 0
+    const ordered = isFromAcme ? acmeCertificate(renewed, acme)?.text : undefined
+    const isMissing = isFromAcme && ordered === undefined
+    const { certificate, key } = ordered === undefined
+      ? isMissing ? yield* standIn : yield* readPair(settings, "")
+      : { certificate: pemBlocks(ordered, "CERTIFICATE").join("\n"), key: privateKeyIn(ordered) ?? "" }
+    const names: Array<TlsCertificates["names"][number]> = []
+    for (const { serverName, ...files } of settings.sniCertificates.map(namedPair)) {
+      names.push({ serverName, ...yield* readPair(files, ` of ${serverName}`) })
+    }
+    const ca = yield* optional("ca", settings.ca)
+    const crl = yield* optional("crl", settings.crl)
+    return { certificate, key, names, ca, crl, isFromAcme, isMissing }
   }
-  const ca = yield* optional("ca", settings.ca)
-  const crl = yield* optional("crl", settings.crl)
-  return { certificate, key, names, ca, crl }
+)
+
+/** The certificates that the settings of all listeners name. Leaves out files that cannot be read. */
+export const configuredCertificates = Effect.fnUntraced(function* (settings: Settings) {
+  const files = encryptedListeners(settings)
+    .flatMap(([, one]) => [one, ...one.sniCertificates.map(namedPair)].map(({ certificate }) => certificate))
+  const [found] = yield* Effect.partition(
+    new Set(files),
+    (file) => Effect.map(read("certificate", file), (text) => ({ file, text }))
+  )
+  return found
 })
 
 /**
  * A text that changes whenever one of the files was written or replaced. It is cheap enough to compute every few
  * seconds.
  */
-export const versionOf = (settings: ListenerSettings): string => {
+export const versionOf = (settings: ListenerSettings, { node }: RenewalSettings): string => {
   const { ca, certificate, crl, key, sniCertificates } = settings
   const pairs = sniCertificates.map(namedPair).flatMap((pair) => [pair.certificate, pair.key])
+  // The choice among renewed certificates depends on the clock, so the text has the hour too.
+  const renewed = renewedNamesIn(uploadsFolder(node))
   return [certificate, key, ca, crl, ...pairs].filter((file) => file !== "").map((file) => {
     const found = statSync(file, { throwIfNoEntry: false })
     return found === undefined ? "none" : `${found.ino} ${found.size} ${found.mtimeMs}`
-  }).join("|")
+  }).concat(renewed, renewed.length === 0 ? [] : new Date().toISOString().slice(0, 13)).join("|")
 }

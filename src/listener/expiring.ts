@@ -17,6 +17,9 @@ export interface Expiry {
   readonly of: string
   /** In ms since 1970. */
   readonly at: number
+  /** When a certificate became valid. */
+  readonly from?: number
+  readonly isFromAcme?: boolean | undefined
 }
 
 /** Also names the table of the settings, such as "listeners.tls". */
@@ -24,28 +27,42 @@ export interface TableExpiry extends Expiry {
   readonly table: string
 }
 
-export const expiriesOf = ({ certificate, crl, names }: TlsCertificates): ReadonlyArray<Expiry> => {
-  const endOf = (pem: string): ReadonlyArray<number> =>
-    pemBlocks(pem, "CERTIFICATE").slice(0, 1).map((block) => Date.parse(new X509Certificate(block).validTo))
+type InForce = TlsCertificates & { readonly isFromAcme?: boolean; readonly isMissing?: boolean }
+
+export const expiriesOf = ({ certificate, crl, isFromAcme, isMissing, names }: InForce): ReadonlyArray<Expiry> => {
+  const validityOf = (pem: string) =>
+    pemBlocks(pem, "CERTIFICATE").slice(0, 1).map((block) => {
+      const { validFrom, validTo } = new X509Certificate(block)
+      return { at: Date.parse(validTo), from: Date.parse(validFrom) }
+    })
   return [
-    ...endOf(certificate).map((at): Expiry => ({ setting: "certificate", of: "", at })),
-    ...names.flatMap((one) =>
-      endOf(one.certificate).map((at): Expiry => ({ setting: "sni_certificates", of: one.serverName, at }))
+    ...validityOf(isMissing ? "" : certificate).map((one): Expiry => ({
+      setting: "certificate",
+      of: "",
+      isFromAcme,
+      ...one
+    })),
+    ...names.flatMap(({ certificate, serverName }) =>
+      validityOf(certificate).map((one): Expiry => ({ setting: "sni_certificates", of: serverName, ...one }))
     ),
     ...listExpiries(crl).map(({ at, ca }): Expiry => ({ setting: "crl", of: ca, at }))
   ]
 }
 
+/** A certificate from ACME may last only days. It is renewed with a third of its lifetime left, so a quarter is late. */
+export const expiresWithin = ({ at, from = -Infinity, isFromAcme }: Expiry, days: number, now: number): boolean =>
+  at - now <= Math.min(days * day, isFromAcme ? (at - from) / 4 : Infinity)
+
 /** Returns one line for each item that has expired or expires within `warningDays`. `now` is in ms since 1970. */
 export const expiring = (
   settings: ListenerSettings,
-  certificates: TlsCertificates,
+  certificates: InForce,
   now: number
 ): ReadonlyArray<string> =>
-  expiriesOf(certificates).filter(({ at }) => at - now <= warningDays * day).map(({ at, of, setting }) => {
+  expiriesOf(certificates).filter((one) => expiresWithin(one, warningDays, now)).map(({ at, of, setting }) => {
     const verb = at > now ? "expires at" : "has expired at"
     const what = setting === "certificate"
-      ? `the certificate in ${settings.certificate}`
+      ? `the certificate ${certificates.isFromAcme ? "from ACME" : `in ${settings.certificate}`}`
       : setting === "crl"
       ? `the revocation list of "${of}" in ${settings.crl}`
       : `the certificate for ${of}`

@@ -9,7 +9,7 @@ import type { Tcp, TcpSocket } from "../platform/Tcp.ts"
 import { makeTls } from "../platform/Tls.ts"
 import { CloseCode } from "../platform/websocket/FrameDecoder.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
-import { readCertificates, versionOf } from "./certificateFiles.ts"
+import { readCertificates, type RenewalSettings, versionOf } from "./certificateFiles.ts"
 import { expiriesOf, expiring, type Expiry } from "./expiring.ts"
 import type { Overload } from "./Overload.ts"
 import { webSocketHandlers, type WebSocketOptions } from "./websocket/WebSocketSocket.ts"
@@ -42,6 +42,7 @@ export interface Transport {
 
 type TlsServices = Pick<ConnectionServices, "counters" | "log" | "scheduler"> & {
   readonly bans: Pick<ConnectionServices["bans"], "keepsOut">
+  readonly currentSettings: () => RenewalSettings
 }
 
 /** `access` returns the current settings. */
@@ -92,11 +93,11 @@ export const encryptedTransport = Effect.fnUntraced(function* (
   endsOldest = false
 ) {
   const { ciphers, clientCertificate, handshakeTimeoutMillis, maxHandshakes, name, tlsVersions } = settings
-  const { counters, log } = services
+  const { counters, currentSettings, log } = services
   const failed = ({ message }: { readonly message: string }) =>
     new ListenerFailed({ listener: name, detail: message, exitCode: 78 })
-  let version = versionOf(settings)
-  let inForce = yield* Effect.mapError(readCertificates(settings), failed)
+  let version = versionOf(settings, currentSettings())
+  let inForce = yield* Effect.mapError(readCertificates(settings, currentSettings()), failed)
   const tls = yield* Effect.mapError(
     makeTls({
       ciphers,
@@ -122,6 +123,13 @@ export const encryptedTransport = Effect.fnUntraced(function* (
       },
       handshakeLimit: {
         begins: (connection, remoteAddress) => {
+          if (inForce.isMissing) {
+            const reason = "the listener has no certificate from ACME yet; `emqttd ctl attention` says why"
+            counters.tls_handshakes_failed_total++
+            log.info("TLS handshake failed", { listener: name, peer: remoteAddress, reason })
+            log.history.turnedAway(remoteAddress, `TLS handshake failed: ${reason}`)
+            return false
+          }
           const isBanned = services.bans.keepsOut({ remoteAddress })
           const begins = !isBanned && overload.beginBelow(services.scheduler.refresh(), connection, remoteAddress)
           if (!begins) counters.tls_handshakes_refused_total++
@@ -139,8 +147,11 @@ export const encryptedTransport = Effect.fnUntraced(function* (
   yield* tellExpiring
   let looks = 0
   const reload = Effect.gen(function* () {
-    version = versionOf(settings)
-    const next = yield* Effect.mapError(readCertificates(settings), failed)
+    version = versionOf(settings, currentSettings())
+    const found = yield* Effect.mapError(readCertificates(settings, currentSettings()), failed)
+    // After a change of `[acme]`, the former certificate serves until the new one is there.
+    const { certificate, isMissing, key } = found.isMissing ? inForce : found
+    const next = { ...found, certificate, key, isMissing }
     if (JSON.stringify(next) === JSON.stringify(inForce)) return false
     yield* Effect.mapError(tls.exchange(next), failed)
     inForce = next
@@ -154,7 +165,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
     expiries: () => expiries,
     reload,
     reloadChanged: Effect.suspend(() => {
-      if (versionOf(settings) !== version) return reload
+      if (versionOf(settings, currentSettings()) !== version) return reload
       return ++looks % looksPerDay === 0 ? Effect.as(tellExpiring, false) : Effect.succeed(false)
     })
   }

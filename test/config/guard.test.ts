@@ -31,6 +31,7 @@ describe("each setting that can be stored and takes a free text", () => {
     http: "path allow deny tls_versions ciphers origins hosts users_of frame_ancestors",
     http_listeners: "path allow deny tls_versions ciphers",
     listeners: "unix_mode allow deny mountpoint zone tls_versions ciphers path ws_allowed_origins",
+    acme: "domains email eab_key_id eab_key",
     message_rules: "sql sink template publish_topic publish_qos publish_retain",
     sinks: "password headers",
     streams: "filters",

@@ -23,7 +23,11 @@ const settingsOf = (text: string): Settings =>
 const holders: ReadonlyArray<readonly [table: string, key: string, value: (secret: string) => string]> = [
   ...Object.entries(defaultSettings).flatMap(([table, keys]) =>
     Object.entries(keys as object).filter(([, value]) => Redacted.isRedacted(value)).map(([key]) =>
-      [table, key, (secret: string) => JSON.stringify(secret)] as const
+      [
+        table,
+        key.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+        (secret: string) => JSON.stringify(secret)
+      ] as const
     )
   ),
   ["cluster", "secret", (secret) => JSON.stringify(secret)],

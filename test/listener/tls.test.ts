@@ -125,7 +125,7 @@ describe.skipIf(opensslMissing !== undefined)("a TLS listener", () => {
       "listeners.tls.sni_certificates": "a.example=C:\\tls\\a.pem:d:/a.key"
     })(defaultSettings)
     const listener = settings.listeners.find(({ name }) => name === "tls")
-    const { message } = await Effect.runPromise(Effect.flip(readCertificates(listener!)))
+    const { message } = await Effect.runPromise(Effect.flip(readCertificates(listener!, defaultSettings)))
     assert.strictEqual(message, "certificate of a.example C:\\tls\\a.pem: no such file")
   })
 

@@ -23,7 +23,8 @@ it.skipIf(opensslMissing !== undefined)("the oldest unfinished handshake makes r
     maxHandshakes: 1,
     handshakeTimeoutMillis: 600_000
   }
-  const { tcp } = await Effect.runPromise(encryptedTransport(settings, broker.services, broker.overload, true))
+  const services = { ...broker.services, currentSettings: () => broker.currentSettings }
+  const { tcp } = await Effect.runPromise(encryptedTransport(settings, services, broker.overload, true))
   const handlers = { open: (socket) => socket.write(Buffer.from("hi"), 0, 2), data() {}, drain() {}, close() {} }
   const listening = tcp.listen({ address: "127.0.0.1", port: 0, backlog: 10 }, handlers)
   const { port } = await Effect.runPromise(Scope.provide(listening, scope))

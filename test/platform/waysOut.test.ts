@@ -18,6 +18,7 @@ import { adminCall } from "../support/adminCall.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { confinedSettings, type Values } from "../support/confinedSettings.ts"
 import { eventually } from "../support/eventually.ts"
+import { freePort } from "../support/freePort.ts"
 import { type InnerBroker, startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 
 const folder = mkdtempSync(join(tmpdir(), "emqttd-out-"))
@@ -59,6 +60,13 @@ const bridge = { "bridges.x.topics": [{ filter: "t" }] }
 const insert = "INSERT INTO t VALUES (${qos})"
 const ldap = asLink("ldap", { "auth_ldap.dn": "uid=%u" })
 
+const acme = {
+  "acme.domains": ["a.test"],
+  "acme.accept_terms": true,
+  "acme.http_address": "127.0.0.1",
+  "acme.http_port": await freePort()
+}
+
 /** HOST stands for the name and port of the server, IP for its address and port, and FILE for its socket file. */
 const ways: ReadonlyArray<readonly [key: string, address: string, more: Values]> = [
   ["bridges.x.addresses", "mqtt://HOST", bridge],
@@ -79,7 +87,8 @@ const ways: ReadonlyArray<readonly [key: string, address: string, more: Values]>
   ["auth_redis.url", "redis://localhost?socket=FILE", asLink("redis")],
   ["auth_ldap.url", "ldap://HOST", ldap],
   ["auth_ldap.url", "ldaps://HOST", ldap],
-  ["auth_ldap.url", "ldapi://FILE", ldap]
+  ["auth_ldap.url", "ldapi://FILE", ldap],
+  ["acme.directory", "https://HOST/", acme]
 ]
 
 it("the list has each table with an address", () => {

@@ -198,7 +198,8 @@ describe("the unit", () => {
         "StateDirectory=emqttd",
         "ProtectSystem=strict",
         "NoNewPrivileges=yes",
-        "CapabilityBoundingSet="
+        "AmbientCapabilities=CAP_NET_BIND_SERVICE",
+        "CapabilityBoundingSet=CAP_NET_BIND_SERVICE"
       ]
     ) assert.include(unit.split("\n"), line)
     assert.notMatch(unit, /^MemoryDenyWriteExecute/m)

@@ -21,6 +21,7 @@ const groups = {
     "plugin/pluginCommand"
   ],
   "servers of other products, and imitations of cloud services": [
+    "app/renewal/acme",
     "access/backends/{ldap,mysql,postgres*,redis,tls}",
     "access/authentication/databaseAuthenticators",
     "{connection,e2e}/databases",

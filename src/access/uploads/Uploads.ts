@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import * as path from "node:path"
 import { databaseFiles } from "../../config/database/databasesIn.ts"
-import { filesFolder, isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"
+import { isUploadName, uploadKind, uploadsFolder } from "../../config/guard/filesFolder.ts"
 import { type KeyError, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -37,11 +37,10 @@ export class Uploads extends ReplicatedRecords<Upload> {
   private readonly log: EventLog
   private readonly followers: Array<() => void> = []
 
-  constructor({ dataDir, worker }: Settings["node"], journal: Journal, log: EventLog) {
+  constructor(node: Settings["node"], journal: Journal, log: EventLog) {
     const encode = (upload: Upload) => uploadRecord(upload).value
     super(journal, { kind: uploadKind, decode: uploadOf, encode, limit: () => maxUploads })
-    // All workers use the folder of the first one, whose data directory contains those of the others.
-    this.folder = filesFolder(worker > 1 ? path.dirname(dataDir) : dataDir)
+    this.folder = uploadsFolder(node)
     this.log = log
   }
 

@@ -3,7 +3,13 @@
 // A failed change leaves a listener as it was.
 import { Effect, Exit, Scope, Semaphore } from "effect"
 import type { Bans } from "../../access/bans/Bans.ts"
-import { asMqttListener, enabledHttpListeners, httpConnections, httpTable } from "../../config/httpListeners.ts"
+import {
+  asMqttListener,
+  enabledHttpListeners,
+  httpConnections,
+  httpTable,
+  usesHttps
+} from "../../config/httpListeners.ts"
 import { clusterListensOn } from "../../config/nodeAddresses.ts"
 import { givesWay, httpDefaults } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
@@ -36,6 +42,7 @@ const tiedKeys = [
   "proxyProtocol",
   "certificate",
   "key",
+  "acme",
   "tlsVersions",
   "ciphers"
 ] as const satisfies ReadonlyArray<keyof NamedHttpListener>
@@ -51,11 +58,13 @@ export class HttpListeners {
   private readonly handler: HttpSite["handler"]
   private readonly recognize: HttpSite["recognize"] = (head, address) => this.site?.recognize(head, address)
   private site: HttpSite | undefined
+  private settings: Settings
   /** Bans are read from the store, after the listeners have opened. */
   private bans: Pick<Bans, "keepsOut"> | undefined
 
   private constructor(foundation: Foundation, health: HealthChecks) {
     this.foundation = foundation
+    this.settings = foundation.settings
     this.handler = (request, remote) => {
       const response = healthResponse(request, health) ?? statusResponse(request, foundation.settings, health)
       if (response !== undefined) return Promise.resolve(response)
@@ -85,7 +94,7 @@ export class HttpListeners {
   get addresses(): ReadonlyArray<HttpAddress> {
     return [...this.opened.values()].map(({ bound: { address, port }, settings, transport }) => ({
       setting: httpTable(settings),
-      isEncrypted: settings.certificate !== "",
+      isEncrypted: usesHttps(settings),
       address,
       port,
       path: settings.path,
@@ -116,6 +125,7 @@ export class HttpListeners {
   /** Applies the settings of a reload. Returns a line for each listener that could not be opened or changed. */
   apply(settings: Settings): Effect.Effect<ReadonlyArray<string>> {
     return this.oneAtATime.withPermits(1)(Effect.gen({ self: this }, function* () {
+      this.settings = settings
       const wanted = enabledHttpListeners(settings)
       const errors: Array<string> = []
       for (const [name, listener] of this.opened) {
@@ -168,7 +178,7 @@ export class HttpListeners {
         return this.notStarted(`another listener of this broker has port ${listener.port}`)
       }
       const site = { handler: this.handler, recognize: this.recognize }
-      const opening = openHttpListener(listener, settings, site, this.foundation, bans)
+      const opening = openHttpListener(listener, () => this.settings, site, this.foundation, bans)
       const opened = yield* unasked
         ? Effect.catch(opening, ({ detail }) => Effect.sync(() => this.notStarted(detail)))
         : opening
@@ -192,6 +202,11 @@ export class HttpListeners {
 
   /** Polls the files, as Listeners.ts does for the MQTT listeners. */
   private get watchCertificates(): Effect.Effect<never> {
+    return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), this.reloadCertificates))
+  }
+
+  /** Takes the certificates whose files have changed. */
+  get reloadCertificates(): Effect.Effect<void> {
     const { log } = this.foundation
     const look = Effect.suspend(() =>
       Effect.forEach([...this.opened.values()], ({ settings, transport }) => {
@@ -203,7 +218,7 @@ export class HttpListeners {
         })
       }, { discard: true })
     )
-    return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), this.oneAtATime.withPermits(1)(look)))
+    return this.oneAtATime.withPermits(1)(look)
   }
 }
 
@@ -245,16 +260,16 @@ const rulesOf = (listener: NamedHttpListener, settings: Settings): HttpServerRul
 /** Opens one listener of the HTTP API, with the same transports as the MQTT listeners. */
 export const openHttpListener = Effect.fnUntraced(function* (
   settings: NamedHttpListener,
-  all: Settings,
+  currentSettings: () => Settings,
   site: HttpSite,
   { counters, log, overload, scheduler }: Pick<Foundation, "counters" | "log" | "overload" | "scheduler">,
   bans: Pick<Bans, "keepsOut">
 ) {
   const asMqtt = asMqttListener(settings)
   const listener = asMqtt.name
-  const isEncrypted = settings.certificate !== ""
+  const isEncrypted = usesHttps(settings)
   const transport = isEncrypted
-    ? yield* encryptedTransport(asMqtt, { bans, counters, log, scheduler }, overload, true)
+    ? yield* encryptedTransport(asMqtt, { bans, counters, currentSettings, log, scheduler }, overload, true)
     : plainTransport
   const server = new HttpServer({
     isEncrypted,
@@ -274,7 +289,7 @@ export const openHttpListener = Effect.fnUntraced(function* (
       })
     },
     onDefect: (defect, path) => log.error("HTTP request failed", { listener, path, defect: String(defect) })
-  }, rulesOf(settings, all))
+  }, rulesOf(settings, currentSettings()))
   const handlers = Object.assign(server, {
     onPrefaceFailed: (reason: string, peer: string) => {
       counters.proxy_headers_failed_total++

@@ -10,6 +10,10 @@ export const filesFolderName = "files"
 
 export const filesFolder = (dataDir: string): string => path.resolve(dataDir, filesFolderName)
 
+/** All workers use the folder of the first one, whose data directory contains those of the others. */
+export const uploadsFolder = ({ dataDir, worker }: { readonly dataDir: string; readonly worker: number }): string =>
+  filesFolder(worker > 1 ? path.dirname(dataDir) : dataDir)
+
 /** The kind of the records of uploads in the store. */
 export const uploadKind = "upload"
 

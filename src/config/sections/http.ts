@@ -42,6 +42,8 @@ const listenerFields = {
     With a certificate the API uses HTTPS. A PEM file, which is read again when it changes.`,
   key: setting("key", "Private key", pemFile, "")`
     The key of the certificate, a PEM file.`,
+  acme: setting("acme", "Certificate from ACME", trueOrFalse, false)`
+    Whether the API uses HTTPS with the certificate from ACME. Until the first one is there, it refuses all clients.`,
   tlsVersions: setting("tls_versions", "TLS versions", tlsVersions, ["1.2", "1.3"])`
     The accepted TLS versions: "1.2" and "1.3".`,
   ciphers: setting("ciphers", "Ciphers", anyText, "")`

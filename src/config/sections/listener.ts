@@ -184,7 +184,8 @@ const fields = {
   certificate: setting("certificate", "Certificate", pemFile, "")`
     A PEM file with the certificate, followed by its chain. The broker reads it and the files below again after SIGHUP
     and whenever they change. If the new pair is invalid, the old one stays in force, and the log says why. If it is
-    unreadable or invalid at the start, the broker exits with code 78.`,
+    unreadable or invalid at the start, the broker exits with code 78. Without certificate and key, the listener
+    uses the certificate of [acme].`,
   key: setting("key", "Private key", pemFile, "")`
     A PEM file with the private key of the certificate.`,
   sniCertificates: setting("sni_certificates", "Certificates by server name", sniCertificates, [])`

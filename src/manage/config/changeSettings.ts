@@ -3,7 +3,7 @@
 // Invariant: a refused change leaves the store and all nodes as they were. A revision is stored only after this node
 // has applied it, and the response comes when it is on disk.
 import { Clock, Effect } from "effect"
-import { enabledHttpListeners, httpTable } from "../../config/httpListeners.ts"
+import { enabledHttpListeners, httpTable, usesHttps } from "../../config/httpListeners.ts"
 import { http } from "../../config/sections/http.ts"
 import type { NamedHttpListener, Settings } from "../../config/Settings.ts"
 import { type Revision, revisionAfter } from "../../config/stored/Revision.ts"
@@ -195,7 +195,7 @@ const barringKey = (before: NamedHttpListener, after: NamedHttpListener | undefi
   // A listener on every address can still be reached on the former one.
   const changed = wayIn.find((name) => differs(name) && !(name === "address" && after.address === "0.0.0.0"))
   if (changed !== undefined) return http.fields[changed].key
-  if ((before.certificate === "") !== (after.certificate === "")) return "certificate"
+  if (usesHttps(before) !== usesHttps(after)) return before.acme === after.acme ? "certificate" : "acme"
   const isAdmitted = seesClient(after, address) && admitsBy(after)(address)
   return isAdmitted ? undefined : (["allow", "deny"] as const).find(differs)
 }

@@ -4,6 +4,7 @@ import { createHash, createPrivateKey, createPublicKey, type KeyObject, X509Cert
 import { blocksOf, readUpload, type Upload } from "../../access/uploads/Upload.ts"
 import { textsOf } from "../../config/guard/tablesOf.ts"
 import { settingAt } from "../../config/stored/keys.ts"
+import { acmeAccount, acmeCertificate, renewedCertificate } from "../../listener/renewedCertificates.ts"
 import { describeCertificate } from "../../platform/outbound/dialTls.ts"
 import { hasPrivateKey } from "../../platform/pem.ts"
 import { ascending } from "../../std/collections.ts"
@@ -56,7 +57,15 @@ export const handlers: Handlers<typeof FilesApi> = (node) => {
 
 /** A stored key counts even if this node does not apply it now. Other nodes may, and nobody could get a key back. */
 const usersIn = ({ builtIn, currentSettings, nodeSettings }: ManagedNode) => {
-  const inForce = builtIn.uploads.namedIn(currentSettings)
+  const inForce = [...builtIn.uploads.namedIn(currentSettings)]
+  const [all, { acme }] = [builtIn.uploads.all(), currentSettings]
+  for (const upload of acme.domains.length === 0 ? [] : [acmeCertificate(all, acme), acmeAccount(all, acme)]) {
+    if (upload !== undefined) inForce.push({ key: "acme.domains", name: upload.name })
+  }
+  for (const { key, name } of inForce.slice()) {
+    const successor = renewedCertificate(all, builtIn.uploads.find(name)?.text ?? "", Date.now())
+    if (successor !== undefined) inForce.push({ key, name: successor.name })
+  }
   const stored = [...nodeSettings.revisions.latest.values].filter(([key]) =>
     ["pem", "dial"].includes(settingAt(key)?.codec.use?.kind ?? "")
   )

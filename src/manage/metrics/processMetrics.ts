@@ -31,6 +31,7 @@ export const processMetrics = (broker: ManagedNode) => {
         gauge("start_time_seconds", "When the process started, in seconds since 1970.", startedAt / 1000, "each"),
         ...clientGauges(broker),
         expiryGauge(broker),
+        ...acmeGauges(broker),
         ...messageGauges(broker),
         ...storeGauges(broker),
         clusterGauge(broker),
@@ -111,6 +112,24 @@ const expiryGauge = (broker: ManagedNode): Family => {
   }
   const help = "When a certificate or revocation list expires, in seconds since 1970."
   return gauge("certificate_expiry_timestamp_seconds", help, [...first.values()], "same")
+}
+
+const acmeGauges = (broker: ManagedNode): ReadonlyArray<Family> => {
+  const { failure, renewsAt = Infinity } = broker.acmeStatus() ?? {}
+  return [
+    gauge(
+      "acme_failing",
+      "1 while a certificate from ACME cannot be obtained for this reason.",
+      failure === undefined ? [] : [[{ reason: failure.code }, 1]],
+      "each"
+    ),
+    gauge(
+      "acme_renewal_timestamp_seconds",
+      "When the certificate from ACME is due for renewal, in seconds since 1970.",
+      finite(Math.round(renewsAt / 1000)),
+      "same"
+    )
+  ]
 }
 
 const messageGauges = (

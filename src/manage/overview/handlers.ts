@@ -3,6 +3,7 @@ import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { rejectionEffect } from "../../cluster/PeerClocks.ts"
 import { shownId } from "../../config/sessionIds.ts"
+import { expiresWithin } from "../../listener/expiring.ts"
 import { briefRefusal, describeRefusal } from "../../metrics/describeEvent.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
@@ -122,12 +123,36 @@ function* ofNode(node: ManagedNode): Iterable<FoundConcern> {
     if (link !== "down" || status === "left") continue
     yield { kind: "member", subject: name, message: `The link is down: ${link_fault}`, since: link_since ?? since }
   }
-  for (const { at, of, setting, table } of expiriesOf(node)) {
+  yield* ofAcme(node)
+  for (const expiry of expiriesOf(node)) {
+    if (!expiresWithin(expiry, certificateDays, Date.now())) continue
+    const { at, of, setting, table } = expiry
     const days = Math.ceil((at - Date.now()) / dayMillis)
-    if (days > certificateDays) continue
     const message = days > 0 ? `It expires within ${counted(days, "day")}.` : "It has expired."
     yield { kind: "certificate", subject: `${table}.${setting}`, message: of === "" ? message : `${of}: ${message}` }
   }
+}
+
+function* ofAcme(node: ManagedNode): Iterable<FoundConcern> {
+  const status = node.acmeStatus()
+  if (status === undefined) return
+  const { failure, renewsAt } = status
+  if (failure === undefined) {
+    if (renewsAt === undefined) {
+      yield { kind: "certificate", subject: "acme", message: "The broker waits for its certificate." }
+    }
+    return
+  }
+  const { reason, retryAt, since = 0 } = failure
+  if (retryAt === undefined) {
+    yield { kind: "certificate", subject: `acme on ${nodeName(node)}`, message: `The node cannot order: ${reason}` }
+    return
+  }
+  const seconds = Math.max(0, Math.ceil((retryAt - Date.now()) / 1000))
+  const message = `The ${
+    renewsAt === undefined ? "order" : "renewal"
+  } has failed: ${reason} (next attempt in ${seconds} s)`
+  yield { kind: "certificate", subject: "acme", message, since }
 }
 
 const problemsOf = (rule: ListedMessageRule): ReadonlyArray<string> => {

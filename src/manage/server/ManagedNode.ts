@@ -109,11 +109,23 @@ export interface ManagedNode {
   readonly httpAddresses: ReadonlyArray<HttpAddress>
   /** The expiry of the certificates and revocation lists of the HTTP listeners. */
   readonly httpExpiries: ReadonlyArray<TableExpiry>
+  /** Returns undefined without `[acme]`. */
+  readonly acmeStatus: () => AcmeStatus | undefined
   readonly isClosing: boolean
   /** Reads the settings again from the same sources. */
   readonly reloadSettings: Effect.Effect<Reloaded, Refused>
   readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
   readonly tree: (limit: number) => TreeNode
+}
+
+/** The times are in ms since 1970. */
+export interface AcmeStatus {
+  /** Undefined while there is no certificate for the settings. */
+  readonly renewsAt: number | undefined
+  /** Why the last order has failed, or why this node cannot order. */
+  readonly failure:
+    | { readonly code: string; readonly reason: string; readonly since?: number; readonly retryAt?: number }
+    | undefined
 }
 
 export const nodeName = ({ services }: ManagedNode): string => services.settings.node.name

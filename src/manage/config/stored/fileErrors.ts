@@ -8,10 +8,13 @@ import { makeRulesReaderWith } from "../../../access/rules/makeRulesReader.ts"
 import { checkBridges } from "../../../bridge/remoteAccess.ts"
 import { databaseFiles } from "../../../config/database/databasesIn.ts"
 import type { KeyError } from "../../../config/guard/tablesOf.ts"
-import { asMqttListener, enabledHttpListeners } from "../../../config/httpListeners.ts"
-import type { ListenerSettings, Settings } from "../../../config/Settings.ts"
+import { encryptedListeners } from "../../../config/httpListeners.ts"
+import { readTextFile } from "../../../config/readTextFile.ts"
+import { readSecret } from "../../../config/Secret.ts"
+import type { Settings } from "../../../config/Settings.ts"
 import { readCertificates } from "../../../listener/certificateFiles.ts"
 import { expiring } from "../../../listener/expiring.ts"
+import { decodePem } from "../../../platform/decodeText.ts"
 import { tlsContexts } from "../../../platform/TlsContext.ts"
 
 /** `onWarning` gets the warnings about access rules. */
@@ -35,25 +38,28 @@ const errorsOf = <A, R>(
 ): Effect.Effect<ReadonlyArray<KeyError>, never, R> =>
   Effect.match(checked, { onFailure: ({ errors }) => errors.map((message) => ({ key, message })), onSuccess: () => [] })
 
-/** The enabled listeners with TLS, for MQTT and for HTTP. */
-const encryptedListeners = (settings: Settings): ReadonlyArray<readonly [table: string, ListenerSettings]> =>
-  [
-    ...settings.listeners.map((one) => [`listeners.${one.name}`, one] as const),
-    ...enabledHttpListeners(settings).map(asMqttListener).map((one) => [one.name, one] as const)
-  ].filter(([, { enabled, type }]) => enabled && (type === "tls" || type === "wss"))
+const acmeFileErrors = Effect.fnUntraced(function* ({ acme: { ca, domains, eabKey } }: Settings) {
+  if (domains.length === 0) return []
+  const checked = <A, R>(key: string, read: Effect.Effect<A, { readonly message: string }, R>) =>
+    errorsOf(key, Effect.mapError(read, ({ message }) => ({ errors: [message] })))
+  return [
+    ...ca === "" ? [] : yield* checked("acme.ca", readTextFile(ca, decodePem)),
+    ...yield* checked("acme.eab_key", readSecret("acme.eab_key", eabKey))
+  ]
+}, Effect.provide(NodeFileSystem.layer))
 
 /** Uses the messages that a start of the broker would end with. */
 export const certificateErrors = Effect.fnUntraced(function* (settings: Settings) {
   const [, errors] = yield* Effect.partition(encryptedListeners(settings), ([table, listener]) => {
     const { ciphers, clientCertificate, maxRecordSize, name, tlsVersions: versions } = listener
-    return readCertificates(listener).pipe(
+    return readCertificates(listener, settings).pipe(
       Effect.flatMap((certificates) =>
         tlsContexts(certificates, { ciphers, clientCertificate, maxRecordSize, versions })
       ),
       Effect.mapError(({ message }) => ({ key: `${table}.certificate`, message: `listener ${name}: ${message}` }))
     )
   })
-  return errors
+  return [...errors, ...yield* acmeFileErrors(settings)]
 })
 
 /** Their code is loaded only if the settings have a message rule. */
@@ -70,7 +76,8 @@ export const fileWarnings = Effect.fnUntraced(function* (settings: Settings) {
   const now = yield* Clock.currentTimeMillis
   const [ending] = yield* Effect.partition(
     encryptedListeners(settings),
-    ([, listener]) => Effect.map(readCertificates(listener), (certificates) => expiring(listener, certificates, now))
+    ([, listener]) =>
+      Effect.map(readCertificates(listener, settings), (certificates) => expiring(listener, certificates, now))
   )
   const ofRules = settings.message_rules.length === 0 ? [] : yield* (yield* ruleChecks).lintRules(settings)
   const missing = databaseFiles(settings).filter(({ file }) => !existsSync(file))

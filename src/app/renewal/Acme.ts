@@ -1,0 +1,316 @@
+// Keeps the certificate of `[acme]` fresh: responds to HTTP-01, decides when an order is due and which node makes it,
+// and stores the result as an upload. It is loaded only if the settings have a domain.
+// There is no consensus. Among the linked nodes that want the same certificate and are able to order it, the one with
+// the first name orders. After a failure the next one tries, because the cause may be local. Both sides of a split may
+// order, which costs one more certificate.
+import { Effect, Exit, Latch, Redacted, Result, Scope } from "effect"
+import { maxUploads } from "../../access/uploads/Uploads.ts"
+import { readUpload, type Upload } from "../../access/uploads/Upload.ts"
+import { requestKind } from "../../cluster/requests/RequestKind.ts"
+import { uploadsFolder } from "../../config/guard/filesFolder.ts"
+import { type AcmeSettings, directoryUrl, domainsOf } from "../../config/sections/acme.ts"
+import {
+  accountStem,
+  acmeAccount,
+  acmeCertificate,
+  acmePrefix,
+  acmeStem,
+  fitsSettings,
+  type Issued,
+  issuedAs,
+  issuedOf,
+  readRenewed,
+  renewalTime,
+  shortDigest
+} from "../../listener/renewedCertificates.ts"
+import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
+import { isOutOfCluster } from "../../manage/cluster/ClusteredNode.ts"
+import { awaitDisk, notWritableBecause } from "../../manage/server/Handlers.ts"
+import { type AcmeStatus, type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
+import { errorMessage, tryOr } from "../../std/errors.ts"
+import { InputError } from "../../std/InputError.ts"
+import {
+  type Attempts,
+  begun,
+  hastened,
+  nextAttemptAt,
+  noAttempts,
+  readAttempts,
+  validating,
+  writeAttempts
+} from "./Attempts.ts"
+import { OrderFailed, serveChallenges, thumbprintOf } from "./challenges.ts"
+
+interface PeerState {
+  /** A digest of the certificate that the node wants. */
+  readonly wants: string
+  /** The name of the upload that it has for it. */
+  readonly has: string | undefined
+  /** True if the node is able to order, and an order is due by its clock. */
+  readonly isReady: boolean
+  readonly isOrdering: boolean
+  readonly attempts: Attempts
+}
+
+/** A node without ACME, or of an earlier release, responds that it does not know this request. */
+const peerState = requestKind<undefined, PeerState>("acme state", { maxBytes: 16_384 })
+
+/** The longest time between two looks at the clock, and that while something is due or wrong, in ms. */
+const idleMillis = 60_000
+const busyMillis = 5_000
+/** After a start or a change of the settings, the other nodes get this time to follow, or to link at all. */
+const settleMillis = 2_000
+const aloneMillis = 15_000
+/** A node whose clock differs more takes no part in the choice. */
+const maxSkewMillis = 60_000
+
+const untilRenewal = (certificate: Issued | undefined): number =>
+  certificate === undefined ? 0 : renewalTime(certificate) - Date.now()
+
+const wantedBy = (acme: AcmeSettings): string =>
+  shortDigest(JSON.stringify([directoryUrl(acme), acme.keyType, domainsOf(acme).toSorted()]))
+
+const digestOf = (acme: AcmeSettings): string =>
+  shortDigest(JSON.stringify([wantedBy(acme), { ...acme, ca: "", dialLimits: 0, eabKey: Redacted.value(acme.eabKey) }]))
+
+const loadOrder = Effect.promise(() => import("./orderCertificate.ts"))
+
+export class Acme {
+  private readonly node: ManagedNode
+  private attempts: Attempts
+  private changedAt = performance.now()
+  private isOrdering = false
+  /** Ends an order for settings that are not in force any more. */
+  private readonly outdated = Latch.makeUnsafe()
+  private certificate: Issued | undefined
+  /** Why this node cannot order. */
+  private obstacle: OrderFailed | undefined
+  private port: { readonly binding: string; readonly scope: Scope.Closeable } | undefined
+  private account: { readonly name: string; readonly thumbprint: string | undefined } | undefined
+  /** A certificate that could not be stored. The next attempt stores it, and orders no other. */
+  private unstored: { readonly wants: string; readonly upload: Upload } | undefined
+
+  constructor(node: ManagedNode) {
+    this.node = node
+    const { uploads } = node.builtIn
+    this.attempts = readAttempts(node.currentSettings.node.dataDir)
+    // The folder has more than the store after a crash, or if the store is in memory.
+    for (const upload of readRenewed(uploadsFolder(node.currentSettings.node))) {
+      if (uploads.find(upload.name) === undefined) uploads.put(upload)
+    }
+    node.clusteredNode?.requests.serve(peerState, () => ({
+      wants: wantedBy(this.settings),
+      has: this.fitting()?.name,
+      isReady: this.obstacle === undefined && untilRenewal(this.fitting()) < maxSkewMillis,
+      isOrdering: this.isOrdering,
+      attempts: this.attempts
+    }))
+  }
+
+  private get settings(): AcmeSettings {
+    return this.node.currentSettings.acme
+  }
+
+  get status(): AcmeStatus | undefined {
+    if (this.settings.domains.length === 0) return undefined
+    const { attempts, certificate, obstacle } = this
+    const failure = obstacle === undefined
+      ? attempts.failure && { ...attempts.failure, since: attempts.since, retryAt: nextAttemptAt(attempts, Date.now()) }
+      : { code: obstacle.code, reason: obstacle.message }
+    return { renewsAt: certificate && renewalTime(certificate), failure }
+  }
+
+  onChange(isReload: boolean): void {
+    if (isReload) this.attempts = hastened(this.attempts)
+    if (this.attempts.settings !== digestOf(this.settings)) this.outdated.openUnsafe()
+  }
+
+  get closePort(): Effect.Effect<void> {
+    return Effect.suspend(() => {
+      const { port } = this
+      this.port = undefined
+      return port === undefined ? Effect.void : Scope.close(port.scope, Exit.void)
+    })
+  }
+
+  /** Does what is due. Returns the time until the next call, in ms. */
+  readonly step = Effect.fnUntraced({ self: this }, function* (this: Acme) {
+    const acme = this.settings
+    if (this.attempts.settings !== digestOf(acme)) {
+      // With the time, the change ends the back-off of the other nodes too. A new node must not do that.
+      this.attempts = { ...noAttempts(digestOf(acme)), at: this.attempts.settings === "" ? 0 : Date.now() }
+      this.changedAt = performance.now()
+    }
+    this.outdated.closeUnsafe()
+    const ofPort = yield* this.openPort(acme)
+    if (acme.domains.length === 0) return idleMillis
+    this.certificate = this.fitting()
+    const untilDue = untilRenewal(this.certificate)
+    this.noteObstacle(ofPort ?? (untilDue > 0 ? undefined : this.findObstacle()))
+    if (untilDue > 0 && this.attempts.count > 0) this.keep({ ...noAttempts(this.attempts.settings), at: Date.now() })
+    if (this.obstacle !== undefined) return busyMillis
+    if (untilDue > 0) return Math.min(untilDue, idleMillis)
+    if (!this.hasSettled) return 500
+    if (!(yield* this.isOwnTurn(acme))) return busyMillis
+    const untilAttempt = nextAttemptAt(this.attempts, Date.now()) - Date.now()
+    if (untilAttempt > 0) return Math.min(untilAttempt, busyMillis)
+    this.isOrdering = true
+    yield* this.attempt(acme).pipe(
+      Effect.catchDefect((defect) => Effect.fail(new OrderFailed("internal", errorMessage(defect)))),
+      Effect.catch((failure) => Effect.sync(() => this.noteFailure(acme, failure))),
+      Effect.raceFirst(this.outdated.await),
+      Effect.ensuring(Effect.sync(() => this.isOrdering = false))
+    )
+    return 0
+  })
+
+  private fitting(): Issued | undefined {
+    const best = acmeCertificate(this.node.builtIn.uploads.all(), this.settings)
+    return best !== undefined && fitsSettings(best, this.settings) ? best : undefined
+  }
+
+  private thumbprint(): string | undefined {
+    const upload = acmeAccount(this.node.builtIn.uploads.all(), this.settings)
+    if (upload?.name !== this.account?.name) {
+      this.account = upload && { name: upload.name, thumbprint: tryOr(() => thumbprintOf(upload.text), undefined) }
+    }
+    return this.account?.thumbprint
+  }
+
+  /** Opens, moves or closes the port of HTTP-01. Returns the failure. */
+  private readonly openPort = Effect.fnUntraced({ self: this }, function* (this: Acme, acme: AcmeSettings) {
+    const isWanted = acme.domains.length > 0 && acme.challenge === "http-01"
+    const binding = isWanted ? `${acme.httpAddress} ${acme.httpPort}` : undefined
+    if (binding === this.port?.binding) return undefined
+    yield* this.closePort
+    if (binding === undefined) return undefined
+    return yield* Effect.match(serveChallenges(acme, this.node.services, () => this.thumbprint()), {
+      onSuccess: (scope) => void (this.port = { binding, scope }),
+      onFailure: ({ detail }) => new OrderFailed("http_port", `acme.http_port cannot be opened: ${detail}`)
+    })
+  }, Effect.uninterruptible)
+
+  /** The broker orders nothing that it cannot date or store. */
+  private findObstacle(): OrderFailed | undefined {
+    const { builtIn: { uploads }, clusteredNode, services: { budget, journal, scheduler } } = this.node
+    if (!scheduler.clock.isSystemSet) return new OrderFailed("clock", "the system clock is not set")
+    const ofStore = journal.failing?.message ?? budget.refusal ??
+      (uploads.size + 2 > maxUploads ? "there are too many uploads. Delete those that no setting uses" : undefined)
+    if (ofStore !== undefined) return new OrderFailed("store", `a certificate cannot be stored: ${ofStore}`)
+    const ofCluster = isOutOfCluster(clusteredNode) ? "this node leaves its cluster" : notWritableBecause(this.node)
+    return ofCluster === undefined ? undefined : new OrderFailed("cluster", ofCluster)
+  }
+
+  private noteObstacle(obstacle: OrderFailed | undefined): void {
+    if (obstacle !== undefined && obstacle.message !== this.obstacle?.message) {
+      this.node.services.log.error("this node cannot order certificates", { reason: obstacle.message })
+    }
+    this.obstacle = obstacle
+  }
+
+  private get hasSettled(): boolean {
+    const peers = this.node.clusteredNode?.links.peers
+    return peers === undefined || performance.now() - this.changedAt > (peers.size > 0 ? settleMillis : aloneMillis)
+  }
+
+  /** Also takes the latest attempts of the other nodes, so the back-off holds when this node takes over. */
+  private readonly isOwnTurn = Effect.fnUntraced({ self: this }, function* (this: Acme, acme: AcmeSettings) {
+    const { builtIn: { uploads }, clusteredNode } = this.node
+    if (clusteredNode === undefined) return true
+    const ask = async (peer: string) => ({ peer, result: await clusteredNode.requests.ask(peerState, peer, undefined) })
+    const results = yield* Effect.promise(() => Promise.all([...clusteredNode.links.peers.keys()].map(ask)))
+    const candidates = [nodeName(this.node)]
+    let waits = this.fitting()?.name !== this.certificate?.name || acme !== this.settings
+    for (const { peer, result } of results) {
+      if (!("response" in result) || result.response.wants !== wantedBy(acme)) continue
+      const { attempts, has, isOrdering, isReady } = result.response
+      // The peer's certificate is on its way to this node.
+      if (isOrdering || (has !== undefined && uploads.find(has) === undefined)) waits = true
+      if (attempts.at > Date.now() + maxSkewMillis) continue
+      if (attempts.at > this.attempts.at) this.keep({ ...attempts, settings: this.attempts.settings })
+      if (isReady) candidates.push(peer)
+    }
+    return !waits && candidates.toSorted()[this.attempts.count % candidates.length] === nodeName(this.node)
+  })
+
+  private readonly attempt = Effect.fnUntraced({ self: this }, function* (this: Acme, acme: AcmeSettings) {
+    const { builtIn: { uploads }, currentSettings: settings, services: { log } } = this.node
+    const domains = domainsOf(acme).join(", ")
+    yield* this.record(() => begun(this.attempts, Date.now()))
+    if (this.unstored?.wants !== wantedBy(acme)) {
+      const { newAccountKey, orderCertificate } = yield* loadOrder
+      log.info("ordering a certificate", { domains, directory: directoryUrl(acme), challenge: acme.challenge })
+      const account = acmeAccount(uploads.all(), acme) ?? (yield* asUpload(accountStem(acme), yield* newAccountKey))
+      // Any node may get the request of the CA, so all need the key first.
+      yield* this.store(account)
+      const beforeValidation = this.record(() => validating(this.attempts))
+      const pem = yield* orderCertificate({ settings, accountKey: account.text, log, beforeValidation })
+      this.unstored = { wants: wantedBy(acme), upload: yield* asUpload(acmeStem(acme), pem) }
+    }
+    const issued = issuedOf(this.unstored.upload)
+    if (issued === undefined || !fitsSettings(issued, acme)) {
+      this.unstored = undefined
+      return yield* Effect.fail(new OrderFailed("invalid_response", "the CA's certificate lacks one of the domains"))
+    }
+    yield* this.store({ name: issued.name, text: issued.text })
+    this.unstored = undefined
+    this.removeSuperseded(issued, acme)
+    log.always("info", "certificate obtained", { domains, expires: new Date(issued.at).toISOString() })
+    if (renewalTime(issued) > Date.now()) return
+    const reason = "the new certificate is due for renewal already. Check the system clock"
+    return yield* Effect.fail(new OrderFailed("clock", reason, (issued.at - issued.from) / 3))
+  })
+
+  private store(upload: Upload): Effect.Effect<void, OrderFailed> {
+    return Effect.gen({ self: this }, function* () {
+      const { builtIn: { uploads }, clusteredNode } = this.node
+      const stored = uploads.find(upload.name) === undefined ? uploads.put(upload) : undefined
+      if (stored instanceof InputError) return yield* Effect.fail(new OrderFailed("store", stored.reason))
+      yield* Effect.mapError(awaitDisk(this.node, stored?.batch), ({ message }) => new OrderFailed("store", message))
+      yield* Effect.promise(() => awaitReplicas(clusteredNode))
+    })
+  }
+
+  /** Other nodes may have other domains, so their certificates stay until they expire. The CA's clock decides that. */
+  private removeSuperseded(latest: Issued, acme: AcmeSettings): void {
+    const { uploads } = this.node.builtIn
+    for (const { at, domains, keyType, name } of issuedAs(acmePrefix, uploads.all())) {
+      const isReplaced = name.startsWith(acmeStem(acme)) && keyType === latest.keyType &&
+        domains.every((domain) => latest.domains.includes(domain))
+      if (name !== latest.name && (isReplaced || at < latest.from)) uploads.remove(name)
+    }
+  }
+
+  private noteFailure(acme: AcmeSettings, { code, message: reason, waitMillis }: OrderFailed): void {
+    this.keep({ ...this.attempts, at: Date.now(), leastMillis: waitMillis, failure: { code, reason } })
+    this.node.services.log.error("certificate not obtained", {
+      domains: domainsOf(acme).join(", "),
+      reason,
+      next_attempt: new Date(nextAttemptAt(this.attempts, Date.now())).toISOString()
+    })
+  }
+
+  /** An attempt that cannot be written down is not made. */
+  private record(next: () => Attempts): Effect.Effect<void, OrderFailed> {
+    return Effect.suspend(() => {
+      const error = this.keep(next())
+      return error === undefined ? Effect.void : Effect.fail(new OrderFailed("store", error))
+    })
+  }
+
+  /** Returns the reason if the attempts are only in memory. */
+  private keep(attempts: Attempts): string | undefined {
+    this.attempts = attempts
+    try {
+      writeAttempts(this.node.currentSettings.node.dataDir, attempts)
+      return undefined
+    } catch (error) {
+      return `the data directory cannot be written: ${errorMessage(error)}`
+    }
+  }
+}
+
+const asUpload = (stem: string, pem: string): Effect.Effect<Upload, OrderFailed> =>
+  Effect.fromResult(
+    Result.mapError(readUpload(stem, Buffer.from(pem)), (reason) => new OrderFailed("invalid_response", reason))
+  )

@@ -1,0 +1,155 @@
+// One order at an ACME server, from the account to the checked chain. It is loaded only when an order is due.
+import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
+import { Effect, Redacted } from "effect"
+import { spawn } from "node:child_process"
+import { createPublicKey, sign } from "node:crypto"
+import { dialLimitsOf } from "../../config/guard/dialLimitsOf.ts"
+import { readTextFile } from "../../config/readTextFile.ts"
+import { readSecret } from "../../config/Secret.ts"
+import { type AcmeSettings, directoryUrl, domainsOf } from "../../config/sections/acme.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { hidden } from "../../config/shownAddress.ts"
+import { keyTypeOf, newKey } from "../../listener/certificates/makeCertificate.ts"
+import * as der from "../../listener/certificates/writeDer.ts"
+import type { EventLog } from "../../metrics/EventLog.ts"
+import { decodePem } from "../../platform/decodeText.ts"
+import { killGroup } from "../../platform/killGroup.ts"
+import { fetchTrusting } from "../../platform/outbound/fetchTrusting.ts"
+import { pemBlocks } from "../../platform/pem.ts"
+import { checkedPair } from "../../platform/TlsContext.ts"
+import { isWindows } from "../../platform/windows/isWindows.ts"
+import { errorCode, errorMessage } from "../../std/errors.ts"
+import { AcmeClient, type Challenge } from "./AcmeClient.ts"
+import { OrderFailed, sha256, thumbprintOf } from "./challenges.ts"
+
+/** A stop of the broker waits for the cleanup, so its time is short. */
+const commandMillis = { present: 5 * 60_000, cleanup: 20_000 }
+
+export const newAccountKey = newKey("ecdsa")
+
+/** A certificate signing request (RFC 2986). Some small devices read only the common name. */
+const csrOf = (key: string, domains: ReadonlyArray<string>): Buffer => {
+  const id = der.objectIdentifier
+  const commonName = domains.filter((domain) => domain.length <= 64).slice(0, 1)
+  const names = der.sequence(...domains.map((domain) => der.element(0x82, Buffer.from(domain))))
+  const extensions = der.sequence(der.sequence(id("2.5.29.17"), der.octetString(names)))
+  const content = der.sequence(
+    der.integer(Uint8Array.of(0)),
+    der.sequence(...commonName.map((name) => der.setOf(der.sequence(id("2.5.4.3"), der.utf8String(name))))),
+    createPublicKey(key).export({ type: "spki", format: "der" }),
+    der.element(0xa0, der.sequence(id("1.2.840.113549.1.9.14"), der.setOf(extensions)))
+  )
+  const withSha256 = keyTypeOf(key) === "rsa"
+    ? der.sequence(id("1.2.840.113549.1.1.11"), der.element(0x05))
+    : der.sequence(id("1.2.840.10045.4.3.2"))
+  return der.sequence(content, withSha256, der.bitString(sign("sha256", content, key)))
+}
+
+/** The error output of the command goes only to the log, because it may have a secret. */
+const runDnsCommand = (
+  acme: AcmeSettings,
+  action: "present" | "cleanup",
+  record: ReadonlyArray<string>,
+  log: EventLog
+) => {
+  const [program = "", ...given] = acme.dnsCommand
+  const limitMillis = commandMillis[action]
+  const failed = (what: string) => Effect.fail(new OrderFailed("dns_command", `acme.dns_command ${what}`))
+  return Effect.callback<void, OrderFailed>((resume) => {
+    const child = spawn(program, [...given, action, ...record], {
+      stdio: ["ignore", "ignore", "pipe"],
+      detached: !isWindows
+    })
+    let output = ""
+    child.stderr.on("data", (chunk: Buffer) => output += output.length < 65_536 ? chunk.toString() : "")
+    child.once("error", (error) => resume(failed(`cannot be started (${errorCode(error)})`)))
+    child.once("close", (code, signal) => {
+      const shown = given.filter((one) => one !== "").reduce((text, one) => text.replaceAll(one, hidden), output).trim()
+      if (code !== 0 && shown !== "") log.warning("acme.dns_command failed", { output: shown.slice(0, 500) })
+      resume(code === 0 ? Effect.void : failed(`ended with ${signal ?? `exit code ${code}`}`))
+    })
+    return Effect.sync(() => killGroup(child))
+  }).pipe(
+    Effect.timeoutOrElse({ duration: limitMillis, orElse: () => failed(`did not end within ${limitMillis / 1000} s`) })
+  )
+}
+
+/** The record is deleted when the scope ends, also if the command has failed halfway. */
+const presentRecord = Effect.fnUntraced(function* (
+  acme: AcmeSettings,
+  { domain, token }: Challenge,
+  accountKey: string,
+  log: EventLog
+) {
+  // The command gets no text that the CA has chosen.
+  if (!domainsOf(acme).some((one) => one.replace(/^\*\./, "") === domain)) {
+    return yield* Effect.fail(new OrderFailed("invalid_response", `the CA asks for a proof of ${domain}`))
+  }
+  const record = [`_acme-challenge.${domain}.`, sha256(`${token}.${thumbprintOf(accountKey)}`)]
+  yield* Effect.addFinalizer(() =>
+    Effect.catch(
+      Effect.interruptible(runDnsCommand(acme, "cleanup", record, log)),
+      ({ message }) => Effect.sync(() => log.warning("TXT record not deleted", { record: record[0], reason: message }))
+    )
+  )
+  yield* runDnsCommand(acme, "present", record, log)
+})
+
+const failedAs = (code: string) => (error: unknown) =>
+  error instanceof OrderFailed ? error : new OrderFailed(code, errorMessage(error))
+
+const step = <A>(run: () => Promise<A>) => Effect.tryPromise({ try: run, catch: failedAs("internal") })
+
+const openClient = Effect.fnUntraced(
+  function* (settings: Settings, accountKey: string) {
+    const { acme } = settings
+    const ca = acme.ca === "" ? undefined : yield* readTextFile(acme.ca, decodePem)
+    const key = Redacted.value(yield* readSecret("acme.eab_key", acme.eabKey))
+    const { fetch } = yield* Effect.acquireRelease(
+      Effect.try({
+        try: () => fetchTrusting({ dialLimits: dialLimitsOf(settings), ca }),
+        catch: () => new OrderFailed("settings", "acme.ca has no PEM certificate")
+      }),
+      ({ close }) => Effect.sync(close)
+    )
+    const client = new AcmeClient(fetch, accountKey, yield* Effect.abortSignal)
+    const binding = key === "" ? undefined : { id: acme.eabKeyId, key }
+    yield* step(() => client.logIn(directoryUrl(acme), { email: acme.email, binding }))
+    return client
+  },
+  Effect.mapError(failedAs("settings")),
+  Effect.provide(NodeFileSystem.layer)
+)
+
+interface OrderParts {
+  readonly settings: Settings
+  readonly accountKey: string
+  readonly log: EventLog
+  /** Runs before the steps that count against the rate limits of a CA. */
+  readonly beforeValidation: Effect.Effect<void, OrderFailed>
+}
+
+/** Returns the chain and its new key, in PEM. */
+export const orderCertificate = Effect.fnUntraced(function* (
+  { accountKey, beforeValidation, log, settings }: OrderParts
+) {
+  const { acme } = settings
+  const client = yield* openClient(settings, accountKey)
+  const order = yield* step(() => client.order(domainsOf(acme)))
+  yield* beforeValidation
+  const found = yield* Effect.forEach(
+    order.authorizations,
+    (url) => step(() => client.challengeOf(url, acme.challenge))
+  )
+  const challenges = found.filter((one) => one !== undefined)
+  if (acme.challenge === "dns-01" && challenges.length > 0) {
+    for (const challenge of challenges) yield* presentRecord(acme, challenge, accountKey, log)
+    yield* Effect.sleep(acme.dnsWaitMillis)
+  }
+  for (const challenge of challenges) yield* step(() => client.validate(challenge))
+  const key = yield* newKey(acme.keyType)
+  const chain = yield* step(() => client.finalize(order, csrOf(key, domainsOf(acme))))
+  const certificate = `${pemBlocks(chain, "CERTIFICATE").join("\n")}\n`
+  yield* Effect.mapError(checkedPair("the CA's certificate", { certificate, key }), failedAs("invalid_response"))
+  return certificate + key
+}, Effect.scoped)

@@ -1,0 +1,88 @@
+// Selects among the certificates that the broker has ordered or renewed itself (app/renewal/). They are uploads, and
+// their names say what they are for. Listeners read them from the folder, because HTTPS opens before the store.
+// Invariant: nodes with the same uploads and settings select the same certificate.
+import { createHash, X509Certificate } from "node:crypto"
+import { readdirSync, readFileSync } from "node:fs"
+import * as path from "node:path"
+import { type Upload, uploadOf } from "../access/uploads/Upload.ts"
+import { type AcmeSettings, directoryUrl, domainsOf } from "../config/sections/acme.ts"
+import { pemBlocks } from "../platform/pem.ts"
+import { ascending } from "../std/collections.ts"
+import { tryOr } from "../std/errors.ts"
+
+/** The beginnings of the names. An upload from ACME has the chain and its key, so a pair is never half there. */
+export const acmePrefix = "emqttd-acme-certificate-"
+const accountPrefix = "emqttd-acme-account-"
+const renewedPrefix = "emqttd-renewed-"
+
+export const shortDigest = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 12)
+
+export const acmeStem = (acme: AcmeSettings): string => acmePrefix + shortDigest(directoryUrl(acme))
+export const accountStem = (acme: AcmeSettings): string => accountPrefix + shortDigest(directoryUrl(acme))
+/** `configured` is the certificate that the settings name, in PEM. */
+export const renewedStem = (configured: string): string =>
+  renewedPrefix + shortDigest((pemBlocks(configured, "CERTIFICATE")[0] ?? "").replace(/\s/g, ""))
+
+export const renewedNamesIn = (folder: string): ReadonlyArray<string> =>
+  tryOr(() => readdirSync(folder), []).filter((name) =>
+    [acmePrefix, accountPrefix, renewedPrefix].some((prefix) => name.startsWith(prefix))
+  )
+
+/** Leaves out a file that is damaged, or that was deleted just now. */
+export const readRenewed = (folder: string): ReadonlyArray<Upload> =>
+  renewedNamesIn(folder).flatMap((name) =>
+    tryOr(() => uploadOf(name, readFileSync(path.join(folder, name))), undefined) ?? []
+  )
+
+/** The times are in ms since 1970. */
+export interface Validity {
+  readonly from: number
+  readonly at: number
+}
+
+export interface Issued extends Upload, Validity {
+  readonly domains: ReadonlyArray<string>
+  readonly keyType: AcmeSettings["keyType"]
+}
+
+export const renewalTime = ({ at, from }: Validity): number => from + (at - from) * 2 / 3
+
+export const issuedOf = (upload: Upload): Issued | undefined =>
+  tryOr(() => {
+    const leaf = new X509Certificate(pemBlocks(upload.text, "CERTIFICATE")[0] ?? "")
+    return {
+      ...upload,
+      from: Date.parse(leaf.validFrom),
+      at: Date.parse(leaf.validTo),
+      domains: (leaf.subjectAltName ?? "").toLowerCase().split(", ").map((name) => name.replace(/^dns:/, "")),
+      keyType: leaf.publicKey.asymmetricKeyType === "rsa" ? "rsa" : "ecdsa"
+    }
+  }, undefined)
+
+/** The latest comes first. */
+export const issuedAs = (stem: string, uploads: ReadonlyArray<Upload>): ReadonlyArray<Issued> =>
+  uploads.filter(({ name }) => name.startsWith(stem)).flatMap((upload) => issuedOf(upload) ?? [])
+    .toSorted((one, other) => other.from - one.from || ascending(one.name, other.name))
+
+export const fitsSettings = (issued: Issued, acme: AcmeSettings): boolean =>
+  issued.keyType === acme.keyType && domainsOf(acme).every((domain) => issued.domains.includes(domain))
+
+/** After a change of the domains or the key type, the former certificate serves until the new one is there. */
+export const acmeCertificate = (uploads: ReadonlyArray<Upload>, acme: AcmeSettings): Issued | undefined => {
+  const all = issuedAs(acmeStem(acme), uploads)
+  return all.find((one) => fitsSettings(one, acme)) ??
+    all.find((one) => domainsOf(acme).some((domain) => one.domains.includes(domain)))
+}
+
+/** Both sides of a split may have made a key. Then all nodes choose the same one. */
+export const acmeAccount = (uploads: ReadonlyArray<Upload>, acme: AcmeSettings): Upload | undefined => {
+  const stem = accountStem(acme)
+  return uploads.filter(({ name }) => name.startsWith(stem)).toSorted((a, b) => ascending(a.name, b.name))[0]
+}
+
+/** The successor of a certificate of the broker's own CA. One that a wrong clock has dated ahead does not count. */
+export const renewedCertificate = (
+  uploads: ReadonlyArray<Upload>,
+  configured: string,
+  now: number
+): Issued | undefined => issuedAs(renewedStem(configured), uploads).find(({ from }) => from <= now)
