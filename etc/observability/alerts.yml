@@ -114,11 +114,20 @@ groups:
           description: Clients may be unable to connect. The log names the authenticator and the reason.
 
       - alert: EmqttdCertificateExpires
-        expr: emqttd_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        # A certificate from ACME may last less than seven days. The next alert covers it.
+        expr: emqttd_certificate_expiry_timestamp_seconds - time() < 7 * 86400 unless emqttd_acme_expiry_timestamp_seconds
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.setting }} {{ $labels.of }} expires in {{ $value | humanizeDuration }}"
           description: Replace the file. Listeners read it again within seconds, the cluster after a reload.
+
+      - alert: EmqttdAcmeFailing
+        expr: max by (job, instance) (emqttd_acme_failing) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: the broker cannot get its certificate by ACME"
+          description: Read the reason with `emqttd ctl attention`.
 
       - alert: EmqttdClusterNodeMissing
         expr: emqttd_cluster_nodes{state="stopped"} > 0

@@ -92,12 +92,7 @@ export class Acme {
 
   constructor(node: ManagedNode) {
     this.node = node
-    const { uploads } = node.builtIn
     this.attempts = readAttempts(node.currentSettings.node.dataDir)
-    // The folder has more than the store after a crash, or if the store is in memory.
-    for (const upload of readRenewed(uploadsFolder(node.currentSettings.node))) {
-      if (uploads.find(upload.name) === undefined) uploads.put(upload)
-    }
     node.clusteredNode?.requests.serve(peerState, () => ({
       wants: wantedBy(this.settings),
       has: this.fitting()?.name,
@@ -151,6 +146,7 @@ export class Acme {
     if (this.obstacle !== undefined) return busyMillis
     if (untilDue > 0) return Math.min(untilDue, idleMillis)
     if (!this.hasSettled) return 500
+    if (this.takeFromFolder(acme)) return 0
     if (!(yield* this.isOwnTurn(acme))) return busyMillis
     const untilAttempt = nextAttemptAt(this.attempts, Date.now()) - Date.now()
     if (untilAttempt > 0) return Math.min(untilAttempt, busyMillis)
@@ -167,6 +163,17 @@ export class Acme {
   private fitting(): Issued | undefined {
     const best = acmeCertificate(this.node.builtIn.uploads.all(), this.settings)
     return best !== undefined && fitsSettings(best, this.settings) ? best : undefined
+  }
+
+  /** The folder has more than the store after a crash, or if the store is in memory. Returns true if it had. */
+  private takeFromFolder(acme: AcmeSettings): boolean {
+    const { builtIn: { uploads }, currentSettings } = this.node
+    const files = readRenewed(uploadsFolder(currentSettings.node))
+    const account = acmeAccount(uploads.all(), acme) ?? acmeAccount(files, acme)
+    return [account, acmeCertificate(files, acme)].some((one) =>
+      one !== undefined && uploads.find(one.name) === undefined &&
+      !(uploads.put({ name: one.name, text: one.text }) instanceof InputError)
+    )
   }
 
   private thumbprint(): string | undefined {

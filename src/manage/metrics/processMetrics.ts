@@ -124,6 +124,13 @@ const acmeGauges = (broker: ManagedNode): ReadonlyArray<Family> => {
       "each"
     ),
     gauge(
+      "acme_expiry_timestamp_seconds",
+      "When a certificate that comes from ACME expires, in seconds since 1970.",
+      expiriesOf(broker).filter(({ isFromAcme }) => isFromAcme)
+        .map(({ at, of, setting, table }) => [{ setting: `${table}.${setting}`, of }, at / 1000]),
+      "same"
+    ),
+    gauge(
       "acme_renewal_timestamp_seconds",
       "When the certificate from ACME is due for renewal, in seconds since 1970.",
       finite(Math.round(renewsAt / 1000)),

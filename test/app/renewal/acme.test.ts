@@ -92,9 +92,10 @@ const next = async (pebble: Pebble, ports: ReadonlyArray<number>, former?: X509C
 }
 
 /** Publishes over TLS until the returned function is called. It checks that all arrived over the first connections. */
-const traffic = async ({ root }: Pebble, from: number, to: number) => {
+const traffic = async (from: number, to: number) => {
+  // On a slow machine, a short certificate may expire in between. `next` checks the certificates.
   const open = (port: number) =>
-    connectAsync({ protocol: "mqtts", host: "127.0.0.1", port, servername: domain, ca: root, reconnectPeriod: 0 })
+    connectAsync({ protocol: "mqtts", host: "127.0.0.1", port, rejectUnauthorized: false, reconnectPeriod: 0 })
   const [publisher, subscriber] = [await open(from), await open(to)]
   const arrived: Array<number> = []
   subscriber.on("message", (_, payload) => arrived.push(Number(payload.toString())))
@@ -126,7 +127,8 @@ const dns01 = ({ dnsUrl, folder }: Pebble) => {
 }
 const dnsCalls = ({ folder }: Pebble) => fs.readFileSync(path.join(folder, "calls"), "utf8").split("\n").slice(0, -1)
 
-describe.skipIf(pebbleMissing)("ACME", { timeout: 150_000 }, () => {
+// These mostly wait, so they run at the same time.
+describe.skipIf(pebbleMissing)("ACME on one node", { timeout: 150_000, concurrent: true }, () => {
   it("orders and renews by HTTP-01 under traffic, for TLS, WSS and HTTPS, although many nonces are rejected", async (test) => {
     const { pebble, start } = await setUp(test, { ...short, rejectedNoncesPercent: 40 })
     await pebble.start()
@@ -137,7 +139,7 @@ describe.skipIf(pebbleMissing)("ACME", { timeout: 150_000 }, () => {
       http_listeners: { secure: { port: https, acme: true } }
     })
     const one = await next(pebble, [tls, wss, https])
-    const end = await traffic(pebble, tls, tls)
+    const end = await traffic(tls, tls)
     const two = await next(pebble, [tls, wss, https], one)
     await end()
     assert.isAtLeast(Date.parse(two.validFrom) - Date.parse(one.validFrom), 7_000)
@@ -157,7 +159,7 @@ describe.skipIf(pebbleMissing)("ACME", { timeout: 150_000 }, () => {
       acme: { ...dns01(pebble), domains, key_type: "rsa", eab_key_id: "mine", eab_key: key }
     })
     const one = await next(pebble, [port])
-    const end = await traffic(pebble, port, port)
+    const end = await traffic(port, port)
     assert.strictEqual((await next(pebble, [port], one)).publicKey.asymmetricKeyType, "rsa")
     await end()
     assert.isDefined(await shown(pebble, port, `any.${domain}`))
@@ -190,12 +192,23 @@ describe.skipIf(pebbleMissing)("ACME", { timeout: 150_000 }, () => {
     assert.strictEqual(pebble.count(ordered), 1)
   })
 
+  it("orders nothing after a restart, even if its store is in memory", async (test) => {
+    const { pebble, start } = await setUp(test)
+    await pebble.start()
+    const first = await start({ store: { durability: "memory" } })
+    await next(pebble, [first.port])
+    await first.broker.stop()
+    const { get } = await start({ store: { durability: "memory" } })
+    await eventually("ACME has looked", async () => /acme_renewal[^[]*\[\{/.test(await get("/api/v1/metrics")))
+    assert.strictEqual(pebble.count(ordered), 1)
+  })
+
   it("keeps the old certificate if a renewal fails", async (test) => {
     const { pebble, start } = await setUp(test, short)
     await pebble.start()
     const { broker, files, get, port } = await start()
     await next(pebble, [port])
-    const end = await traffic(pebble, port, port)
+    const end = await traffic(port, port)
     await pebble.stop()
     await broker.logged(/certificate not obtained/)
     assert.include(await get("/api/v1/attention"), "The renewal has failed")
@@ -250,7 +263,9 @@ describe.skipIf(pebbleMissing)("ACME", { timeout: 150_000 }, () => {
     await denied.broker.logged(/certificate not obtained.*is in outbound.deny/)
     assert.strictEqual(pebble.count(ordered), 2)
   })
+})
 
+describe.skipIf(pebbleMissing)("ACME with several processes", { timeout: 150_000 }, () => {
   it.for(["http-01", "dns-01"])(
     "on three nodes by %s: one orders, all use it, and another takes over",
     async (challenge, test) => {
@@ -269,7 +284,7 @@ describe.skipIf(pebbleMissing)("ACME", { timeout: 150_000 }, () => {
         }, "abc"[index])
       const [a, b, c] = await Promise.all([startNode(0), startNode(1), startNode(2)])
       const one = await next(pebble, [a.port, b.port, c.port])
-      const end = await traffic(pebble, b.port, c.port)
+      const end = await traffic(b.port, c.port)
       a.broker.kill("SIGKILL")
       await next(pebble, [b.port, c.port], one)
       await end()
@@ -283,7 +298,7 @@ describe.skipIf(pebbleMissing)("ACME", { timeout: 150_000 }, () => {
     }
   )
 
-  it("in a cluster: the next node orders if the first one cannot reach the CA", async (test) => {
+  it("the next node orders if the first one cannot reach the CA", async (test) => {
     const { pebble, start } = await setUp(test)
     await pebble.start()
     const first = await freePort(2)

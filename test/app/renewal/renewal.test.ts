@@ -10,6 +10,7 @@ import { join } from "node:path"
 import { connect } from "node:tls"
 import type { TestContext } from "vitest"
 import { readUpload } from "../../../src/access/uploads/Upload.ts"
+import { maxUploads } from "../../../src/access/uploads/Uploads.ts"
 import { begun, hastened, nextAttemptAt, noAttempts, validating } from "../../../src/app/renewal/Attempts.ts"
 import { filesFolder } from "../../../src/config/guard/filesFolder.ts"
 import type { AcmeSettings } from "../../../src/config/sections/acme.ts"
@@ -26,7 +27,7 @@ import {
 import { adminCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
-import { startInnerBroker } from "../../support/innerBroker.ts"
+import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 
 const [hour, day] = [3_600_000, 86_400_000]
 const ca = makeCa(Date.now())
@@ -124,13 +125,21 @@ describe("a certificate from ACME", () => {
 
 describe("the broker reports", () => {
   /** Returns the failure of the first order at a server of this test. */
-  const failureWith = async (test: TestContext, respond: RequestListener, more: Partial<AcmeSettings> = {}) => {
+  const failureWith = async (
+    test: TestContext,
+    respond: RequestListener,
+    more: Partial<AcmeSettings> = {},
+    prepare?: (inner: InnerBroker) => void
+  ) => {
     const { certificate: cert, key } = makeCertificate(ca, ["127.0.0.1"], Date.now())
     const [folder, port] = [mkdtempSync(join(tmpdir(), "emqttd-acme-")), await freePort(2)]
     const server = createServer({ cert, key }, respond)
     await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve))
     writeFileSync(join(folder, "ca.pem"), ca.certificate)
-    const inner = await startInnerBroker((settings) => ({
+    const inner = await startInnerBroker()
+    const settings = inner.broker.currentSettings
+    prepare?.(inner)
+    await Effect.runPromise(inner.broker.reload({
       ...settings,
       outbound: { ...settings.outbound, allow: ["127.0.0.1"] },
       acme: {
@@ -188,7 +197,18 @@ describe("the broker reports", () => {
     assert.strictEqual((await failureWith(test, naming(String), { ca: "" })).code, "unreachable")
   })
 
-  it("a port that is in use, and starts", async (test) => {
+  it("that there is no room for the certificate, and orders none", async (test) => {
+    let requests = 0
+    const fill = ({ broker }: InnerBroker) => {
+      for (let index = 0; index < maxUploads; index++) {
+        broker.builtIn.uploads.put(uploadAs(`file${index}`, ca.certificate))
+      }
+    }
+    const { code } = await failureWith(test, (_, response) => response.end(String(requests++)), {}, fill)
+    assert.deepStrictEqual([code, requests], ["store", 0])
+  })
+
+  it("a port that is in use", async (test) => {
     const [httpPort, other] = [await freePort(), createServer()]
     await new Promise<void>((resolve) => other.listen(httpPort, "127.0.0.1", resolve))
     test.onTestFinished(() => void other.close())

@@ -1,15 +1,19 @@
 // The Grafana board and the alert rules of etc/observability: each name and label in them exists, and a real Prometheus
 // understands them.
 import { assert, describe, it } from "@effect/vitest"
+import { Result } from "effect"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { resolve } from "node:path"
 import { afterAll, beforeAll } from "vitest"
+import { readUpload } from "../../../src/access/uploads/Upload.ts"
 import { defaultListener } from "../../../src/config/Settings.ts"
 import { bridgeDefaults, bridgeTopicDefaults } from "../../../src/config/sections/bridges.ts"
 import { messageRuleDefaults } from "../../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
 import { streamDefaults } from "../../../src/config/sections/streams.ts"
+import { makeCa, makeCertificate } from "../../../src/listener/certificates/makeCertificate.ts"
+import { acmeStem } from "../../../src/listener/renewedCertificates.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -82,7 +86,15 @@ describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", (
         port: 0,
         certificate: `${files}/server.crt`,
         key: `${files}/server.key`
-      }],
+      }, { ...defaultListener, name: "ordered", type: "tls", address: "127.0.0.1", port: 0 }],
+      // The port is in use, so ACME fails before its first request.
+      acme: {
+        ...settings.acme,
+        domains: ["a.test"],
+        directory: "https://127.0.0.1:1/",
+        httpAddress: "127.0.0.1",
+        httpPort: remote.broker.addresses[0]?.port ?? 0
+      },
       plugins: { ...settings.plugins, directory: plugins },
       // A result waits for its batch during the whole test.
       sinks: [{ ...sinkDefaults, name: "slow", type: "file", path: resolve(plugins, "results"), batchMillis: 60_000 }],
@@ -101,6 +113,13 @@ describe.skipIf(opensslMissing !== undefined)("the board and the alert rules", (
         topics: [{ ...bridgeTopicDefaults, filter: "later" }]
       }]
     }))
+    const { builtIn, currentSettings } = broker.broker
+    const { certificate, key } = makeCertificate(makeCa(Date.now()), ["a.test"], Date.now())
+    builtIn.uploads.put(Result.getOrThrow(readUpload(acmeStem(currentSettings.acme), Buffer.from(certificate + key))))
+    await eventually(
+      "ACME has its certificate",
+      () => broker.broker.listeners.expiries.some(({ isFromAcme }) => isFromAcme)
+    )
     // The size of the store is known after its first commit.
     const durable = await broker.connect(5, { clean: false, properties: { sessionExpiryInterval: 100 } })
     await durable.subscribe("t", 1)
