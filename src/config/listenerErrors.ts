@@ -43,7 +43,8 @@ const errorsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyAr
   if (listener.type === "tls" || listener.type === "wss") {
     const usesAcme = settings.acme.domains.length > 0 && listener.certificate === "" && listener.key === ""
     for (const key of usesAcme ? [] : ["certificate", "key"] as const) {
-      if (listener[key] === "") error(key, `missing: a listener of type ${listener.type} needs one`)
+      const paths = [[...table, key], table, ["acme", "domains"]]
+      if (listener[key] === "") found.push({ paths, message: `missing: a listener of type ${listener.type} needs one` })
     }
     if (listener.tlsVersions.length === 0) error("tls_versions", "expected at least one version")
     if (listener.clientCertificate !== "off" && listener.ca === "") {

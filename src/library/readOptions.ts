@@ -111,12 +111,18 @@ const withFunctionName = (error: SettingError, given: Tree, functions: BrokerFun
 }
 
 /** Finds the settings that only the command `emqttd` can follow. */
-const unsupported = ({ cluster, listeners, node }: Settings, isTemporary: boolean): ReadonlyArray<SettingError> => {
+const unsupported = (
+  { acme, cluster, listeners, node }: Settings,
+  isTemporary: boolean
+): ReadonlyArray<SettingError> => {
   const errors: Array<SettingError> = []
   const error = (path: string, message: string) => errors.push({ origin, path, message })
   if (node.workers > 1 || node.worker > 0) error("node.workers", "expected 1: the library starts no processes")
   if (isTemporary && hasToken(cluster)) {
     error("node.data_dir", "missing: a token works once, so the node has to keep the secret")
+  }
+  if (isTemporary && acme.domains.length > 0) {
+    error("node.data_dir", "missing: without it, each start would order a certificate by ACME")
   }
   if (node.watchdogMillis !== Infinity) error("node.watchdog", `expected "never": the library never ends the process`)
   if (listeners.some(({ name, type }) => name === handleListener && type !== "tcp")) {

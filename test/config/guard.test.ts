@@ -74,6 +74,7 @@ describe("each setting that can be stored and takes a free text", () => {
 describe("only the file can set", () => {
   it.each(Object.entries({
     "bridges.b.password_command": ["/bin/true"],
+    "acme.dns_command": ["/bin/true"],
     "plugins.directory": "plugins",
     "plugin_settings.p.in_process": true,
     "plugin_settings.p.anything": 1,

@@ -18,20 +18,26 @@ const pollingMillis = 5 * 60_000
 const maxNonceRetries = 20
 const longestRetryAfter = 7 * 86_400_000
 
-const { Array: List, optionalKey: optional, String: Text, Struct } = Schema
-const Problem = Struct({ type: optional(Text), detail: optional(Text) })
-const Directory = Struct({ newNonce: Text, newAccount: Text, newOrder: Text })
-const Order = Struct({
-  status: Text,
-  authorizations: List(Text),
-  finalize: Text,
-  certificate: optional(Text),
-  error: optional(Problem)
+const Problem = Schema.Struct({ type: Schema.optionalKey(Schema.String), detail: Schema.optionalKey(Schema.String) })
+const Directory = Schema.Struct({ newNonce: Schema.String, newAccount: Schema.String, newOrder: Schema.String })
+const Order = Schema.Struct({
+  status: Schema.String,
+  authorizations: Schema.Array(Schema.String),
+  finalize: Schema.String,
+  certificate: Schema.optionalKey(Schema.String),
+  error: Schema.optionalKey(Problem)
 })
-const Authorization = Struct({
-  status: Text,
-  identifier: Struct({ value: Text }),
-  challenges: List(Struct({ type: Text, url: Text, token: optional(Text), error: optional(Problem) }))
+const Authorization = Schema.Struct({
+  status: Schema.String,
+  identifier: Schema.Struct({ value: Schema.String }),
+  challenges: Schema.Array(
+    Schema.Struct({
+      type: Schema.String,
+      url: Schema.String,
+      token: Schema.optionalKey(Schema.String),
+      error: Schema.optionalKey(Problem)
+    })
+  )
 })
 
 interface Reply {

@@ -43,7 +43,10 @@ const acmeFileErrors = Effect.fnUntraced(function* ({ acme: { ca, domains, eabKe
   const checked = <A, R>(key: string, read: Effect.Effect<A, { readonly message: string }, R>) =>
     errorsOf(key, Effect.mapError(read, ({ message }) => ({ errors: [message] })))
   return [
-    ...ca === "" ? [] : yield* checked("acme.ca", readTextFile(ca, decodePem)),
+    ...ca === "" ? [] : yield* checked(
+      "acme.ca",
+      Effect.mapError(readTextFile(ca, decodePem), ({ message }) => ({ message: `${message} (acme.ca)` }))
+    ),
     ...yield* checked("acme.eab_key", readSecret("acme.eab_key", eabKey))
   ]
 }, Effect.provide(NodeFileSystem.layer))
