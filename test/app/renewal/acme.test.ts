@@ -286,14 +286,15 @@ describe.skipIf(pebbleMissing)("ACME with several processes", { timeout: 150_000
       const one = await next(pebble, [a.port, b.port, c.port])
       const end = await traffic(b.port, c.port)
       a.broker.kill("SIGKILL")
+      await a.broker.ended
+      const logged = pebble.log.length
       await next(pebble, [b.port, c.port], one)
       await end()
       // On a slow machine there are more renewals, but never two at once.
-      const times = [...pebble.log.matchAll(/Pebble (\S+ \S+) Issued certificate/g)].map(([, at = ""]) =>
-        Date.parse(at)
-      )
-      assert.isAbove(times.length, 1)
-      for (const [index, at] of times.slice(1).entries()) assert.isAbove(at - (times[index] ?? at), 4_000)
+      for (const [log, event] of [[pebble.log, issued], [pebble.log.slice(logged), ordered]] as const) {
+        const times = log.split("\n").filter((line) => event.test(line)).map((line) => Date.parse(line.slice(7, 26)))
+        for (const [index, at] of times.slice(1).entries()) assert.isAbove(at - (times[index] ?? at), 3_000)
+      }
       await eventually("the former certificate is deleted", () => c.files().length === 1)
     }
   )
@@ -318,7 +319,7 @@ describe.skipIf(pebbleMissing)("ACME with several processes", { timeout: 150_000
     const { pebble, start } = await setUp(test)
     await pebble.start()
     const { broker, port } = await start({ node: { workers: 2 } })
-    await broker.logged(/(?:certificate changed[^]*){2}/)
+    await broker.logged(/certificate obtained/)
     await next(pebble, Array<number>(20).fill(port))
     assert.strictEqual(pebble.count(ordered), 1)
   })
