@@ -79,6 +79,14 @@ describe("client certificates in a cluster", () => {
     await until("the disconnect", () => !client.connected)
   })
 
+  it("need attention before they expire, unless they are revoked", async () => {
+    const attention = async () => JSON.stringify((await adminCall(a, "GET", "/api/v1/attention")).body)
+    await post(a, "/clients", { name: "soon", days: 3 })
+    assert.match(await attention(), /client certificate soon.*expires within 3 days/)
+    await post(a, "/clients/revoke", { name: "soon" })
+    assert.notInclude(await attention(), "client certificate")
+  })
+
   it("do not change the CA that the API shows: it is that of the certificates in use", async () => {
     const show = async (node: ClusteredBroker) => (await adminCall(node, "GET", "/api/v1/certificates")).body
     const { certificate, key, ...rsa } = (await post(a, "", { hosts: ["127.0.0.1"], key_type: "rsa" })).body

@@ -54,6 +54,7 @@ const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
     ...ofSkew(node),
     ...settingsConcerns(node),
     ...yield* ofExtensions(node),
+    ...yield* runInSlices(node, () => ofClientCertificates(node)),
     ...ofDrops(node),
     ...ofRemoved(node),
     ...yield* runInSlices(node, () => ofQueues(node.sessions)),
@@ -153,6 +154,20 @@ function* ofAcme(node: ManagedNode): Iterable<FoundConcern> {
     renewsAt === undefined ? "order" : "renewal"
   } has failed: ${reason} (next attempt in ${seconds} s)`
   yield { kind: "certificate", subject: "acme", message, since }
+}
+
+/** An expired certificate stays in the list for as long as the warning before has lasted. */
+function* ofClientCertificates({ builtIn: { clientCertificates } }: ManagedNode): Work<ReadonlyArray<FoundConcern>> {
+  const found: Array<FoundConcern> = []
+  for (const { expires_at, name, revoked_at, serial } of atMost(clientCertificates.size, clientCertificates.values())) {
+    yield 1
+    const days = Math.ceil((expires_at - Date.now()) / dayMillis)
+    if (revoked_at !== null || Math.abs(days) > certificateDays) continue
+    const when = days > 0 ? `It expires within ${counted(days, "day")}.` : "It has expired."
+    const message = `${when} Issue a new one, and then run: emqttd ctl certificates revoke --serial ${serial}`
+    if (found.push({ kind: "certificate", subject: `client certificate ${name}`, message }) === maxOfKind) break
+  }
+  return found
 }
 
 const problemsOf = (rule: ListedMessageRule): ReadonlyArray<string> => {

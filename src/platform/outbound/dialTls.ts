@@ -95,7 +95,7 @@ export const describeCertificate = (certificate: X509Certificate): SeenCertifica
   const names = subjectAltName.split(", ").flatMap((one) => /^(?:DNS|IP Address):(.+)$/.exec(one)?.[1] ?? [])
   const commonName = /^CN=(.+)$/m.exec(subject)?.[1]
   return {
-    names: names.length > 0 || commonName === undefined ? names : [commonName],
+    names: names.length > 0 || commonName === undefined ? [...new Set(names)] : [commonName],
     validFrom: new Date(validFrom),
     validTo: new Date(validTo),
     issuer: issuer.split("\n").join(", ")
