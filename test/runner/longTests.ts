@@ -4,7 +4,7 @@
 
 const groups = {
   "browsers and packages": [
-    "dashboard/clientCertificates",
+    "dashboard/{acme,clientCertificates}",
     "dashboard/{accessRules,charts,fiveJobs,formJobs,forms,login,operator,overview,page,pastValues,topicView}",
     "e2e/websocket",
     "helm/render",
@@ -13,7 +13,7 @@ const groups = {
   ],
   "commands, with a process for each": [
     "cli/{aclTest,commands,copy*,ctl*,dashboard,dataDirectory,keys,lateAtBoot,listeners,openFiles,overview}",
-    "cli/{clientCertificates,init,passwd,releasedResponses,reload,ruleTest,start*,store,systemd}",
+    "cli/{clientCertificates,init,initAcme,passwd,releasedResponses,reload,ruleTest,start*,store,systemd}",
     "cli/{bridge/bridgeTest,import/importSettings,import/likeEmqx,import/likeMosquitto}",
     "e2e/{passwords,secrets,systemCas}",
     "cli/client/{clients,history,measuring,sameAsMosquitto}",

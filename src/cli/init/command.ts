@@ -21,6 +21,12 @@ export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) 
       "LIST",
       "Make the certificate for these names and addresses, separated by commas (default: those of this machine)"
     ),
+    acme: textFlag(
+      "acme",
+      "LIST",
+      "Get the certificate for these domains, separated by commas, from Let's Encrypt or another ACME server"
+    ),
+    acceptTerms: switchFlag("accept-terms", "Accept the terms of the CA for --acme (default: ask in a terminal)"),
     keyType: choiceFlag(
       "key-type",
       ["ecdsa", "rsa"],
@@ -39,6 +45,7 @@ export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) 
       Command.withShortDescription("Set up a broker with a first user and TLS"),
       Command.withExamples([
         { command: "emqttd init", description: "Answer a few questions" },
-        { command: "emqttd init --user ann --hosts broker.example.com < password.txt", description: "Ask nothing" }
+        { command: "emqttd init --user ann --hosts broker.example.com < password.txt", description: "Ask nothing" },
+        { command: "emqttd init --acme broker.example.com", description: "Use Let's Encrypt" }
       ])
     )

@@ -1,6 +1,6 @@
 // `emqttd init`: sets up a broker that does not run yet, with a first user, an account, a certificate and its first
 // stored settings. It overwrites nothing. They all reach the store in one commit, which is the last step.
-import { Clock, Console, Effect, Record, Result, type Schema } from "effect"
+import { Clock, Console, Effect, Record, Result } from "effect"
 import * as path from "node:path"
 import { accountKind, storedAccount } from "../../access/accounts/Account.ts"
 import { type Upload, uploadRecord } from "../../access/uploads/Upload.ts"
@@ -10,10 +10,9 @@ import { storeSettings } from "../../app/settings/storedOnDisk.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { tomlValue } from "../../config/renderSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { changeValues } from "../../config/stored/changeValues.ts"
 import { shownValue } from "../../config/stored/shownValues.ts"
-import { errorLine, fixedAt, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
-import { hostWarnings, ownHosts, readHosts } from "../../listener/certificates/hostNames.ts"
+import { fixedAt } from "../../config/stored/withStored.ts"
+import { hostWarnings, ownHosts } from "../../listener/certificates/hostNames.ts"
 import { issueCertificate, newKeys } from "../../listener/certificates/issueCertificate.ts"
 import type { KeyType } from "../../listener/certificates/makeCertificate.ts"
 import { planForAccessRules, planForUsers } from "../../manage/activation/plans.ts"
@@ -22,25 +21,15 @@ import { askPassword } from "../../terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
+import { type AcmeFlags, acmeRow, acmeSteps, acmeValues } from "./acmeValues.ts"
 import { askOrEnd, badUsage } from "./askOrEnd.ts"
 import { type AccountFlags, accountFlagsError, firstAccount } from "./firstAccount.ts"
 import { createFile, createUploadFile, prepareSettingsFile, type SharedFlags } from "./newFiles.ts"
 import { openIdleStore } from "./openIdleStore.ts"
-
-type Values = Readonly<Record<string, Schema.Json>>
+import { hostsIn, tryValues, type Values } from "./values.ts"
 
 /** As defaults of the broker, these could lock out clients at an upgrade. */
 const forNewBrokers: Values = { "connection.refuse_control_characters": true }
-
-/** Returns the settings that the broker would have with these stored values. */
-const tryValues = (base: LoadedSettings, set: Values) =>
-  Result.gen(function* () {
-    const { values } = yield* changeValues(new Map(), { set })
-    return { settings: (yield* withStored(base, values)).settings, stored: valuesInEffect(base, values) }
-  }).pipe(
-    Effect.fromResult,
-    Effect.catch((errors) => exitWith(ExitCode.Usage, errors.map((error) => `emqttd: ${plain(errorLine(error))}`)))
-  )
 
 /** Returns the uploads for the store, and the settings of the listener. */
 const prepareTls = Effect.fnUntraced(
@@ -62,9 +51,10 @@ const prepareTls = Effect.fnUntraced(
 const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags) {
   yield* checkFlags(flags)
   const { base, file, given, isNew, startFlags } = yield* prepareSettingsFile(shared)
+  const acme = yield* acmeValues(flags, base, given)
   const { accountNames, engine, ruleCount, uploads, userNames } = yield* openIdleStore(base)
   const hasTls = "listeners.tls.certificate" in given || base.settings.listeners.some(({ type }) => type === "tls")
-  const { hosts, password, user } = yield* getAnswers({ ...flags, noTls: flags.noTls || hasTls })
+  const { hosts, password, user } = yield* getAnswers({ ...flags, noTls: flags.noTls || hasTls || acme !== undefined })
   if (userNames.includes(user)) {
     return yield* exitWith(ExitCode.Refused, [`emqttd: there is a user ${plain(user)} already. Choose another name.`])
   }
@@ -72,12 +62,12 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
   const account = yield* firstAccount(flags, accountNames, flags.user === undefined && base.settings.http.enabled)
 
   const tls = hosts.length === 0 ? undefined : yield* prepareTls(base, uploads, hosts, flags.keyType ?? "ecdsa")
-  const { settings, stored } = yield* tryValues(base, { ...given, ...tls?.set })
+  const { settings, stored } = yield* tryValues(base, { ...acme, ...given, ...tls?.set })
   const forUsers = planForUsers(settings, { total: userNames.length + 1, names: [user, ...userNames] })
   const forRules = planForAccessRules(settings, { total: ruleCount, stored })
   const isFree = (key: string): boolean => fixedAt(base, key) === undefined
   const defaults = Record.filter(forNewBrokers, (_, key) => isFree(key))
-  const wanted: Values = { ...defaults, ...given, ...tls?.set, ...forUsers.set, ...forRules.set }
+  const wanted: Values = { ...defaults, ...acme, ...given, ...tls?.set, ...forUsers.set, ...forRules.set }
 
   const firstUser = storedUser(yield* makeUser(user, password, false, settings.auth_scram))
   yield* storeSettings(engine, base, {
@@ -103,6 +93,7 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
     user,
     account: account?.name,
     certificate: tls,
+    isAcme: acme !== undefined,
     consequences,
     blocked,
     startFlags
@@ -123,21 +114,18 @@ export const init = (flags: InitFlags, shared: SharedFlags) =>
     )
   )
 
-interface InitFlags extends AccountFlags {
+interface InitFlags extends AccountFlags, AcmeFlags {
   readonly user: string | undefined
   readonly hosts: string | undefined
-  readonly keyType: KeyType | undefined
   readonly noTls: boolean
 }
-
-const hostsIn = (list: string) => readHosts(list.split(/[\s,]+/).filter((host) => host !== ""))
 
 const hostsOfFlag = (list: string) =>
   Effect.catch(Effect.fromResult(hostsIn(list)), (error) => badUsage(`--hosts: ${error}`))
 
 /** Runs before anything is written. */
 const checkFlags = Effect.fnUntraced(function* (flags: InitFlags) {
-  const { hosts, keyType, noTls, user } = flags
+  const { acceptTerms, acme, hosts, keyType, noTls, user } = flags
   if (user === undefined && !hasPerson()) {
     return yield* badUsage("there is no terminal for questions. Run: emqttd init --user NAME < password.txt")
   }
@@ -145,6 +133,10 @@ const checkFlags = Effect.fnUntraced(function* (flags: InitFlags) {
   if (keyType !== undefined && noTls) {
     return yield* badUsage("--key-type and --no-tls do not fit. Remove one of the two.")
   }
+  if (acme !== undefined && (hosts !== undefined || noTls)) {
+    return yield* badUsage(`--acme and ${noTls ? "--no-tls" : "--hosts"} do not fit. Remove one of the two.`)
+  }
+  if (acme === undefined && acceptTerms) return yield* badUsage("--accept-terms needs --acme DOMAIN")
   if (hosts !== undefined) yield* hostsOfFlag(hosts)
   const error = accountFlagsError(flags)
   if (error !== undefined) return yield* badUsage(error)
@@ -154,6 +146,7 @@ const askHosts = Effect.gen(function* () {
   printNotice(
     `\nClients check the name or address in the certificate for TLS. This machine has:\n  ${ownHosts().join(", ")}`
   )
+  printNotice("For a certificate from Let's Encrypt, press Ctrl-C and run: emqttd init --acme DOMAIN")
   for (;;) {
     const answer = yield* askOrEnd('Press Enter to take these, name others, or type "none" for no TLS: ')
     if (answer === "") return ownHosts()
@@ -182,6 +175,7 @@ interface Outcome {
   readonly user: string
   readonly account: string | undefined
   readonly certificate: Effect.Success<ReturnType<typeof prepareTls>> | undefined
+  readonly isAcme: boolean
   readonly consequences: ReadonlyArray<string>
   /** The keys that could not be stored, because their location `origin` sets them. `value` is in TOML. */
   readonly blocked: ReadonlyArray<{ readonly key: string; readonly origin: string; readonly value: string }>
@@ -206,13 +200,14 @@ const reportOf = (outcome: Outcome): string => {
       ["data", path.resolve(node.dataDir)],
       ["user", user],
       ...outcome.account === undefined ? [] : [["account", `${outcome.account} (logs in to the dashboard)`]],
-      ...certificateRows(outcome),
+      ...outcome.isAcme ? [acmeRow(outcome.settings)] : certificateRows(outcome),
       ["listeners", ports.join(", ")]
     ]),
     "",
     ...hostWarnings(outcome.certificate?.hosts ?? []).map((warning) => `Warning: ${warning}`),
     ...consequences,
     ...blocked.map(({ key, origin, value }) => `To do: ${origin} sets ${key}. Give it the value ${value} there.`),
+    ...outcome.isAcme ? acmeSteps(outcome.settings) : [],
     "",
     "Start the broker with: emqttd",
     ...startFlags.length === 0 ? [] : [`Give it the same ${startFlags.join(" and ")} as this command.`]

@@ -86,3 +86,7 @@ export const directoryUrl = ({ directory }: AcmeSettings): string => knownDirect
 export const domainsOf = ({ domains }: AcmeSettings): ReadonlyArray<string> => [
   ...new Set(domains.map((domain) => domain.toLowerCase()))
 ]
+
+/** `listener` has TLS. */
+export const usesAcme = (listener: { readonly certificate: string }, { domains }: AcmeSettings): boolean =>
+  listener.certificate === "" && domains.length > 0

@@ -97,6 +97,21 @@ export const formTexts = {
     trust: "Clients have to trust the broker's CA.",
     downloadCa: "Download emqttd-ca.crt"
   },
+  acme: {
+    source: "Get a certificate",
+    sources: { own: "Create one, or upload yours", acme: "Get it from Let's Encrypt (ACME)" },
+    hint:
+      "The domains must lead to the broker, and the CA must reach port 80, unless you use DNS-01. Until the first certificate is there, this listener refuses all clients. All listeners with ACME share these settings.",
+    noDomain: "Name at least one domain.",
+    servers: { letsencrypt: "Let's Encrypt", staging: "Let's Encrypt staging, which no client trusts", "": "Another" },
+    url: "URL of the directory",
+    otherTerms: "Your CA publishes its terms.",
+    more: "More settings of ACME",
+    works: "ACME",
+    needsAttention: "ACME needs attention",
+    locksOut:
+      "Until the first certificate from ACME is there, this listener refuses all browsers, so you may lose this page. Afterwards, open it by one of the domains. The way back is emqttd ctl config on the broker's machine."
+  },
   clientCertificates: {
     title: "Client certificates",
     none: "With a certificate, a device needs no password.",

@@ -15,7 +15,9 @@ import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { plainText } from "../widgets/Form.tsx"
+import { Badge } from "../widgets/notices.tsx"
 import { Table } from "../widgets/Table.tsx"
+import { AcmeConcerns, AcmeFields, AcmeHelp, hasDomains, useAcmeConcerns } from "./Acme.tsx"
 import { ClientCertificates } from "./ClientCertificates.tsx"
 import { CaButton, Files } from "./Files.tsx"
 
@@ -32,6 +34,16 @@ export const Listeners = () => (
 
 const List = () => {
   const response = useLive<ReadonlyArray<ListenerStatus>>("listeners")
+  const withAcme = useLive<Certificates>("certificates").value?.acme_listeners ?? []
+  const isFine = useAcmeConcerns().length === 0
+  const typeOf = ({ name, type }: ListenerStatus) =>
+    withAcme.some((one) => one.name === name)
+      ? (
+        <>
+          {type} <Badge tone={isFine ? "good" : "warn"}>{isFine ? texts.acme.works : texts.acme.needsAttention}</Badge>
+        </>
+      )
+      : type
   return (
     <Card
       title={texts.parts.listeners}
@@ -39,6 +51,7 @@ const List = () => {
       command={ctl("listeners", "list")}
       tools={<AddButton verb={t.add} />}
     >
+      <AcmeConcerns />
       <Table
         stacks
         response={response}
@@ -47,7 +60,7 @@ const List = () => {
         columns={[
           { title: c.name, cell: (row) => <FormLink name={row.name} /> },
           { title: c.state, cell: (row) => <State state={row.state} /> },
-          { title: t.type, cell: (row) => row.type },
+          { title: t.type, cell: typeOf },
           { title: c.address, cell: ({ address, port }) => port > 0 ? `${address}:${port}` : address },
           { title: texts.parts.clients, kind: "number", cell: (row) => row.connections },
           { title: t.limit, kind: "number minor", cell: (row) => row.max_connections }
@@ -65,7 +78,7 @@ const freePort = ({ inForce }: Basis, type: string): number => {
   return port
 }
 
-/** The form for a listener. For TLS it makes a certificate, or takes an uploaded one. */
+/** The form for a listener. For TLS it makes a certificate, takes an uploaded one, or sets up ACME. */
 const ListenerForm = ({ name }: FormProps) => {
   const basis = useBasis()
   // Most new listeners are for TLS.
@@ -77,8 +90,22 @@ const ListenerForm = ({ name }: FormProps) => {
   const usual = [...type.startsWith("ws") ? ["path"] : [], ...listener.isNew ? [] : ["enabled"]]
   const forTls = type === "tls" || type === "wss" ? ["certificate", "key"] : []
   const isFixed = basis.config.fixed.some(({ key }) => forTls.some((one) => key === `${pathOf(listener)}.${one}`))
+  const acme = useDraft("acme", "")
+  const [source, setSource] = useState(hasDomains(acme) && listener.text("certificate") === "" ? "acme" : "own")
+  const mayChoose = forTls.length > 0 && !isFixed
+  const isAcme = mayChoose && source === "acme"
+  // A listener without any stored key would be gone, so it gets its type in exchange for its files.
+  const hasFiles = basis.config.stored.some(({ key }) => key === `${pathOf(listener)}.certificate`)
+  const withoutFiles = {
+    ...listener,
+    entries: { ...listener.entries, ...hasFiles && { type }, certificate: "", key: "" }
+  }
   return (
-    <Editor title={name === undefined ? t.new : t.one(name)} drafts={[listener]} removal={t.remove}>
+    <Editor
+      title={name === undefined ? t.new : t.one(name)}
+      drafts={isAcme ? [withoutFiles, acme] : [listener]}
+      removal={t.remove}
+    >
       <Fields of={listener} names={["type"]} />
       <NameField of={listener} />
       <SettingField of={listener} name="address" />
@@ -88,8 +115,19 @@ const ListenerForm = ({ name }: FormProps) => {
         control={(props) => <Control {...props} fallback={usualPorts.get(type) ?? props.fallback} />}
       />
       <Fields of={listener} names={usual} />
-      {forTls.length > 0 && basis.isWritable && !isFixed && <NewCertificate of={listener} />}
-      <Fields of={listener} names={forTls} />
+      {mayChoose && (
+        <FieldRow label={texts.acme.source} help={isAcme && <AcmeHelp />}>
+          {(ties) => (
+            <div class="rows">
+              <select {...ties} value={source} onChange={(event) => setSource(event.currentTarget.value)}>
+                {Object.entries(texts.acme.sources).map(([one, text]) => <option key={one} value={one}>{text}</option>)}
+              </select>
+            </div>
+          )}
+        </FieldRow>
+      )}
+      {mayChoose && basis.isWritable && !isAcme && <NewCertificate of={listener} />}
+      {isAcme ? <AcmeFields of={acme} listener={pathOf(listener)} /> : <Fields of={listener} names={forTls} />}
       <MoreFields of={listener} besides={["type", "address", "port", ...usual, ...forTls]} />
     </Editor>
   )

@@ -1,4 +1,5 @@
 // Finds the simplest way for a client into the broker, for the commands that the page shows.
+import type { Certificates } from "../../manage/certificates/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
 import { login } from "../state/api.ts"
@@ -11,6 +12,8 @@ export interface Entrance {
   /** The flags for mosquitto_sub and mosquitto_pub. */
   readonly flags: ReadonlyArray<string>
   readonly isWebSocket: boolean
+  /** True if the listener has TLS, and its certificate is not from ACME. */
+  readonly mayNeedCa: boolean
   readonly needsUser: boolean
   /** True if the listener also accepts other devices, but `address` works only on the broker's machine. */
   readonly hasOtherHosts: boolean
@@ -21,24 +24,27 @@ const schemes = new Map([["tcp", "mqtt"], ["tls", "mqtts"], ["ws", "ws"], ["wss"
 
 export const isLoopback = (host: string): boolean => /^(?:127\.|::1$|localhost$)/.test(host)
 
-const entranceOf = ({ address, name, port, type }: ListenerStatus): Entrance => {
+/** `domain` is a name in the certificate, if that is from ACME. */
+const entranceOf = ({ address, name, port, type }: ListenerStatus, domain: string | undefined): Entrance => {
   const isOnAll = address === "0.0.0.0" || address === "::"
-  const host = isOnAll ? location.hostname.replace(/^\[|]$/g, "") : address
+  const host = domain ?? (isOnAll ? location.hostname.replace(/^\[|]$/g, "") : address)
   const { anonymous, paths } = login.value ?? {}
   const needsUser = anonymous !== "anywhere" && !(anonymous === "loopback" && isLoopback(host))
   const isWebSocket = type.startsWith("ws")
   const endpoint = `${host.includes(":") ? `[${host}]` : host}:${port}${isWebSocket ? paths?.[name] ?? "" : ""}`
   const url = `${schemes.get(type)}://${needsUser ? "USER:PASSWORD@" : ""}${endpoint}`
+  const mayNeedCa = (type === "tls" || type === "wss") && domain === undefined
+  const trust = mayNeedCa ? ["--cafile", "emqttd-ca.crt"] : ["--capath", "/etc/ssl/certs"]
   const flags = [
     "-h",
     host,
     "-p",
     String(port),
-    ...type === "tls" ? ["--cafile", "emqttd-ca.crt"] : [],
+    ...type === "tls" ? trust : [],
     ...needsUser ? ["-u", "USER", "-P", "PASSWORD"] : []
   ]
   const hasOtherHosts = isOnAll && isLoopback(host)
-  return { url, address: `${schemes.get(type)}://${endpoint}`, flags, isWebSocket, needsUser, hasOtherHosts }
+  return { url, address: `${schemes.get(type)}://${endpoint}`, flags, isWebSocket, mayNeedCa, needsUser, hasOtherHosts }
 }
 
 /** The simplest comes first. */
@@ -46,7 +52,9 @@ export const useEntrances = (): ReadonlyArray<Entrance> => {
   const open = useLive<JointStatus>("status").value?.listeners.filter(({ port, state }) =>
     state === "running" && port > 0
   )
-  return [...schemes.keys()].flatMap((type) => open?.filter((one) => one.type === type) ?? []).map(entranceOf)
+  const withAcme = useLive<Certificates>("certificates").value?.acme_listeners
+  return [...schemes.keys()].flatMap((type) => open?.filter((one) => one.type === type) ?? [])
+    .map((one) => entranceOf(one, withAcme?.find(({ name }) => name === one.name)?.host))
 }
 
 /** Undefined while no listener with a port is known. */

@@ -50,7 +50,7 @@ const Steps = (
         </div>
       ))}
       {notes !== "" && <Paragraph class="note" of={notes} />}
-      {authority && entrances.some(({ address }) => /^(?:mqtts|wss):/.test(address)) && (
+      {authority && entrances.some(({ mayNeedCa }) => mayNeedCa) && (
         <p class="note row">
           {t.needsCa} <CaButton pem={authority} />
         </p>

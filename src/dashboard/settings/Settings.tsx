@@ -170,10 +170,18 @@ const Key = ({ of: { key, setting } }: { readonly of: Listed }) =>
 
 const SettingForm = ({ name, setting }: { readonly name: string; readonly setting: FoundSetting }) => {
   const draft = useDraft(setting.table.name, setting.name)
+  // An HTTP listener has either ACME or files, so both change in one revision.
+  const turnsToAcme = draft.entries["acme"] === "true"
+  const saved = turnsToAcme ? { ...draft, entries: { ...draft.entries, certificate: "", key: "" } } : draft
   return (
     <div class="beside">
-      <Editor title={name} drafts={[draft]} only={name}>
+      <Editor title={name} drafts={[saved]} only={name}>
         <SettingField of={draft} name={setting.declaration.key} />
+        {turnsToAcme && (
+          <div class="inset">
+            <p class="note warn" role="alert">{texts.acme.locksOut}</p>
+          </div>
+        )}
       </Editor>
     </div>
   )

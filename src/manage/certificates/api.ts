@@ -22,11 +22,13 @@ export const bundleOf = (listeners: ReadonlyArray<typeof ListenerCa.Type>): stri
 export const Certificates = Schema.Struct({
   /**
    * What clients have to trust, in the format PEM: the own CAs of all certificates in use. If none is in use, it is the
-   * CA of the next certificate. Null until the first certificate is made.
+   * CA of the next certificate. Null until the first certificate is made, and if listeners use ACME instead.
    */
   authority: Schema.NullOr(Schema.String),
-  /** The listeners whose certificate an own CA has signed. Earlier releases lack this field and the next. */
+  /** The listeners whose certificate an own CA has signed. Earlier releases lack this field and the next two. */
   listeners: Schema.optional(Schema.Array(ListenerCa)),
+  /** The listeners that get their certificate by ACME, each with one of its domains. */
+  acme_listeners: Schema.optional(Schema.Array(Schema.Struct({ name: Schema.String, host: Schema.String }))),
   /** The default for a new certificate: "rsa" if such a one is in use. */
   key_type: Schema.optional(KeyType),
   /** The names and addresses of the machines of all nodes, as a proposal. */
@@ -100,7 +102,10 @@ export const CertificatesApi = group("certificates", {
       const ofNodes = all.flatMap(({ listeners = [] }) => listeners)
       const listeners = [...new Map(ofNodes.map((one) => [one.name + one.authority, one])).values()]
       const hosts = [...new Set(all.flatMap(({ hosts }) => hosts))]
-      return { ...all[0], authority: bundleOf(listeners) ?? all[0].authority, listeners, hosts }
+      const withAcme = all.flatMap(({ acme_listeners = [] }) => acme_listeners)
+      const acme_listeners = [...new Map(withAcme.map((one) => [one.name, one])).values()]
+      const authority = bundleOf(listeners) ?? (withAcme.length > 0 ? null : all[0].authority)
+      return { ...all[0], authority, listeners, acme_listeners, hosts }
     })
   }),
   endpoint(

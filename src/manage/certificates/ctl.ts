@@ -11,6 +11,7 @@ import {
   sortFlag,
   textFlag
 } from "../../terminal/flags.ts"
+import { printNotice } from "../../terminal/printNotice.ts"
 import { plain, timeText } from "../../terminal/render.ts"
 import { ask, askAndPrint, askForPage, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificate } from "./api.ts"
@@ -49,15 +50,21 @@ const authority = Command.make("authority", {
   listener: textFlag("listener", "NAME", "Print only the CA of this listener (default: those of all listeners)")
 }, ({ listener }) =>
   Effect.gen(function* () {
-    const { authority: ofAll, listeners = [] } = yield* ask((api) => api.certificates.show())
+    const { acme_listeners = [], authority: ofAll, listeners = [] } = yield* ask((api) => api.certificates.show())
     const authority = listener === undefined
       ? ofAll
       : listeners.filter(({ name }) => name === listener).map((one) => one.authority).join("")
-    if (authority) return yield* print({ authority }, () => [authority.trimEnd()])
+    const ofAcme = acme_listeners.filter(({ name }) => name === (listener ?? name)).map(({ name }) =>
+      `emqttd: the listener ${plain(name)} gets its certificate by ACME. Its clients do not use the broker's own CA.`
+    )
+    if (authority) {
+      for (const line of ofAcme) printNotice(line)
+      return yield* print({ authority }, () => [authority.trimEnd()])
+    }
     const advice = listener === undefined
       ? "emqttd: there is no CA yet. The command emqttd ctl certificates create makes it."
       : `emqttd: there is no listener ${plain(listener)} with a certificate of the broker's own CA.`
-    return yield* exitWith(ExitCode.Refused, [advice], "NotFound")
+    return yield* exitWith(ExitCode.Refused, ofAcme.length > 0 ? ofAcme : [advice], "NotFound")
   })).pipe(
     Command.withDescription("Print the CA of the certificates in use, which clients have to trust"),
     Command.withExamples([{ command: "emqttd ctl certificates authority > emqttd-ca.crt" }])

@@ -11,11 +11,12 @@ import { clientHandlers } from "./clientHandlers.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
 
 const casInUse = Effect.fnUntraced(function* (node: ManagedNode) {
-  const used = (yield* certificatesInUse(node)).flatMap(({ ca, listener }) =>
+  const all = yield* certificatesInUse(node)
+  const used = all.flatMap(({ ca, listener }) =>
     ca === undefined ? [] : [{ listener: listener.name, ca, type: keyTypeOf(ca.key) }]
   )
   // A device that needs RSA must not lose it with the next certificate.
-  return { used, usualType: used.some(({ type }) => type === "rsa") ? "rsa" : "ecdsa" } as const
+  return { all, used, usualType: used.some(({ type }) => type === "rsa") ? "rsa" : "ecdsa" } as const
 })
 
 export const handlers: Handlers<typeof CertificatesApi> = (node) => {
@@ -23,11 +24,16 @@ export const handlers: Handlers<typeof CertificatesApi> = (node) => {
   return {
     ...clientHandlers(node),
     show: Effect.fnUntraced(function* () {
-      const { used, usualType } = yield* casInUse(node)
+      const { all, used, usualType } = yield* casInUse(node)
       const listeners = used.map(({ ca, listener }) => ({ name: listener, authority: ca.certificate }))
-      const authority = bundleOf(listeners) ??
-        (findCa(uploads.all(), "ecdsa") ?? findCa(uploads.all(), "rsa"))?.certificate ?? null
-      return { authority, listeners, key_type: usualType, hosts: ownHosts() }
+      const acme_listeners = all.filter(({ isFromAcme }) => isFromAcme)
+        .map(({ host = "", listener }) => ({ name: listener.name, host }))
+      // Clients that trust only an own CA would refuse the certificate from ACME.
+      const next = acme_listeners.length > 0
+        ? undefined
+        : findCa(uploads.all(), "ecdsa") ?? findCa(uploads.all(), "rsa")
+      const authority = bundleOf(listeners) ?? next?.certificate ?? null
+      return { authority, listeners, acme_listeners, key_type: usualType, hosts: ownHosts() }
     }),
     create: Effect.fnUntraced(function* ({ payload }) {
       yield* requireWritable(node)

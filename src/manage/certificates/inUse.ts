@@ -4,34 +4,49 @@ import { X509Certificate } from "node:crypto"
 import { readFile } from "node:fs/promises"
 import type { Upload } from "../../access/uploads/Upload.ts"
 import { asMqttListener, enabledHttpListeners } from "../../config/httpListeners.ts"
+import { domainsOf, usesAcme } from "../../config/sections/acme.ts"
+import type { ListenerSettings } from "../../config/Settings.ts"
 import { caOf } from "../../listener/certificates/issueCertificate.ts"
 import { decodePem } from "../../platform/decodeText.ts"
 import { pemBlocks } from "../../platform/pem.ts"
 import { InputError } from "../../std/InputError.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 
-/**
- * `ca` is undefined if no own CA has signed the certificate. `host` is one of its names. A listener reports a file that
- * cannot be read, so that one is left out here.
- */
+interface InUse {
+  readonly listener: ListenerSettings
+  readonly isHttp: boolean
+  readonly isFromAcme: boolean
+  /** One of the names in the certificate. */
+  readonly host: string | undefined
+  /** Undefined if no own CA has signed the certificate. */
+  readonly ca: ReturnType<typeof caOf>
+}
+
+/** A listener reports a file that cannot be read, so that one is left out here. */
 export const certificatesInUse = ({ builtIn, currentSettings }: ManagedNode) =>
   Effect.forEach(
     [...currentSettings.listeners, ...enabledHttpListeners(currentSettings).map(asMqttListener)].filter((
       { enabled, type }
     ) => enabled && (type === "tls" || type === "wss")),
-    (listener) =>
-      Effect.tryPromise(() => readFile(listener.certificate)).pipe(
+    (listener) => {
+      const isHttp = !currentSettings.listeners.includes(listener)
+      if (usesAcme(listener, currentSettings.acme)) {
+        const domains = domainsOf(currentSettings.acme)
+        const host = domains.find((one) => !one.startsWith("*")) ?? domains[0]?.replace("*", "HOST")
+        return Effect.succeed<ReadonlyArray<InUse>>([{ listener, isHttp, host, ca: undefined, isFromAcme: true }])
+      }
+      return Effect.tryPromise(() => readFile(listener.certificate)).pipe(
         Effect.flatMap((bytes) => Effect.fromResult(decodePem(bytes))),
         Effect.flatMap((text) =>
           Effect.try(() => {
             const { subjectAltName = "" } = new X509Certificate(pemBlocks(text, "CERTIFICATE")[0] ?? "")
             const host = /(?:DNS|IP Address):(\w[\w.-]*)(?:,|$)/.exec(subjectAltName)?.[1]
-            const isHttp = !currentSettings.listeners.includes(listener)
-            return [{ listener, isHttp, host, ca: caOf(builtIn.uploads.all(), text) }]
+            return [{ listener, isHttp, host, ca: caOf(builtIn.uploads.all(), text), isFromAcme: false }]
           })
         ),
-        Effect.orElseSucceed(() => [])
+        Effect.orElseSucceed((): ReadonlyArray<InUse> => [])
       )
+    }
   ).pipe(Effect.map((all) => all.flat()))
 
 /** Stores all of them, or none. Returns the reason for a refusal. */

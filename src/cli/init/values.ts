@@ -1,0 +1,22 @@
+// Checks the values that `emqttd init` is about to store.
+import { Effect, Result, type Schema } from "effect"
+import type { LoadedSettings } from "../../config/loadSettings.ts"
+import { changeValues } from "../../config/stored/changeValues.ts"
+import { errorLine, valuesInEffect, withStored } from "../../config/stored/withStored.ts"
+import { readHosts } from "../../listener/certificates/hostNames.ts"
+import { ExitCode, exitWith } from "../../terminal/Exit.ts"
+import { plain } from "../../terminal/render.ts"
+
+export type Values = Readonly<Record<string, Schema.Json>>
+
+/** Returns the settings that the broker would have with these stored values. */
+export const tryValues = (base: LoadedSettings, set: Values) =>
+  Result.gen(function* () {
+    const { values } = yield* changeValues(new Map(), { set })
+    return { settings: (yield* withStored(base, values)).settings, stored: valuesInEffect(base, values) }
+  }).pipe(
+    Effect.fromResult,
+    Effect.catch((errors) => exitWith(ExitCode.Usage, errors.map((error) => `emqttd: ${plain(errorLine(error))}`)))
+  )
+
+export const hostsIn = (list: string) => readHosts(list.split(/[\s,]+/).filter((host) => host !== ""))
