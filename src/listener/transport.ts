@@ -85,6 +85,8 @@ export const plainTransport: Transport = {
 
 /** `reloadChanged` is called every five seconds (Listeners.ts), so this is once a day. */
 const looksPerDay = 17_280
+/** Health checks come every few seconds, so the level info gets one unused connection in this time. */
+const unusedLogMillis = 3_600_000
 
 export const encryptedTransport = Effect.fnUntraced(function* (
   settings: ListenerSettings,
@@ -98,6 +100,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
     new ListenerFailed({ listener: name, detail: message, exitCode: 78 })
   let version = versionOf(settings, currentSettings())
   let inForce = yield* Effect.mapError(readCertificates(settings, currentSettings()), failed)
+  let unusedLoggedAt = -Infinity
   const tls = yield* Effect.mapError(
     makeTls({
       ciphers,
@@ -111,6 +114,13 @@ export const encryptedTransport = Effect.fnUntraced(function* (
         counters.tls_handshakes_failed_total++
         log.info("TLS handshake failed", { listener: name, peer, reason })
         log.history.turnedAway(peer, `TLS handshake failed: ${reason}`)
+      },
+      onUnused: (reason, peer) => {
+        const level = performance.now() - unusedLoggedAt < unusedLogMillis ? "debug" : "info"
+        if (level === "info") unusedLoggedAt = performance.now()
+        log[level]("TLS connection closed unused", { listener: name, peer, reason })
+        const info = { event: "refused", reason: `TLS handshake failed: ${reason}`, mayBeProbe: true } as const
+        log.history.recordByAddress("", peer, info)
       },
       onRefused: (peer) => {
         counters.tls_handshakes_refused_total++

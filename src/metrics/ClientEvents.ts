@@ -45,6 +45,8 @@ export interface EventInfo {
   readonly sessionPresent?: boolean
   /** True if the dropped messages came from the client. Otherwise they were for the client. */
   readonly isPublisher?: boolean
+  /** True if a health check or a browser's spare connection looks the same. Such a refusal raises no alert. */
+  readonly mayBeProbe?: boolean
 }
 
 export interface RecordedEvent {

@@ -40,6 +40,8 @@ export interface TlsOptions extends TlsPolicy {
   readonly isForNodes?: boolean
   /** A handshake failed: the client made an error, or it rejected our certificate. `reason` has the likely cause. */
   readonly onFailed: (reason: string, remoteAddress: string) => void
+  /** A client has left right after a successful handshake. It may have rejected our certificate, or be a probe. */
+  readonly onUnused?: (reason: string, remoteAddress: string) => void
   /** A connection was closed before a byte was read, because too many handshakes were under way. */
   readonly onRefused: (remoteAddress: string) => void
   /**
@@ -311,7 +313,9 @@ const tlsServer = <S>(
     }
     limitRecords(socket, options)
     accept(socket, accepted, handlers)
-    if (options.isForNodes !== true) onRejection(socket, () => failed(closedUnused, socket, accepted.remoteAddress))
+    const { onUnused } = options
+    if (onUnused === undefined) return
+    onRejection(socket, () => onUnused(explained(closedUnused, socket, options, contexts()), accepted.remoteAddress))
   })
   return server
 }

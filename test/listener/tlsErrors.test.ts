@@ -7,10 +7,12 @@ import { basename, delimiter, join } from "node:path"
 import { connect as connectTls } from "node:tls"
 import type { TestContext } from "vitest"
 import { defaultListener, type ListenerSettings } from "../../src/config/Settings.ts"
+import { recordersOf } from "../../src/manage/server/recorders.ts"
 import { describeEvent } from "../../src/metrics/describeEvent.ts"
 import { runtime } from "../../src/platform/runtimeName.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { Certificates, certificates, opensslMissing } from "../support/certificates.ts"
+import { eventually } from "../support/eventually.ts"
 import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
 import { connectBytes } from "../support/packets.ts"
 import { upgradeRequest } from "../support/Wire.ts"
@@ -234,6 +236,17 @@ describe.skipIf(opensslMissing !== undefined)("a failed handshake names its caus
     const reason = /it does not know the CA or has a wrong clock.*\(closed after the handshake, without any data\)/
     assert.match(await refusal, reason)
     assert.match(inner.lines.join("\n"), reason)
+  })
+
+  it("health checks raise no alert, are no failures, and make one event", async (context) => {
+    const { inner, port } = await start(context)
+    const { counters, log } = inner.broker.services
+    const { lost } = recordersOf(inner.broker)
+    for (let count = 1; count <= 3; count++) {
+      const socket = tlsClient(context, port).once("secureConnect", () => socket.end())
+      await eventually("it is recorded", () => log.history.ofAddress("127.0.0.1")[0]?.times === count)
+    }
+    assert.deepStrictEqual([counters.tls_handshakes_failed_total, lost.since(0)], [0, []])
   })
 
   it("a client that has sent data, or that the broker closes, has not failed", async (context) => {

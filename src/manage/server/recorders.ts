@@ -47,7 +47,7 @@ export class LostConnections {
 
   add(clientId: string, address: string, info: EventInfo, at: number): void {
     const isLost = info.event === "disconnected" && info.reason !== undefined && clientId !== ""
-    if (!isLost && info.event !== "refused") return
+    if ((!isLost && info.event !== "refused") || info.mayBeProbe === true) return
     this.ring[this.next] = { at, clientId: clientId.length > longestClientId ? "" : clientId, address, info }
     this.next = (this.next + 1) % capacity
   }
