@@ -150,6 +150,7 @@ describe("stored settings in a cluster", () => {
     await until("the release", () => a.broker.clusteredNode?.introductions.details.get("c@t")?.settings.size === 1)
     assert.match((await concerns(a)).join(), /^release of c@t: .* connection.refuse_control_characters/)
     assert.match((await patch(a, { set: { "quotas.sessions": 5 } })).body.message, /release of c@t does not know/)
+    assert.match((await patch(a, { set: { "acme.key_type": "rsa" } })).body.message, /release of c@t does not know/)
     assert.match((await setRate(a, 1)).body.warnings.join(), /^c@t: .* no further stored settings/)
   })
 

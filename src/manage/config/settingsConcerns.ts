@@ -60,6 +60,7 @@ export function* settingsConcerns(node: ManagedNode): Iterable<FoundConcern> {
 /** True for the settings that the first release with stored settings lacks. */
 const isNewer = ([key, value]: readonly [string, unknown]): boolean =>
   /^quotas\.|\.refuse_control_characters$/.test(key) ||
+  /^acme\.|^http(?:_listeners\..+)?\.acme$|^listeners\..+\.max_record_size$/.test(key) ||
   (key === "authorization.sources" && [value].flat().some((one) => isTree(one) && "rules" in one)) ||
   (key === "auto_subscribe.topics" && [value].flat().some((one) => isTree(one) && ("users" in one || "zones" in one)))
 
