@@ -142,6 +142,7 @@ export class Broker {
   program: HostProgram = noProgram
 
   acmeStatus: ManagedNode["acmeStatus"] = () => undefined
+  renewalFailures: ManagedNode["renewalFailures"] = () => []
 
   private constructor(parts: BrokerParts) {
     const { access, clusteredNode, core, extensions, http, listeners, run, shutdown, state, store, stored } = parts
@@ -279,7 +280,7 @@ export class Broker {
       yield* broker.nodeSettings.follow
       if ((yield* AdoptedAt) === undefined && (yield* RecoveryDetails) === undefined) {
         const useNew = Effect.andThen(listeners.reloadCertificates, http?.reloadCertificates ?? Effect.void)
-        broker.acmeStatus = yield* startRenewal(broker, live, useNew)
+        Object.assign(broker, yield* startRenewal(broker, live, useNew))
       }
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
       if (http !== undefined) yield* http.serve(lazySite(broker))

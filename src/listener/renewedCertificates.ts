@@ -6,6 +6,7 @@ import { readdirSync, readFileSync } from "node:fs"
 import * as path from "node:path"
 import { type Upload, uploadOf } from "../access/uploads/Upload.ts"
 import { type AcmeSettings, directoryUrl, domainsOf } from "../config/sections/acme.ts"
+import { isCalendarSet } from "../otp/SteadyClock.ts"
 import { pemBlocks } from "../platform/pem.ts"
 import { ascending } from "../std/collections.ts"
 import { tryOr } from "../std/errors.ts"
@@ -22,6 +23,12 @@ export const accountStem = (acme: AcmeSettings): string => accountPrefix + short
 /** `configured` is the certificate that the settings name, in PEM. */
 export const renewedStem = (configured: string): string =>
   renewedPrefix + shortDigest((pemBlocks(configured, "CERTIFICATE")[0] ?? "").replace(/\s/g, ""))
+
+export const isAccountName = (name: string): boolean => name.startsWith(accountPrefix)
+
+/** The name under which a joining node brings its account key. `acmeAccount` prefers each key that was there before. */
+export const joinedAccountName = (name: string, time: number): string =>
+  `${name.slice(0, accountPrefix.length + shortDigest("").length)}.joined${time}${name.slice(name.lastIndexOf("-"))}`
 
 export const renewedNamesIn = (folder: string): ReadonlyArray<string> =>
   tryOr(() => readdirSync(folder), []).filter((name) =>
@@ -46,6 +53,10 @@ export interface Issued extends Upload, Validity {
 }
 
 export const renewalTime = ({ at, from }: Validity): number => from + (at - from) * 2 / 3
+
+/** A certificate of the own CA is also renewed if a wrong clock has dated it ahead. */
+export const needsSuccessor = (validity: Validity, now: number): boolean =>
+  renewalTime(validity) <= now || validity.from > now
 
 export const issuedOf = (upload: Upload): Issued | undefined =>
   tryOr(() => {
@@ -80,9 +91,13 @@ export const acmeAccount = (uploads: ReadonlyArray<Upload>, acme: AcmeSettings):
   return uploads.filter(({ name }) => name.startsWith(stem)).toSorted((a, b) => ascending(a.name, b.name))[0]
 }
 
-/** The successor of a certificate of the broker's own CA. One that a wrong clock has dated ahead does not count. */
+/**
+ * The successor of a certificate of the broker's own CA. One that a wrong clock has dated ahead does not count. While
+ * the clock is not set, all seem to be ahead, and the latest is the best guess.
+ */
 export const renewedCertificate = (
   uploads: ReadonlyArray<Upload>,
   configured: string,
   now: number
-): Issued | undefined => issuedAs(renewedStem(configured), uploads).find(({ from }) => from <= now)
+): Issued | undefined =>
+  issuedAs(renewedStem(configured), uploads).find(({ from }) => from <= now || !isCalendarSet(now))

@@ -43,7 +43,7 @@ export class SteadyClock {
 declare const EMQTTD_BUILD_DATE: number | undefined
 
 /** No correct clock shows an earlier time. In ms since 1970. The constant serves runs from source. */
-const buildDate = Math.max(Date.UTC(2025, 0, 1), typeof EMQTTD_BUILD_DATE === "number" ? EMQTTD_BUILD_DATE : 0)
+export const buildDate = Math.max(Date.UTC(2025, 0, 1), typeof EMQTTD_BUILD_DATE === "number" ? EMQTTD_BUILD_DATE : 0)
 
 /**
  * Tells a system clock that is set from one that is not, as on a board that boots without a clock. False for a system

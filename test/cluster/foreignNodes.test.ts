@@ -1,6 +1,6 @@
 // Nodes that got settings or users outside the cluster which they join.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
-import { Effect } from "effect"
+import { Effect, Result } from "effect"
 import { mkdirSync, readdirSync, readFileSync, statSync } from "node:fs"
 import { join } from "node:path"
 import { provenanceAtStart } from "../../src/app/cluster/readOwnData.ts"
@@ -8,6 +8,9 @@ import { importNode } from "../../src/cli/store/jobs.ts"
 import { prepareJoin } from "../../src/cli/store/prepareJoin.ts"
 import { Refusal } from "../../src/cluster/links/handshake.ts"
 import { areForeign, type Standing, standingOf } from "../../src/cluster/membership/Provenance.ts"
+import { readUpload } from "../../src/access/uploads/Upload.ts"
+import { makeCa } from "../../src/listener/certificates/makeCertificate.ts"
+import { accountStem, acmeAccount, readRenewed } from "../../src/listener/renewedCertificates.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { workerSettings } from "../../src/config/workerSettings.ts"
 import { storedMemberRecord } from "../../src/store/workers/storedMember.ts"
@@ -177,6 +180,21 @@ describe("a join", () => {
     const restored = await start("r@t", { "node.data_dir": dataDir })
     assert.deepStrictEqual([rateOf(restored), keysOf(restored)], [200, "theirs viewer"])
     assert.include(readdirSync(join(dataDir, "files")).join(), "authority")
+  })
+
+  it.for([false, true])("does not displace the cluster's ACME account, with a merge: %s", async (merge) => {
+    const { acme } = defaultSettings
+    const [theirs, ours] = [0, 1].map(() =>
+      Result.getOrThrow(readUpload(accountStem(acme), Buffer.from(makeCa(Date.now()).key)))
+    ).toSorted((one, other) => one.name < other.name ? -1 : 1)
+    let f = await start("f@t", "alone")
+    await post(f, "files", { name: accountStem(acme), content: theirs?.text })
+    await prepare(f, merge)
+    f = await start("f@t")
+    for (const kept of [f.broker.builtIn.uploads.all(), readRenewed(join(f.folder, "files"))]) {
+      assert.strictEqual(acmeAccount(kept, acme)?.text, merge ? theirs?.text : undefined)
+      assert.strictEqual(acmeAccount([...kept, ours!], acme), ours)
+    }
   })
 
   it("on purpose adds what the cluster lacks, and loses each conflict", async () => {

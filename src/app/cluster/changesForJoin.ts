@@ -11,6 +11,7 @@ import { timestampOf } from "../../cluster/replicas/Timestamps.ts"
 import { uploadKind } from "../../config/guard/filesFolder.ts"
 import { noRevision, recordOf, revisionAfter, revisionKind, withLineage } from "../../config/stored/Revision.ts"
 import { isCaName } from "../../listener/certificates/issueCertificate.ts"
+import { isAccountName, joinedAccountName } from "../../listener/renewedCertificates.ts"
 import { readLatestRevision } from "../../manage/config/stored/Revisions.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import { type Changes, type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
@@ -36,7 +37,10 @@ export const changesForJoin = Effect.fnUntraced(function* (
   for (const row of rows) if (row.kind === clientCertificateKind && isRevocationKey(row.key)) written.push(row)
   if (merge !== undefined) {
     // With a second CA, the cluster might sign its next certificate with one that its clients do not trust.
-    const kept = rows.filter((row) => mergedByKey.includes(row.kind) && !isCa(row))
+    const kept = rows.filter((row) => mergedByKey.includes(row.kind) && !isCa(row)).map((row) =>
+      // The key of an external account works only once, so the cluster keeps its ACME account, or else needs this one.
+      row.kind === uploadKind && isAccountName(row.key) ? { ...row, key: joinedAccountName(row.key, merge.time) } : row
+    )
     const rules = rankedLast(rows.filter(({ kind }) => kind === ruleKind), merge.time)
     for (const row of [...kept, ...rules]) written.push(row, losingTimestampOf(row, merge.time))
     const { values } = yield* readLatestRevision(store)

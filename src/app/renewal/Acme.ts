@@ -234,7 +234,9 @@ export class Acme {
       // The peer's certificate is on its way to this node.
       if (isOrdering || (has !== undefined && uploads.find(has) === undefined)) waits = true
       if (attempts.at > Date.now() + maxSkewMillis) continue
-      if (attempts.at > this.attempts.at) this.keep({ ...attempts, settings: this.attempts.settings })
+      // All nodes must count alike, or each waits for another. So own attempts that are dated ahead give way.
+      const isLater = attempts.at > this.attempts.at || this.attempts.at > Date.now() + maxSkewMillis
+      if (isLater) this.keep({ ...attempts, settings: this.attempts.settings })
       if (isReady) candidates.push(peer)
     }
     return !waits && candidates.toSorted()[this.attempts.count % candidates.length] === nodeName(this.node)

@@ -6,28 +6,42 @@ import { readUpload } from "../../access/uploads/Upload.ts"
 import { configuredCertificates } from "../../listener/certificateFiles.ts"
 import { caOf } from "../../listener/certificates/issueCertificate.ts"
 import { renewCertificate } from "../../listener/certificates/makeCertificate.ts"
-import { issuedAs, issuedOf, renewalTime, renewedCertificate, renewedStem } from "../../listener/renewedCertificates.ts"
+import {
+  issuedAs,
+  issuedOf,
+  needsSuccessor,
+  renewedCertificate,
+  renewedStem
+} from "../../listener/renewedCertificates.ts"
 import { notWritableBecause } from "../../manage/server/Handlers.ts"
-import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import type { ManagedNode, RenewalFailure } from "../../manage/server/ManagedNode.ts"
 import { InputError } from "../../std/InputError.ts"
 
+/** Returns the certificates that are due and could not be renewed. */
 export const renewOwnCertificates = Effect.fnUntraced(function* (node: ManagedNode, now: number) {
   const { builtIn: { uploads }, services: { log } } = node
-  if (notWritableBecause(node) !== undefined) return
-  for (const { file, text } of yield* configuredCertificates(node.currentSettings)) {
+  const renew = (file: string, text: string): string | undefined => {
     const inUse = renewedCertificate(uploads.all(), text, now) ?? issuedOf({ name: file, text })
-    const ca = inUse !== undefined && renewalTime(inUse) <= now ? caOf(uploads.all(), text) : undefined
-    // After the end of the CA a successor is of no use. The clock is probably wrong.
-    if (ca === undefined || (issuedOf({ name: "", text: ca.certificate })?.at ?? 0) < now) continue
+    const ca = inUse !== undefined && needsSuccessor(inUse, now) ? caOf(uploads.all(), text) : undefined
+    if (ca === undefined) return undefined
+    const { at = 0, from = 0 } = issuedOf({ name: "", text: ca.certificate }) ?? {}
+    if (now < from || now > at) {
+      const [first, last] = [from, at].map((time) => new Date(time).toISOString().slice(0, 10))
+      return `its CA is only valid from ${first} to ${last}. Check the system clock, or replace the CA`
+    }
+    const refusal = notWritableBecause(node)
+    if (refusal !== undefined) return refusal
     const former = issuedAs(renewedStem(text), uploads.all())
     const upload = Result.getOrThrow(readUpload(renewedStem(text), Buffer.from(renewCertificate(ca, text, now))))
     const stored = uploads.put(upload)
-    if (stored instanceof InputError) {
-      log.error("certificate not renewed", { certificate: file, reason: stored.reason })
-      continue
-    }
+    if (stored instanceof InputError) return stored.reason
     // The one in use stays, in case the clock is ahead.
     for (const { name } of former) if (name !== inUse?.name) uploads.remove(name)
     log.always("info", "certificate renewed", { certificate: file, file: upload.name })
+    return undefined
   }
+  return (yield* configuredCertificates(node.currentSettings)).flatMap(({ file, text }): Array<RenewalFailure> => {
+    const reason = renew(file, text)
+    return reason === undefined ? [] : [{ file, reason }]
+  })
 })

@@ -1,24 +1,28 @@
 // The loop that renews certificates at two thirds of their lifetime: those of `[acme]` and those of the broker's own
 // CA. The code for either is loaded only when it is needed.
 import { Clock, Effect, Latch, type Scope } from "effect"
-import { renewalTime } from "../../listener/renewedCertificates.ts"
-import type { AcmeStatus, ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { needsSuccessor } from "../../listener/renewedCertificates.ts"
+import type { ManagedNode, RenewalFailure } from "../../manage/server/ManagedNode.ts"
 import { errorMessage } from "../../std/errors.ts"
 import type { LiveSettings } from "../LiveSettings.ts"
 import type { Acme } from "./Acme.ts"
 
 const hourMillis = 3_600_000
+const retryMillis = 60_000
+/** The system clock may be set or corrected at any time. */
+const lookMillis = 10_000
 
-/** `useNew` makes the listeners look at their certificates. Returns a function that gives the state of ACME. */
+/** `useNew` makes the listeners look at their certificates. */
 export const startRenewal = Effect.fnUntraced(function* (
   node: ManagedNode,
   live: LiveSettings,
   useNew: Effect.Effect<void>
-): Effect.fn.Return<() => AcmeStatus | undefined, never, Scope.Scope> {
+): Effect.fn.Return<Pick<ManagedNode, "acmeStatus" | "renewalFailures">, never, Scope.Scope> {
   const { log, scheduler: { clock }, settings } = node.services
   const [changed, uploaded] = [Latch.makeUnsafe(), Latch.makeUnsafe()]
   let acme: Acme | undefined
   let ownAt = -Infinity
+  let failures: ReadonlyArray<RenewalFailure> = []
   node.builtIn.uploads.follow(() => {
     changed.openUnsafe()
     uploaded.openUnsafe()
@@ -31,18 +35,26 @@ export const startRenewal = Effect.fnUntraced(function* (
 
   const renewOwn = Effect.gen(function* () {
     // The workers of a node have the same listeners.
-    if (settings.node.worker > 1 || !clock.isSystemSet || clock.now() - ownAt < hourMillis) return
-    ownAt = clock.now()
+    if (settings.node.worker > 1 || !clock.isSystemSet) return
     const now = yield* Clock.currentTimeMillis
     const isDue = [...node.listeners.expiries, ...node.httpExpiries].some(({ at, from, isFromAcme }) =>
-      from !== undefined && !isFromAcme && renewalTime({ at, from }) <= now
+      from !== undefined && !isFromAcme && needsSuccessor({ at, from }, now)
     )
-    if (!isDue || node.builtIn.uploads.size === 0) return
-    yield* (yield* Effect.promise(() => import("./renewOwnCertificates.ts"))).renewOwnCertificates(node, now)
+    if (!isDue || node.builtIn.uploads.size === 0) return void (failures = [])
+    // A certificate of another CA stays due. A step of the clock ends the pause.
+    if (Math.abs(now - ownAt) < (failures.length > 0 ? retryMillis : hourMillis)) return
+    ownAt = now
+    const { renewOwnCertificates } = yield* Effect.promise(() => import("./renewOwnCertificates.ts"))
+    const found = yield* renewOwnCertificates(node, now)
+    for (const { file, reason } of found) {
+      const isKnown = failures.some((one) => one.file === file && one.reason === reason)
+      if (!isKnown) log.error("certificate not renewed", { certificate: file, reason })
+    }
+    failures = found
   })
   const step = Effect.gen(function* () {
     yield* renewOwn
-    if (acme === undefined && live.current.acme.domains.length === 0) return hourMillis
+    if (acme === undefined && live.current.acme.domains.length === 0) return lookMillis
     acme ??= new (yield* Effect.promise(() => import("./Acme.ts"))).Acme(node)
     return yield* acme.step()
   }).pipe(Effect.catchDefect((defect) =>
@@ -58,5 +70,5 @@ export const startRenewal = Effect.fnUntraced(function* (
     yield* Effect.timeoutOption(changed.await, yield* step)
   })))
   yield* Effect.forkScoped(Effect.forever(Effect.all([uploaded.await, uploaded.close, useNew])))
-  return () => acme?.status
+  return { acmeStatus: () => acme?.status, renewalFailures: () => failures }
 })

@@ -17,6 +17,7 @@ import { tomlValue } from "../../config/renderSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { shownValue } from "../../config/stored/shownValues.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
+import { acmePrefix, isAccountName, renewedNamesIn } from "../../listener/renewedCertificates.ts"
 import { readLatestRevision } from "../../manage/config/stored/Revisions.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { replaceDataFile, syncFolder } from "../../platform/dataFiles.ts"
@@ -75,8 +76,11 @@ export const prepareJoin = Effect.fnUntraced(function* (
     yield* engine.commit(changes, engine.highest.committedAt)
     for (const { key } of changes.records.filter(isCa)) cas.add(key)
   }
-  for (const name of cas) {
-    const file = join(filesFolder(settings.node.dataDir), name)
+  // The broker would take the keys of ACME back from the folder. A start writes those again that the store has kept.
+  const folder = filesFolder(settings.node.dataDir)
+  const ofAcme = renewedNamesIn(folder).filter((name) => isAccountName(name) || (!merge && name.startsWith(acmePrefix)))
+  for (const name of [...cas, ...ofAcme]) {
+    const file = join(folder, name)
     yield* onFile("write", file, () => rmSync(file, { force: true }))
   }
   return [

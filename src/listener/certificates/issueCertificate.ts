@@ -4,6 +4,7 @@
 // type has its own CA, because a device that needs RSA may be unable to verify an ECDSA signature.
 import { Effect, Result } from "effect"
 import { X509Certificate } from "node:crypto"
+import { buildDate } from "../../otp/SteadyClock.ts"
 import { pemBlocks, privateKeyIn } from "../../platform/pem.ts"
 import { readUpload, type Upload } from "../../access/uploads/Upload.ts"
 import { ascending } from "../../std/collections.ts"
@@ -69,8 +70,10 @@ export const issueCertificate = (
   keys?: Effect.Success<ReturnType<typeof newKeys>>
 ) => {
   const existing = findCa(stored, keys && keyTypeOf(keys.server))
-  const ca = existing ?? makeCa(now, keys?.ca)
-  const server = makeCertificate(ca, hosts, now, keys?.server)
+  // On a machine whose clock is not set, the date of the build is the best guess.
+  const time = Math.max(now, buildDate)
+  const ca = existing ?? makeCa(time, keys?.ca)
+  const server = makeCertificate(ca, hosts, time, keys?.server)
   const [certificate, key] = [asUpload("server", server.certificate), asUpload("server-key", server.key)]
   const added = existing === undefined ? [asUpload(caNames.server, ca.certificate + ca.key)] : []
   return {

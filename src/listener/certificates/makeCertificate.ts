@@ -14,6 +14,7 @@ import {
   X509Certificate
 } from "node:crypto"
 import { isIP } from "node:net"
+import { buildDate } from "../../otp/SteadyClock.ts"
 import { type Element, elementsIn, signedFields } from "../../platform/der.ts"
 import { derOf, pemBlocks } from "../../platform/pem.ts"
 import * as der from "./writeDer.ts"
@@ -132,7 +133,10 @@ const certify = ({ days, extensions, issuer, issuerKey, now, subject }: Content)
   return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`
 }
 
-/** `now` is in ms since 1970. The name has a random part, so a client can trust the CAs of several brokers. */
+/**
+ * `now` is in ms since 1970. The name has a random part, so a client can trust the CAs of several brokers.
+ * Clients keep a CA, so it must outlast a wrong clock. It is valid from the date of the build at the latest.
+ */
 export const makeCa = (now: number, key = newEcdsaKey(), side: Side = "server"): CertifiedKey => {
   const ca = newParty(`${caTitles[side]} ${randomBytes(4).toString("hex")}`, key)
   const signsNoCas = der.sequence(der.booleanTrue, der.integer(Uint8Array.of(0)))
@@ -141,8 +145,8 @@ export const makeCa = (now: number, key = newEcdsaKey(), side: Side = "server"):
     subject: ca,
     issuer: ca,
     issuerKey: key,
-    now,
-    days: caDays,
+    now: Math.min(now, buildDate),
+    days: caDays + Math.abs(now - buildDate) / dayMillis,
     extensions: [
       criticalExtension("basicConstraints", signsNoCas),
       criticalExtension("keyUsage", signsCertificatesAndLists)

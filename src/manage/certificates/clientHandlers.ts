@@ -53,6 +53,11 @@ export const clientHandlers = (node: ManagedNode): ClientHandlers => {
         return yield* new Invalid({ message })
       }
       if (days < 1 || days > maxDays) return yield* new Invalid({ message: `days: expected 1 to ${maxDays}` })
+      if (!node.services.scheduler.clock.isSystemSet) {
+        return yield* refuse(
+          "the system clock is not set, so the certificate would have expired already. Set the clock"
+        )
+      }
       const key = yield* newKey(key_type)
       // The CAs of all key types are made together, so the file that listeners trust stays the same.
       const lacking = keyTypes.filter((type) => findCa(uploads.all(), type, "client") === undefined)

@@ -1,6 +1,7 @@
 // Returns the load that LoadRecorder.ts has recorded, and finds what needs attention.
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
+import { basename } from "node:path"
 import { rejectionEffect } from "../../cluster/PeerClocks.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import { expiresWithin } from "../../listener/expiring.ts"
@@ -125,6 +126,10 @@ function* ofNode(node: ManagedNode): Iterable<FoundConcern> {
     yield { kind: "member", subject: name, message: `The link is down: ${link_fault}`, since: link_since ?? since }
   }
   yield* ofAcme(node)
+  for (const { file, reason } of node.renewalFailures()) {
+    const subject = `${basename(file)} on ${nodeName(node)}`
+    yield { kind: "certificate", subject, message: `The renewal has failed: ${reason}` }
+  }
   for (const expiry of expiriesOf(node)) {
     if (!expiresWithin(expiry, certificateDays, Date.now())) continue
     const { at, of, setting, table } = expiry

@@ -111,11 +111,18 @@ export interface ManagedNode {
   readonly httpExpiries: ReadonlyArray<TableExpiry>
   /** Returns undefined without `[acme]`. */
   readonly acmeStatus: () => AcmeStatus | undefined
+  /** The certificates of the own CA that are due and could not be renewed. */
+  readonly renewalFailures: () => ReadonlyArray<RenewalFailure>
   readonly isClosing: boolean
   /** Reads the settings again from the same sources. */
   readonly reloadSettings: Effect.Effect<Reloaded, Refused>
   readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
   readonly tree: (limit: number) => TreeNode
+}
+
+export interface RenewalFailure {
+  readonly file: string
+  readonly reason: string
 }
 
 /** The times are in ms since 1970. */

@@ -315,6 +315,28 @@ describe.skipIf(pebbleMissing)("ACME with several processes", { timeout: 150_000
     await next(pebble, [a.port, b.port])
   })
 
+  it("a node takes its turn, although a wrong clock has dated its attempts ahead", async (test) => {
+    const { start } = await setUp(test)
+    const first = await freePort(2)
+    const peers = [0, 1].map((index) => `127.0.0.1:${first + index}`)
+    const startNode = (index: number) =>
+      start({
+        node: { name: `${"ab"[index]}@127.0.0.1` },
+        cluster: { listen: peers[index], peers, secret: "a secret of the two nodes" },
+        acme: { http_address: `127.0.0.1${index}` }
+      }, "ab"[index])
+    const { broker, data } = await start({ node: { name: "b@127.0.0.1" }, acme: { http_address: "127.0.0.11" } }, "b")
+    await broker.logged(/certificate not obtained/)
+    await broker.stop()
+    const file = path.join(data, "acme-attempts.json")
+    fs.writeFileSync(
+      file,
+      JSON.stringify({ ...JSON.parse(fs.readFileSync(file, "utf8")), count: 0, at: 2 * Date.now() })
+    )
+    const [, b] = await Promise.all([startNode(0), startNode(1)])
+    await b.broker.logged(/ordering a certificate/)
+  })
+
   it("with workers: one orders, and all use it", async (test) => {
     const { pebble, start } = await setUp(test)
     await pebble.start()

@@ -24,6 +24,7 @@ import {
   renewedCertificate,
   renewedStem
 } from "../../../src/listener/renewedCertificates.ts"
+import { buildDate } from "../../../src/otp/SteadyClock.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { eventually } from "../../support/eventually.ts"
 import { freePort } from "../../support/freePort.ts"
@@ -33,20 +34,27 @@ const [hour, day] = [3_600_000, 86_400_000]
 const ca = makeCa(Date.now())
 const uploadAs = (stem: string, text: string) => Result.getOrThrow(readUpload(stem, Buffer.from(text)))
 
+/** Gives the broker a listener with a certificate that was issued at this time. */
+const listenWith = async ({ broker }: InnerBroker, issuedAt: number) => {
+  const issued = issueCertificate([], ["localhost", "127.0.0.1"], issuedAt)
+  for (const upload of issued.uploads) broker.builtIn.uploads.put(upload)
+  const inFolder = (name: string) => join(filesFolder(broker.currentSettings.node.dataDir), name)
+  const files = { certificate: inFolder(issued.files.certificate), key: inFolder(issued.files.key) }
+  const tls = { ...defaultListener, name: "tls", type: "tls", address: "127.0.0.1", port: 0, ...files } as const
+  const settings = { ...broker.currentSettings, listeners: [...broker.currentSettings.listeners, tls] }
+  await Effect.runPromise(broker.reload(settings))
+  return { issued, settings }
+}
+
 describe("a certificate of the own CA", () => {
-  it.for([[600, true], [900, true], [500, false]] as const)(
+  // A negative age is the work of a clock that was ahead.
+  it.for([[600, true], [900, true], [500, false], [-3_000, true]] as const)(
     "at the age of %s days is renewed: %s",
     async ([days, isDue], test) => {
       const inner = await startInnerBroker()
       test.onTestFinished(inner.stop)
       const { broker } = inner
-      const issued = issueCertificate([], ["localhost", "127.0.0.1"], Date.now() - days * day)
-      for (const upload of issued.uploads) broker.builtIn.uploads.put(upload)
-      const inFolder = (name: string) => join(filesFolder(broker.currentSettings.node.dataDir), name)
-      const files = { certificate: inFolder(issued.files.certificate), key: inFolder(issued.files.key) }
-      const tls = { ...defaultListener, name: "tls", type: "tls", address: "127.0.0.1", port: 0, ...files } as const
-      const settings = { ...broker.currentSettings, listeners: [...broker.currentSettings.listeners, tls] }
-      await Effect.runPromise(broker.reload(settings))
+      const { issued, settings } = await listenWith(inner, Date.now() - days * day)
       if (isDue) {
         await eventually("it is in force", () => inner.lines.some((line) => line.startsWith("certificate changed")))
       }
@@ -71,6 +79,36 @@ describe("a certificate of the own CA", () => {
     }
   )
 
+  it("needs attention while its successor cannot be stored", async (test) => {
+    const inner = await startInnerBroker()
+    test.onTestFinished(inner.stop)
+    const { uploads } = inner.broker.builtIn
+    for (let index = 3; index < maxUploads; index++) uploads.put(uploadAs(`file${index}`, ca.certificate))
+    const { settings } = await listenWith(inner, Date.now() - 600 * day)
+    const isShown = async () =>
+      /The renewal has failed: there are 500 uploads/.test(
+        JSON.stringify((await adminCall(inner, "GET", "/api/v1/attention")).body)
+      )
+    await eventually("it needs attention", isShown)
+    uploads.remove(uploadAs("file3", ca.certificate).name)
+    await Effect.runPromise(inner.broker.reload(settings))
+    await eventually("it is renewed", async () => !await isShown())
+  })
+
+  it("gets the date of the build while the clock is not set, and so does its CA", () => {
+    for (const { text } of issueCertificate([], ["a"], 0).uploads.slice(0, 2)) {
+      assert.strictEqual(Date.parse(new X509Certificate(text).validFrom), buildDate - day)
+    }
+  })
+
+  it("is not issued to a client while the clock is not set", async (test) => {
+    const inner = await startInnerBroker()
+    test.onTestFinished(inner.stop)
+    Object.defineProperty(inner.broker.services.scheduler.clock, "isSystemSet", { value: false })
+    const { body } = await adminCall(inner, "POST", "/api/v1/certificates/clients", { name: "a" })
+    assert.include(body.message, "the system clock is not set")
+  })
+
   it("is not replaced by one that a wrong clock has dated ahead", () => {
     const now = Date.now()
     const made = (at: number) => makeCertificate(ca, ["a"], at).certificate
@@ -78,6 +116,7 @@ describe("a certificate of the own CA", () => {
     const [good, ahead] = [now, now + 3_000 * day].map((at) => uploadAs(renewedStem(configured), made(at)))
     assert.strictEqual(renewedCertificate([ahead!, good!], configured, now)?.name, good?.name)
     assert.isUndefined(renewedCertificate([good!], made(now), now))
+    assert.strictEqual(renewedCertificate([good!], configured, 0)?.name, good?.name, "the clock is not set")
   })
 })
 
