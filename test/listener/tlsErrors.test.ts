@@ -158,8 +158,11 @@ const start = async (context: TestContext, settings: Partial<ListenerSettings> =
   const inner = await startInnerBrokerWithoutStore((all) => ({ ...all, listeners }))
   context.onTestFinished(() => inner.stop())
   const refusal = new Promise<string>((resolve) => {
-    inner.broker.services.log.history.follower = {
-      onEvent: (_, address, info) => {
+    const { history } = inner.broker.services.log
+    const { follower } = history
+    history.follower = {
+      onEvent: (clientId, address, info) => {
+        follower?.onEvent(clientId, address, info)
         if (info.event === "refused") resolve(`${address} ${describeEvent(info)}`)
       }
     }
