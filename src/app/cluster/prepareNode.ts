@@ -51,10 +51,13 @@ export const prepareNode = Effect.fnUntraced(function* (
   const { settings } = foundation
   const { engine, journal } = store
   const data = yield* readOwnData(settings, store, replicated)
-  // A restored store may come from a machine whose clock was ahead. With a lower epoch, new messages would count as old.
+  // A restored or adopted store may come from a machine whose clock was ahead. With a lower epoch, new messages would
+  // count as old. The epoch of a lease is higher already, and the next holder replaces only that one.
+  const lease = leaseOf(engine)
   const former = engine === undefined ? undefined : yield* readStoredMember(engine)
-  if (former !== undefined && former.epoch >= Date.now()) yield* nextEpoch(settings.node.dataDir, former.epoch)
-  const node = yield* makeParts({ ...foundation, journal, core }, leaseOf(engine), data)
+  const replaced = Math.max(former?.epoch ?? 0, (yield* RecoveryDetails)?.replacedEpoch ?? 0)
+  const epoch = yield* nextEpoch(settings.node.dataDir, Math.max(lease?.epoch ?? Date.now(), replaced + 1))
+  const node = yield* makeParts({ ...foundation, journal, core, epoch }, lease, data)
   yield* restoreClusterTime(node.time, store)
   const { key, kind, value } = storedMemberRecord(node.links.self)
   journal.putRecord(kind, key, value)
@@ -62,7 +65,7 @@ export const prepareNode = Effect.fnUntraced(function* (
 })
 
 const makeParts = Effect.fnUntraced(function* (
-  needs: ClusterRoutesNeeds,
+  needs: ClusterRoutesNeeds & { readonly epoch: number },
   lease: HeldLease | undefined,
   data: OwnData | undefined
 ): Effect.fn.Return<PreparedNode, ClusterFailed> {
@@ -79,7 +82,7 @@ const makeParts = Effect.fnUntraced(function* (
     localSecret: yield* ownSecret(settings.node.dataDir),
     program: packageJson.version,
     name: settings.node.name,
-    epoch: yield* nextEpoch(settings.node.dataDir, lease?.epoch ?? Date.now()),
+    epoch: needs.epoch,
     database: lease?.access.database.id,
     scheduler,
     counters,

@@ -79,6 +79,40 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.deepEqual(payloadsOf(member), ["first"])
   },
 
+  "a member of a shared group gets a QoS 2 message once, although both nodes of its move crash": async (stage) => {
+    const { a, b, c, world } = stage
+    const [member, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+    member.topicFilter = "$share/group/data"
+    member.workMillis = 500
+    await stage.visit(member, c)
+    await stage.visit(publisher, c)
+    publisher.publish("data", "first", 2)
+    await world.advance(100)
+    a.broker.clusteredNode.takeover.onTransition = (_, __, event) => {
+      if (event === "complete") world.after(0, () => c.kill())
+    }
+    const { highest } = stage.database.members.get("a").content
+    await stage.visit(member, a, 0)
+    while (highest.message === 0 && world.now < 10_000) await world.advance(0.02)
+    a.kill()
+    await world.advance(8_000)
+    await stage.visit(member, b, 30_000)
+    assert.deepEqual(payloadsOf(member), ["first"])
+  },
+
+  "a recovery broker has the epoch of its lease, so the next holder replaces it whatever the clocks show": async (
+    stage
+  ) => {
+    const { a, b, c, database, world } = stage
+    c.process.clockError = 100_000
+    await stage.restart(c)
+    await world.advance(4_000)
+    c.kill()
+    await world.advance(4_000)
+    const host = a.brokers.size > 1 ? a : b
+    assert.equal(host.broker.clusteredNode.links.peers.get("c").epoch, database.members.get("c").row.epoch)
+  },
+
   "a claim that reaches the database late leaves no session after the end of a later one": async (stage) => {
     const { a, b, network, world } = stage
     const client = stage.client()

@@ -21,7 +21,6 @@ import type { Journal } from "../../../store/Journal.ts"
 import { awaitBatch } from "../../../store/whenCommitted.ts"
 import { Broker } from "../../Broker.ts"
 import { AdoptedAt } from "../../store/StoredClock.ts"
-import { nextEpoch } from "../nextEpoch.ts"
 import { recoveryFolder } from "./recoveryFolder.ts"
 
 export interface AdoptedStore {
@@ -67,8 +66,6 @@ export const runRecoveryBroker = Effect.fnUntraced(function* (
   yield* host.nodeSettings.applyLatest()
   const settings = recoverySettings(host, hostNode.membership, name)
   yield* recoveryFolder(settings.node.dataDir)
-  // The clock of the dead member may have been ahead of this one.
-  yield* nextEpoch(settings.node.dataDir, store.details.replacedEpoch)
   const broker = yield* Broker.start(settings, Effect.succeed(store.engine)).pipe(
     Effect.provideService(RecoveryDetails, store.details),
     Effect.provideService(AdoptedAt, hostNode.clocks.timeOf(name, store.details.replacedEpoch) ?? 0),
