@@ -87,7 +87,7 @@ export class SessionReadout {
     this.step(() => {
       const { durable } = this.departing
       if (durable === null) return reply(this.readMemory(), false)
-      const { journal, reads } = this.departing.services
+      const { cluster, journal, reads } = this.departing.services
       const { lastSequence } = durable
       const pageSize = this.departing.outgoing.owed > longQueue ? largePage : smallPage
       whenCommitted(journal, Math.max(durable.changedIn, durable.deliveredIn), () => {
@@ -101,7 +101,11 @@ export class SessionReadout {
             const read = rows[rows.length - 1]?.sequence ?? 0
             // The other deliveries were finished before they were written.
             this.after = Math.max(this.after, read, hasMore(rows, pageSize) ? 0 : lastSequence)
-            reply(this.departing.move.messages.named(rows), this.after < this.marked)
+            const [named, more] = [this.departing.move.messages.named(rows), this.after < this.marked]
+            const hasNames = cluster.reconciler?.hasDatabase === true && named.some((row, at) => row !== rows[at])
+            // After a crash this session stays the owner. It has to know the names when the other node's copy returns.
+            if (hasNames) whenCommitted(journal, journal.barrier(), () => reply(named, more))
+            else reply(named, more)
           }
         })
       })
