@@ -14,6 +14,7 @@ import type { Subscriber } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscription.ts"
 import { invariant } from "../std/invariant.ts"
 import type { StoredSession } from "../store/Engine.ts"
+import { whenCommitted } from "../store/whenCommitted.ts"
 import { Admission, type AdmittingRegistry, type OpenRequest } from "./Admission.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import { BridgeSession } from "./bridges/BridgeSession.ts"
@@ -52,6 +53,8 @@ export class Sessions extends MailboxActor<SessionsMessage>
     ["bridge", (clientId, services, registry) => new BridgeSession(clientId, services, registry, this.bridges)]
   ])
   /** The sessions of one zone share their services. */
+  /** The batches that end replaced sessions, by client id, until they are committed. */
+  private readonly unstoredEnds = new Map<string, number>()
   private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
   remote: RemoteSessions | null = null
@@ -191,7 +194,6 @@ export class Sessions extends MailboxActor<SessionsMessage>
     let session = present?.isFinished === true ? undefined : present
     // [MQTT-3.1.4-3] [MQTT5-3.1.4-4] [MQTT-3.1.2-6] [MQTT5-3.1.2-4] A clean start ends the present session. Any CONNECT
     // ends a session that was meant to end with its connection.
-    let batch = 0
     const resume = session !== undefined && !connect.cleanStart && session.expiryMillis > 0
     if (session !== undefined && !resume) {
       session.returned()
@@ -204,7 +206,7 @@ export class Sessions extends MailboxActor<SessionsMessage>
       this.remove(clientId)
       session = undefined
     }
-    if (!resume && present !== undefined) batch = present.forget()
+    const batch = resume ? 0 : this.forget(clientId, present)
     if (session === undefined) {
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-6] [MQTT31-8] There is no session, so the client gets a new one.
       session = this.create(clientId, connection.services.zone, owner)
@@ -222,6 +224,19 @@ export class Sessions extends MailboxActor<SessionsMessage>
     // [MQTT-3.2.2-1] [MQTT-3.2.2-2] [MQTT-3.2.2-3] [MQTT5-3.2.2-2] [MQTT5-3.2.2-3] session present
     session.command({ _tag: "Attach", connection, connect, expiryMillis, sessionPresent: resume, batch })
     return session
+  }
+
+  /**
+   * Ends the replaced session in the store. Returns the batch for which CONNACK has to wait. That may be the batch of an
+   * earlier CONNECT that the client has given up, because a crash would still bring its session back.
+   */
+  forget(clientId: string, session: Session | undefined): number {
+    const { services: { journal }, unstoredEnds } = this
+    const batch = session?.forget() ?? 0
+    if (batch <= journal.committed) return unstoredEnds.get(clientId) ?? batch
+    unstoredEnds.set(clientId, batch)
+    whenCommitted(journal, batch, () => void (unstoredEnds.get(clientId) === batch && unstoredEnds.delete(clientId)))
+    return batch
   }
 
   // --- the start of the broker -------------------------------------------------------------------------------------

@@ -32,6 +32,7 @@ export interface TransferringRegistry {
   create(clientId: string, zone: string): Session
   enter(session: Session): void
   remove(clientId: string): void
+  forget(clientId: string, session: Session | undefined): number
 }
 
 const none: ReadonlyArray<Session> = []
@@ -138,17 +139,19 @@ export class Transfers {
 
   private yieldUp(clientId: string, end: boolean, reply: (readout: SessionReadout | null) => void): void {
     const session = this.living(clientId)
-    if (session === undefined) return reply(null)
-    this.registry.remove(clientId)
     const { journal } = this.registry.services
+    const earlierEnd = end ? this.registry.forget(clientId, undefined) : 0
+    const replyNone = () => whenCommitted(journal, earlierEnd, () => reply(null))
+    if (session === undefined) return replyNone()
+    this.registry.remove(clientId)
     // Until its end is on disk, a crash would bring the session and its will back. A will alone is no reason to make
     // the client wait for a store that is down.
     const wait = session.durable === null ? whenCommittedOrStalled : whenCommitted
     const isStored = session.durable !== null || session.lastWill !== null
-    const ended = () => wait(journal, isStored ? journal.barrier() : 0, () => reply(null))
+    const ended = () => wait(journal, isStored ? journal.barrier() : 0, replyNone)
     if (end) {
       session.returned()
-      session.forget()
+      this.registry.forget(clientId, session)
       session.command({ _tag: "End", reasonCode: ReasonCode.SessionTakenOver, reason: takenOverElsewhere })
     }
     this.depart(session, (readout) => readout === null ? ended() : reply(readout))

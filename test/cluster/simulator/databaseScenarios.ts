@@ -227,6 +227,21 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.ok(!client.isConnected)
   },
 
+  "a repeated clean start is not confirmed before the end of the former session is stored": async (stage) => {
+    const { a, b, database } = stage
+    const client = stage.client()
+    await stage.visit(client, a)
+    const start = database.server.stop()
+    client.terms = { cleanStart: true, isDurable: false }
+    for (const machine of [a, a, b, b]) {
+      await stage.visit(client, machine, 2_000)
+      assert.ok(!client.isConnected, `visit ${client.visits.length}`)
+    }
+    start()
+    await stage.visit(client, b, 5_000)
+    assert.ok(client.isConnected)
+  },
+
   "a clean session begins while the database is down": async (stage) => {
     const client = stage.client()
     client.terms = { cleanStart: true, isDurable: false }
