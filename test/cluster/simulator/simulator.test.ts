@@ -34,7 +34,7 @@ describe("a simulated cluster", suiteOptions, () => {
     ["early-ack", "gossip", "crash", /: lost /],
     ["late-wills", "gossip", "split", /: status .* wrongly offline/],
     ["no-notice", "gossip", "", /: lost .* has no notice/, "all"],
-    ["no-shift", "gossip", "", /: early /, "all"],
+    ["no-shift", "gossip", "clock error,leave", /: early /, "all"],
     ["no-return", "gossip", "", /: lost .* the shared group lacks/, "all"],
     ["no-merge", "gossip", "", /: setting .* is undone/, "all"],
     ["any-token", "database", "", /^seed \d+: /m],
