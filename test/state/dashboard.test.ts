@@ -62,7 +62,7 @@ describe.concurrent("the state of the dashboard", { timeout: 180_000 }, () => {
   it("survives each change of the number of workers", async (context) => {
     const { ban, bans, curve, node, url } = await start(context, () => {})
     const [made, former] = [[], await logIn(url, "boss")]
-    let memory = await curve("memory_bytes")
+    const memory = await curve("memory_bytes")
     for (const workers of [2, 2, 3, 2, 1]) {
       await node.stop()
       if (workers === 1) delete node.settings["node.workers"]
@@ -70,7 +70,9 @@ describe.concurrent("the state of the dashboard", { timeout: 180_000 }, () => {
       await node.start()
       assert.deepStrictEqual(await bans(), made)
       const kept = await curve("memory_bytes")
-      for (const [step, bytes] of memory.entries()) assert.closeTo(kept[step], bytes, 1_000)
+      for (const bytes of memory) {
+        assert.isTrue(kept.some((one) => Math.abs(one - bytes) <= 1_000), `${bytes} in ${kept}`)
+      }
       // Each request has a new connection, which may reach any worker.
       for (let count = 0; count < 4; count++) {
         assert.strictEqual(await statusAt(url, former), made.length < 5 ? 200 : 401)
@@ -79,8 +81,11 @@ describe.concurrent("the state of the dashboard", { timeout: 180_000 }, () => {
         if (made.length === 5) await send("POST", `${url}/logout`, former)
       }
       if (workers === 3) {
-        await eventually("all have a sample", async () => (await curve("memory_bytes")).length > memory.length + 1)
-        memory = await curve("memory_bytes")
+        // The workers begin at different times, so only some have a sample in the first step and in the last.
+        for (const more of [1, 2, 3]) {
+          await eventually("a further sample", async () => (await curve("memory_bytes")).length >= kept.length + more)
+        }
+        memory.push((await curve("memory_bytes")).at(-2))
       }
     }
     await logIn(url, "boss")
