@@ -4,6 +4,7 @@ import { Clock, Data, Effect } from "effect"
 import { readFileSync, statSync } from "node:fs"
 import { uploadsFolder } from "../config/guard/filesFolder.ts"
 import { encryptedListeners } from "../config/httpListeners.ts"
+import { usesAcme } from "../config/sections/acme.ts"
 import { sniEntry } from "../config/sections/listener.ts"
 import type { ListenerSettings, Settings } from "../config/Settings.ts"
 import { decodePem } from "../platform/decodeText.ts"
@@ -34,7 +35,7 @@ const namedPair = (text: string) => {
   return { serverName: serverName.trim(), certificate, key }
 }
 
-/** What a listener needs to find the certificates that the broker has ordered or renewed. */
+/** A listener needs these settings to find the certificates that the broker has ordered or renewed. */
 export type RenewalSettings = Pick<Settings, "acme" | "node">
 
 /** TLS cannot start without a pair. No client gets this one. */
@@ -53,7 +54,7 @@ export const readCertificates = Effect.fnUntraced(
       const key = yield* read(`key${of}`, files.key)
       return { certificate: renewedCertificate(renewed, configured, now)?.text ?? configured, key }
     })
-    const isFromAcme = settings.certificate === "" && acme.domains.length > 0
+    const isFromAcme = usesAcme(settings, acme)
     const ordered = isFromAcme ? acmeCertificate(renewed, acme)?.text : undefined
     const isMissing = isFromAcme && ordered === undefined
     const { certificate, key } = ordered === undefined

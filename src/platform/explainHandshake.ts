@@ -12,7 +12,7 @@ export interface HandshakeFailure {
   readonly reason: string
 }
 
-/** What the broker knows about the handshake. */
+/** The broker uses these facts to narrow the cause down. */
 export interface HandshakeFacts {
   /** The certificate that the client was shown. Undefined if we do not know which one. */
   readonly certificate: X509Certificate | undefined

@@ -11,7 +11,7 @@ const Attempts = Schema.Struct({
   /** A digest of `[acme]`. Other settings begin anew. */
   settings: Schema.String,
   count: Schema.Finite,
-  /** Those that got as far as a validation. */
+  /** The number of attempts that have reached a validation. */
   validations: Schema.Finite,
   /** The times of the first and the last one, in ms since 1970. */
   since: Schema.Finite,

@@ -1,4 +1,4 @@
-// What the challenges of ACME have in common, and the server for HTTP-01 (RFC 8555, section 8).
+// Computes the key thumbprint for the challenges of ACME, and runs the server for HTTP-01 (RFC 8555, section 8).
 // The response to a challenge follows from its token and the account key. All nodes have that key, so they share no
 // tokens. The response proves nothing for another account.
 import { Effect, Scope } from "effect"

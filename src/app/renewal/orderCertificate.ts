@@ -40,7 +40,7 @@ const csrOf = (key: string, domains: ReadonlyArray<string>): Buffer => {
     der.element(0xa0, der.sequence(id("1.2.840.113549.1.9.14"), der.setOf(extensions)))
   )
   const withSha256 = keyTypeOf(key) === "rsa"
-    ? der.sequence(id("1.2.840.113549.1.1.11"), der.element(0x05))
+    ? der.sequence(id("1.2.840.113549.1.1.11"), der.nullValue)
     : der.sequence(id("1.2.840.10045.4.3.2"))
   return der.sequence(content, withSha256, der.bitString(sign("sha256", content, key)))
 }

@@ -91,7 +91,7 @@ export const acmeRow = ({ acme }: Settings): ReadonlyArray<string> => [
   `for ${acme.domains.join(", ")}; the broker orders it from ${caName(acme)} when it starts, and renews it`
 ]
 
-/** What the operator has to do, and where the state is. */
+/** Tells the operator the next steps, and the command that shows the state. */
 export const acmeSteps = ({ acme }: Settings): ReadonlyArray<string> => [
   "",
   ...acme.challenge === "dns-01" ? ["To do: make sure that acme.dns_command can set TXT records for these domains."] : [

@@ -21,7 +21,7 @@ export const bundleOf = (listeners: ReadonlyArray<typeof ListenerCa.Type>): stri
 
 export const Certificates = Schema.Struct({
   /**
-   * What clients have to trust, in the format PEM: the own CAs of all certificates in use. If none is in use, it is the
+   * Clients have to trust these, in the format PEM: the own CAs of all certificates in use. If none is in use, it is the
    * CA of the next certificate. Null until the first certificate is made, and if listeners use ACME instead.
    */
   authority: Schema.NullOr(Schema.String),
