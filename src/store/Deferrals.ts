@@ -10,7 +10,7 @@ export class Deferral {
   readonly from: number
   unacknowledged = 0
   /**
-   * The commit begins at this `Scheduler.idleMillis`, or at the next tick. Busy time does not count, because the PUBACKs
+   * The commit begins at this `Scheduler.idleMillis`, or within two ticks. Busy time does not count, because the PUBACKs
    * may be waiting for this broker.
    */
   dueAt = Infinity
@@ -32,6 +32,7 @@ const fewDeferrals = 1_024
 export class Deferrals {
   private list: Array<Deferral> = []
   private pruneAt = fewDeferrals
+  private newestAtTick = -1
   private timer: ReturnType<typeof setTimeout> | undefined
   /** -Infinity: the commit has been asked for. */
   private timerAt = Infinity
@@ -55,6 +56,14 @@ export class Deferrals {
     if (millis <= 0) return this.commit()
     this.timerAt = dueAt
     this.timer = setTimeout(this.onTimer, millis)
+  }
+
+  /** Returns true if a deferral has been waiting since the last tick. */
+  tick(): boolean {
+    this.prune()
+    const { list: [oldest], newestAtTick } = this
+    this.newestAtTick = this.list.at(-1)?.from ?? -1
+    return oldest !== undefined && oldest.from <= newestAtTick
   }
 
   stopTimer(): void {

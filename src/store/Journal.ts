@@ -67,6 +67,12 @@ const lazyAtMost = 16_384
 const lingerMillis = 1
 const lingerFrom = 32
 
+/**
+ * A commit also writes the deferred messages that are in flight. So while their PUBACKs come in time, a batch with
+ * no other changes is committed only this often, in ms.
+ */
+const deferredIntervalMillis = 1_000
+
 /** Limit of ended sessions in one batch, so that a mass expiry does not make one long commit. */
 const endingsAtOnce = 256
 
@@ -121,6 +127,8 @@ export class Journal implements Task {
   private awaited = 0
   private lingering: ReturnType<typeof setTimeout> | undefined
   private lazy = 0
+  /** True if all changes that `lazy` counts belong to deferred deliveries. */
+  private isAllDeferred = true
   /** Collects the deliveries until the next call of `defer`. */
   private deferral: Deferral | null = null
   /** The deferred writes of the current batch and of the writer's batch. Null: that batch has none. */
@@ -295,7 +303,7 @@ export class Journal implements Task {
       delivery.notedIn = this.batch
       this.forming.exchange(delivery)
     }
-    return delivery.qos === 2 ? this.changed() : this.changedLazily()
+    return delivery.qos === 2 ? this.changed() : this.changedLazily(delivery.deferral)
   }
 
   /**
@@ -311,7 +319,7 @@ export class Journal implements Task {
       return
     }
     this.forming.finish(delivery)
-    this.changedLazily()
+    this.changedLazily(delivery.deferral)
   }
 
   /**
@@ -365,6 +373,11 @@ export class Journal implements Task {
   /** Like `putRecord`, but nobody waits for it. It is committed with the next batch, or at the next tick. */
   putRecordLazily(kind: string, key: string, value: Uint8Array): number {
     return this.record(kind, key, value) ? this.changedLazily() : 0
+  }
+
+  /** Stores a record that must be committed together with the last deliveries. It waits as long as they do. */
+  putRecordOfDeliveries(kind: string, key: string, value: Uint8Array, deferral: Deferral | null): number {
+    return this.record(kind, key, value) ? this.changedLazily(deferral) : 0
   }
 
   /** Like `deleteRecord`, but nobody waits for it. */
@@ -458,8 +471,15 @@ export class Journal implements Task {
     }
     if (!this.gathered.isEmpty && now - this.gatheredAt >= gatherMillis) this.barrier()
     this.beating ||= wentAt > 0 && now - wentAt >= beatMillis
-    const isGathering = gatherMillis > 0 && now - wentAt < gatherMillis && this.deferrals === null
-    if (this.beating || (this.lazy > 0 && !isGathering)) this.flushAll()
+    if (this.beating || (this.lazy > 0 && now - wentAt >= this.intervalAtTick())) this.flushAll()
+  }
+
+  /** The least time between commits that nobody has asked for, in ms. */
+  private intervalAtTick(): number {
+    const { deferrals, gatherMillis } = this
+    if (deferrals === null) return gatherMillis
+    if (deferrals.tick()) return 0
+    return this.isAllDeferred ? Math.max(gatherMillis, deferredIntervalMillis) : gatherMillis
   }
 
   /** False if `tick` may come late, because no time limit depends on it. */
@@ -573,6 +593,7 @@ export class Journal implements Task {
     this.urgent = this.awaited = 0
     clearTimeout(this.lingering)
     this.lazy = this.ending.length + Number(isHeldBack)
+    this.isAllDeferred = this.lazy === 0
     for (const session of this.ending.splice(0, endingsAtOnce)) this.forming.end(session)
     // All changes of this batch were cancelled, so there is nothing to write.
     if (changes === undefined) return this.advance(batch)
@@ -620,7 +641,8 @@ export class Journal implements Task {
     return this.batch
   }
 
-  private changedLazily(): number {
+  private changedLazily(deferral: Deferral | null = null): number {
+    if (deferral === null) this.isAllDeferred = false
     if (++this.lazy >= lazyAtMost && this.takeBatch !== null) this.flushAll()
     return this.batch
   }

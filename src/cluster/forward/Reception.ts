@@ -95,7 +95,9 @@ export class Reception {
     const deferral = journal.defer(changes, slackMillis, waiter)
     let batch = 0
     // If nothing was recorded, no durable session got a message. A crash ends all other sessions anyway.
-    if (journal.changes !== changes) batch = journal.putRecordLazily(positionKind, this.peer, positionValue(position))
+    if (journal.changes !== changes) {
+      batch = journal.putRecordOfDeliveries(positionKind, this.peer, positionValue(position), deferral)
+    }
     const forwards = this.forwards ?? noForwards
     this.forwards = undefined
     this.hurry(slackMillis)

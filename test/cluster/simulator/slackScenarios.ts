@@ -40,6 +40,24 @@ const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<
     assert.ok(stage[home].broker.counters.store_deliveries_struck_total >= 18)
   },
 
+  [`steady traffic for quick subscribers on ${home} causes one commit a second`]: async (stage) => {
+    const publishers: Array<Client> = []
+    for (let number = 0; number < 10; number++) {
+      const { publisher, subscriber } = await pairOn(stage, stage[home], number)
+      subscriber.workMillis = 15
+      publishers.push(publisher)
+    }
+    // Each tick meets a message in flight.
+    const commitsAfter = async (rounds: number) => {
+      for (let round = 0; round < rounds; round++) for (const publisher of publishers) await publish(stage, publisher)
+      return stage[home].broker.counters.store_groups_total
+    }
+    for (const _ of [1, 2]) await commitsAfter(1).then(() => stage.world.advance(200))
+    const [before, startedAt] = [await commitsAfter(1), stage.world.now]
+    const commits = await commitsAfter(20) - before
+    assert.ok(commits > 0 && commits <= (stage.world.now - startedAt) / 1_000 + 1, `${commits} commits`)
+  },
+
   [`rare messages for a slow subscriber on ${home} are written after their slack`]: async (stage) => {
     const { publisher, subscriber } = await pairOn(stage, stage[home])
     subscriber.workMillis = 60_000
