@@ -6,6 +6,7 @@ import { storeFailure } from "../../../src/store/Engine.ts"
 import type { Client } from "./Client.ts"
 import { databaseHost } from "./DatabaseServer.ts"
 import type { Stage } from "./Stage.ts"
+import { keepData } from "./streamScenarios.ts"
 
 const payloadsOf = ({ received }: Client) => received.map(({ payload }) => payload)
 
@@ -102,6 +103,28 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     await world.advance(8_000)
     await stage.visit(member, b, 30_000)
     assert.deepEqual(payloadsOf(member), ["first"])
+  },
+
+  "a stream reader gets QoS 2 messages once, although it gives up its CONNECT on a slow node": async (stage) => {
+    const { a, b, c, world } = stage
+    await keepData(stage)
+    const [reader, publisher] = ["reader0", "pub0"].map((id) => stage.client(id))
+    reader.topicFilter = "$stream/kept@earliest"
+    await stage.visit(reader, c)
+    await stage.visit(publisher, c)
+    reader.leave("vanish")
+    const payloads = Array.from({ length: 40 }, (_, index) => `pub0#${index}`)
+    for (const payload of payloads) publisher.publish("data", payload, 2)
+    await world.advance(1_000)
+    // Node a pauses when it has stored the open exchanges, and before it takes the row.
+    const { highest } = stage.database.members.get("a").content
+    await stage.visit(reader, a, 0)
+    for (const end = world.now + 1_000; highest.message === 0; await world.advance(0.02)) assert.ok(world.now < end)
+    a.process.frozen = []
+    await stage.visit(reader, b)
+    world.thaw(a.process)
+    await world.advance(10_000)
+    assert.deepEqual(payloadsOf(reader), payloads)
   },
 
   "a recovery broker has the epoch of its lease, so the next holder replaces it whatever the clocks show": async (

@@ -5,7 +5,7 @@ import { storeFailure } from "../../../src/store/Engine.ts"
 import type { Machine } from "./Machine.ts"
 import type { Stage } from "./Stage.ts"
 
-const keepData = async (stage: Stage): Promise<void> => {
+export const keepData = async (stage: Stage): Promise<void> => {
   stage.a.site.flags = { "streams.kept.filters": ["data"], "cluster.heartbeat_interval": 10_000 }
   for (const machine of stage.machines) await stage.restart(machine)
   await stage.world.advance(10_000)
