@@ -105,7 +105,7 @@ export const refusedForOwner = (owner: Owner, limit: string): PublishResult | un
 export interface PublishParts {
   readonly router: Pick<Router, "marks" | "match" | "publish" | "publishHere" | "remote">
   readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
-  readonly journal: Pick<Journal, "changes" | "failing" | "batch" | "isOverQuota" | "withoutQuota">
+  readonly journal: Pick<Journal, "announce" | "changes" | "failing" | "batch" | "isOverQuota" | "withoutQuota">
   readonly counters: Counters
   readonly log: Pick<EventLog, "about">
 }
@@ -162,6 +162,8 @@ export const makePublish = (parts: PublishParts): Publish => {
 
     // 4. Bridges: a message is delivered once, even if it arrives by several paths. No later step refuses it.
     if (message.mark !== undefined && !router.marks.enter(message, journal.batch, message !== arrived)) {
+      // The original may have stored nothing. Then nobody else asks for this commit.
+      if (message.qos > 0 && router.marks.batch === journal.batch) journal.announce(true)
       return { ...refusedWith(ReasonCode.Success), batch: router.marks.batch, isRepeated: true }
     }
 
