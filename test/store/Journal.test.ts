@@ -31,7 +31,7 @@ const rowOf = (session: number): SessionRow => ({
 })
 
 /** A journal whose writer is this test: it takes a batch when it says so. */
-const setup = (enabled = true) => {
+const setup = (enabled = true, maxPendingBytes = Infinity) => {
   const clock = { now: 1_000_000 }
   const scheduler = new Scheduler({ clock: () => clock.now })
   const alarms: Array<string | undefined> = []
@@ -39,6 +39,7 @@ const setup = (enabled = true) => {
     scheduler,
     counters: new Counters(),
     enabled,
+    maxPendingBytes,
     onAlarm: (failure) => alarms.push(failure?.message)
   })
   const batches: Array<Changes> = []
@@ -395,4 +396,75 @@ it("the timestamp of a gathered retained message is in the batch of that message
     journal.batchCommitted()
   }
   assert.deepStrictEqual(batches.map(({ records, retained }) => [retained.length, records.length]), [[0, 0], [1, 1]])
+})
+
+describe("deferred writes on a broker that is never idle", () => {
+  const maxPendingBytes = 1_000_000
+
+  /** Begins right after a commit. */
+  const start = async () => {
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] })
+    onTestFinished(() => void vi.useRealTimers())
+    const { batches, clock, deliver, journal, park, scheduler, settle } = setup(true, maxPendingBytes)
+    Object.defineProperty(scheduler, "idleMillis", { value: 0 })
+    park()
+    journal.beat()
+    await settle()
+    journal.batchCommitted()
+    park()
+    batches.length = 0
+    /** Returns the function for the subscriber's PUBACK. */
+    const publish = (payload?: string) => {
+      const { changes } = journal
+      const delivery = deliver(messageOn("a/b", payload))
+      journal.expectPuback(delivery)
+      journal.defer(changes, 25, waiter())
+      return () => {
+        delivery.deferral?.acknowledged()
+        journal.done(delivery)
+      }
+    }
+    const tick = () => {
+      clock.now += 100
+      scheduler.refresh()
+      journal.tick()
+      return settle()
+    }
+    return { batches, journal, publish, settle, tick }
+  }
+
+  it("a delivery without a PUBACK is committed at its second tick", async () => {
+    const { batches, publish, tick } = await start()
+    const acknowledge = publish()
+    await tick()
+    acknowledge()
+    publish()
+    await tick()
+    assert.lengthOf(batches, 0)
+    await tick()
+    assert.deepStrictEqual(batches[0]?.deliveries.map(({ sequence }) => sequence), [2])
+  })
+
+  it.each(
+    [
+      ["a lazy record", "records", (journal: Journal) => journal.putRecordLazily("test", "key", Uint8Array.of(1))],
+      ["the row of a will", "sessions", (journal: Journal) => journal.sessionLazily(rowOf(2))]
+    ] as const
+  )("%s is committed at the next tick", async (_, rows, change) => {
+    const { batches, journal, publish, tick } = await start()
+    change(journal)
+    publish()
+    await tick()
+    assert.strictEqual(batches[0]?.[rows].length, 1)
+  })
+
+  it.each([[0, 5_000], [200_000, 20]])("acknowledged messages of %i bytes do not pile up", async (size, count) => {
+    const { batches, journal, publish, settle } = await start()
+    for (let sent = 0; sent < count; sent++) {
+      publish("x".repeat(size))()
+      await settle()
+      assert.isBelow(journal.pendingBytes, maxPendingBytes)
+    }
+    assert.lengthOf(batches, 0)
+  })
 })
