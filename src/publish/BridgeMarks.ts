@@ -19,7 +19,7 @@ export interface BridgeMarksParts {
    * Returns the current and the former names of this broker or cluster. It is called on first use and after `renamed`.
    */
   readonly names: () => { readonly current: string; readonly former: ReadonlyArray<string> }
-  readonly journal: Pick<Journal, "committed">
+  readonly journal: Pick<Journal, "announce" | "committed">
   readonly counters: Pick<Counters, "messages_bridged_repeated_total">
   readonly history: Pick<ClientEvents, "droppedFrom">
   /** How many messages are remembered. */
@@ -82,6 +82,8 @@ export class BridgeMarks implements Marks {
     if (!this.seen.add(mark, fingerprint, message)) return this.repeated(message, arrivedBefore)
     // Messages with QoS 0 are not stored.
     if (message.qos > 0 && batch > this.parts.journal.committed) {
+      // Only a commit shortens the list, and the message may need none.
+      if (batch !== this.batch) this.parts.journal.announce(false)
       this.uncommitted.push({ mark, fingerprint, message, batch })
     }
     mark.trail = trail

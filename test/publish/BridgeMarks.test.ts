@@ -39,7 +39,7 @@ const textOf = ({ mark = assert.fail("no mark") }: Message): string => {
 }
 
 class TestedBroker {
-  readonly journal = { committed: 0 }
+  readonly journal = { committed: 0, announced: 0, announce: () => ++this.journal.announced }
   readonly counters = { messages_bridged_repeated_total: 0 }
   readonly names: { current: string; former: Array<string> }
   readonly marks: BridgeMarks
@@ -191,6 +191,12 @@ describe("BridgeMarks", () => {
     b.journal.committed = 7
     assert.isTrue(b.get(sent, 8).isNew)
     assert.isFalse(b.get(sent, 8).isNew)
+  })
+
+  it("ask for the commit of each batch, because they keep its messages until then", () => {
+    const [a, b] = [new TestedBroker("a"), new TestedBroker("b")]
+    for (const batch of [1, 1, 1, 2]) b.get(a.publish(), batch)
+    assert.strictEqual(b.journal.announced, 2)
   })
 
   it("know the former names of the broker", () => {
