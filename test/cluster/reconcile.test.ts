@@ -97,6 +97,7 @@ describe("the backup node of a dead node", () => {
         bus: b,
         members: { status: () => "dead" },
         absences: { absent },
+        requests: { serveAtOnce: () => {} },
         now: () => network.now,
         publish
       })

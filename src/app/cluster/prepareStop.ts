@@ -24,8 +24,9 @@ export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effe
   const maxMillis = Math.min(settings.cluster.drainTimeoutMillis, settings.node.shutdownTimeoutMillis / 2)
   const bridgesGone = handOverBridges(node, sessions, maxMillis)
   let gone = 0
+  const staying = () => [...links.peers.keys()].filter((name) => !takeover.closing.has(name))
   const isDraining = () => {
-    if ([...links.peers.keys()].every((name) => takeover.closing.has(name))) return false
+    if (staying().length === 0) return false
     while (gone < awaited.length && sessions.get(awaited[gone] ?? "") === undefined) gone++
     return gone < awaited.length || takeover.moving > 0 || sessions.departingCount > 0
   }
@@ -35,7 +36,8 @@ export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effe
     log.info("cluster: sessions have followed their clients", { moved: gone, of: awaited.length })
   })
   const drained = Effect.all([bridgesGone, clientsGone, reconciler.backup.publishNow], { concurrency: "unbounded" })
-  return Effect.andThen(drained, confirmStop(node, sessions))
+  const willsGone = Effect.suspend(() => reconciler.backup.handOver(staying()))
+  return Effect.all([drained, willsGone, confirmStop(node, sessions)], { discard: true })
 }
 
 const idOf = ({ clientId }: { readonly clientId: string }): string => clientId

@@ -36,25 +36,31 @@ const replaceInSplit = async (stage: Stage, restarts: boolean): Promise<void> =>
 }
 
 /** The node a is lost, and its backup node ends while the clients of a still have time to connect again. */
-const endBackup = async (stage: Stage, how: "stop" | "leave"): Promise<void> => {
+const endBackup = async (stage: Stage, how: "stop" | "leave", isDead = true): Promise<void> => {
   const { a, world } = stage
   const [backup] = stage.backupFirst(a)
   const device = stage.device()
   device.terms = { ...device.terms, cleanStart: true, isDurable: false }
   await stage.visit(device, a)
   a.kill()
-  while (backup.broker.clusteredNode.membership.status("a") !== "dead") await world.advance(100)
-  await world.advance(1_000)
+  while (isDead && backup.broker.clusteredNode.membership.status("a") !== "dead") await world.advance(100)
+  await world.advance(isDead ? 1_000 : 20)
   assert.deepEqual(stage.statuses, ["online", "online"])
   if (how === "stop") backup.stop(() => {})
   else backup.leave([], () => {})
   await world.advance(30_000)
-  assert.deepEqual(stage.statuses, ["offline"])
+  if (isDead || how === "leave") return assert.deepEqual(stage.statuses, ["offline"])
+  // The third node alone is a minority.
+  backup.start()
+  await world.advance(30_000)
+  assert.deepEqual(stage.statuses, ["offline", "offline"])
 }
 
 export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a backup node publishes the wills of a lost node before it stops": (stage) => endBackup(stage, "stop"),
   "a backup node publishes the wills of a lost node before it leaves": (stage) => endBackup(stage, "leave"),
+  "a backup node that stops hands over the wills of a suspect node": (stage) => endBackup(stage, "stop", false),
+  "a backup node that leaves hands over the wills of a suspect node": (stage) => endBackup(stage, "leave", false),
 
   "a status is repaired when a will has replaced the copy from a third node": async (stage) => {
     const { b, c, network, world } = stage

@@ -4,10 +4,12 @@
 // off.
 import { Effect } from "effect"
 import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
+import type { SessionServices } from "../../../session/SessionServices.ts"
 import { forNext } from "../../../std/collections.ts"
 import { rendezvous } from "../../../std/hash.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
+import { requestKind } from "../../requests/RequestKind.ts"
 import type { PostingContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
 
@@ -124,6 +126,7 @@ const readWill = (bytes: Buffer): WillCopy => {
 
 export interface WillBackupOptions extends PostingContext {
   readonly absences: Pick<Absences, "absent">
+  readonly services: Pick<SessionServices, "log">
   /** True if the member renews its lease in the shared database. Then it is only cut off, and still has its clients. */
   readonly hasLease?: (name: string) => boolean
   /** The caller drops the will if the connection records say that its client has connected again. */
@@ -138,7 +141,7 @@ interface KeptCopy {
 
 /** The wills of a node whose link has broken. Each start of that node has its own set. */
 interface LostNode {
-  readonly peer: Peer
+  readonly peer: Pick<Peer, "name" | "epoch">
   readonly wills: Map<string, KeptCopy>
   readonly lostAt: number
   /** The last tick at which the node did not count as lost. */
@@ -152,6 +155,16 @@ const graceMillis = 10_000
 const replacedMillis = 30_000
 const willsPerTick = 500
 
+/** A slice of a LostNode. The clocks of nodes differ, so its times are ages in ms. */
+interface LostWills {
+  readonly name: string
+  readonly epoch: number
+  readonly age: number
+  readonly wills: ReadonlyArray<readonly [clientId: string, bytes: string, age: number]>
+}
+
+const lostWills = requestKind<LostWills, void>("lost wills", { limitMillis: 1_000 })
+
 export class WillBackup implements BusPart {
   readonly kinds = [FrameKind.Wills]
   private readonly options: WillBackupOptions
@@ -160,6 +173,7 @@ export class WillBackup implements BusPart {
 
   constructor(options: WillBackupOptions) {
     this.options = options
+    options.requests.serveAtOnce(lostWills, (slice, respond) => respond(this.takeOver(slice)))
   }
 
   /**
@@ -178,8 +192,13 @@ export class WillBackup implements BusPart {
     const wills = this.copies.get(peer.name)
     if (wills === undefined) return
     this.copies.delete(peer.name)
-    const lostAt = this.options.now()
-    this.lostNodes.add({ peer, wills, lostAt, doubtedAt: lostAt, unchecked: wills.entries() })
+    this.addLost(peer, wills, this.options.now())
+  }
+
+  private addLost(peer: LostNode["peer"], wills: LostNode["wills"], lostAt: number): LostNode {
+    const lost = { peer, wills, lostAt, doubtedAt: this.options.now(), unchecked: wills.entries() }
+    this.lostNodes.add(lost)
+    return lost
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
@@ -223,6 +242,51 @@ export class WillBackup implements BusPart {
     }
     goOn()
   })
+
+  /** Gives the remaining wills of lost nodes to the first receiver that takes them. */
+  handOver(receivers: ReadonlyArray<string>): Effect.Effect<void> {
+    return Effect.gen({ self: this }, function* () {
+      const usable = new Set(receivers)
+      for (const lost of [...this.lostNodes]) {
+        const { peer: { name }, wills } = lost
+        while (wills.size > 0 && this.lostNodes.has(lost)) {
+          const receiver = [...usable].find((one) => one !== name)
+          if (receiver === undefined) {
+            this.options.services.log.warning("cluster: no node takes the wills over", { of: name, wills: wills.size })
+            break
+          }
+          if (!(yield* this.sendSlice(lost, receiver))) usable.delete(receiver)
+        }
+      }
+    })
+  }
+
+  /** Returns true if the receiver has taken the slice. */
+  private sendSlice({ lostAt, peer: { epoch, name }, wills }: LostNode, receiver: string): Effect.Effect<boolean> {
+    const { now, post, requests } = this.options
+    return Effect.callback((resume) =>
+      post(() => {
+        const slice: Array<LostWills["wills"][number]> = []
+        forNext(wills.entries(), willsPerTick, ([id, copy]) => slice.push([id, copy.bytes, now() - copy.receivedAt]))
+        requests.send(lostWills, receiver, { name, epoch, age: now() - lostAt, wills: slice }, (result) => {
+          for (const [clientId] of "response" in result ? slice : []) wills.delete(clientId)
+          resume(Effect.succeed("response" in result))
+        })
+      })
+    )
+  }
+
+  private takeOver({ age, epoch, name, wills }: LostWills): void {
+    // That node still runs, and has chosen another backup node.
+    if (this.options.bus.peers.get(name)?.epoch === epoch) return
+    const now = this.options.now()
+    const lost = [...this.lostNodes].find(({ peer }) => peer.name === name && peer.epoch === epoch) ??
+      this.addLost({ name, epoch }, new Map(), now - age)
+    for (const [clientId, bytes, willAge] of wills) {
+      const receivedAt = now - willAge
+      if (receivedAt > (lost.wills.get(clientId)?.receivedAt ?? 0)) lost.wills.set(clientId, { bytes, receivedAt })
+    }
+  }
 
   private isInDoubt({ peer: { name } }: LostNode): boolean {
     const { absences, bus, hasLease, members } = this.options
