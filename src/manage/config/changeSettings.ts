@@ -1,7 +1,7 @@
 // Makes one revision from a request, and collects its effect on each node. Optimistic concurrency control orders
 // changes that run at the same time.
-// Invariant: a refused change leaves the store and all nodes as they were. A revision is stored only after this node
-// has applied it, and the response comes when it is on disk.
+// Invariant: a refused change leaves the store and all nodes as they were, unless the error says otherwise. A revision
+// is stored only after this node has applied it, and the response comes when it is on disk.
 import { Clock, Effect } from "effect"
 import { enabledHttpListeners, httpTable, usesHttps } from "../../config/httpListeners.ts"
 import { http } from "../../config/sections/http.ts"
@@ -39,8 +39,9 @@ export const changeSettings = Effect.fnUntraced(function* (
   if (change.undo !== undefined && (change.restore ?? change.set ?? change.unset) !== undefined) {
     return yield* new Invalid({ message: "a request with undo cannot have restore, set or unset" })
   }
+  const wasMember = !hasLeft(node)
   for (let left = retries.times; left > 0; left--) {
-    const changed = yield* attempt(node, change)
+    const changed = yield* attempt(node, change, wasMember)
     if (changed !== undefined) return changed
     if (change.revision !== undefined) break
     yield* Effect.sleep(retries.pauseMillis)
@@ -48,6 +49,8 @@ export const changeSettings = Effect.fnUntraced(function* (
   const message = "Another change has come first. Look at the settings again, and repeat your change."
   return yield* new Refused({ message, code: "outdated" })
 })
+
+const hasLeft = ({ clusteredNode }: ManagedNode): boolean => clusteredNode?.state === "left"
 
 /** Returns the values that replace all stored ones, if the change goes back. */
 const restoredValues = Effect.fnUntraced(function* (node: ManagedNode, { restore, undo }: ConfigChange) {
@@ -60,7 +63,7 @@ const restoredValues = Effect.fnUntraced(function* (node: ManagedNode, { restore
 })
 
 /** Returns undefined if another change has come first. */
-const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigChange) {
+const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigChange, wasMember: boolean) {
   yield* requireWritable(node)
   const { nodeSettings, services: { journal }, settingsPeers } = node
   const { revisions } = nodeSettings
@@ -120,6 +123,12 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   // The HTTP client may hang up, but the claim has to be used or given back.
   const batch = yield* Effect.uninterruptible(settingsPeers.withClaim(revision, commit))
   if (batch === undefined) return undefined
+  // A leave hands over only the revisions that exist when it ends.
+  if (wasMember && hasLeft(node)) {
+    const message =
+      "This node has left its cluster meanwhile, so the change may hold only here. Repeat it on another node."
+    return yield* new Refused({ message, code: "cannot_apply" })
+  }
   yield* awaitDisk(node, batch)
   return { ...response, revision: revision.number, nodes: yield* settingsPeers.outcomes(revision) }
 })

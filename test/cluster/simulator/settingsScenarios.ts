@@ -1,8 +1,24 @@
 // Scripted runs with changes of stored settings. scenarios.ts plays them.
+import { Effect } from "effect"
 import assert from "node:assert/strict"
 import type { Stage } from "./Stage.ts"
 
 export const settingsScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "a change of settings is refused if its node leaves the cluster meanwhile": async (stage) => {
+    const { configure } = await import("./loads/settings.ts")
+    const { a, machines, world } = stage
+    Object.assign(a.site, { flags: {}, beforeStored: (settings) => settings })
+    for (const machine of machines) await stage.restart(machine)
+    const { clusteredNode, nodeSettings } = a.broker
+    const check = nodeSettings.check.bind(nodeSettings)
+    nodeSettings.check = (values) => Effect.andThen(clusteredNode.leave([]), check(values))
+    let result
+    a.run(Effect.result(configure(a, { set: { "bans.max_bans": 1_234 } })), (one) => result = one)
+    await world.advance(15_000)
+    assert.equal(clusteredNode.state, "left")
+    assert.match(result.failure?.message ?? "acknowledged", /Repeat it on another node/)
+  },
+
   "a change of settings counts when it comes just before a merge": async (stage) => {
     // The broker's code may be loaded only after `replacePlatform`.
     const { configure } = await import("./loads/settings.ts")
