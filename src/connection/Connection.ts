@@ -276,8 +276,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   /**
-   * True while the broker reads nothing from the client: it publishes too fast, or too many of its packets wait for the
-   * store.
+   * True while the broker reads nothing from the client: it publishes too fast, too many of its packets wait for the
+   * store, or its will is on the way to the backup node.
    */
   private get isHeld(): boolean {
     return this.incoming?.isFull === true || this.session?.isBehind === true

@@ -140,7 +140,10 @@ export interface SessionHandle {
   readonly owner: Owner
   /** Only the attached connection reads and writes it. */
   readonly awaitingPubrel: AwaitingPubrel
-  /** Too many acknowledgements wait in the session. The connection stops reading until the session wakes it. */
+  /**
+   * Too many acknowledgements wait in the session, or its will is on the way to the backup node. The connection stops
+   * reading until the session wakes it.
+   */
   readonly isBehind: boolean
   /** True if the options of its subscriptions suggest that the client is a bridge of another broker. */
   readonly isForBridge: boolean

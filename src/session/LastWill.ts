@@ -34,6 +34,8 @@ export class LastWill {
   private will: Will | undefined
   /** The time at which the will has to be published, in ms. Infinity: there is none. */
   dueAt = Infinity
+  /** True while the connection reads no packets, because the backup node may not have this will yet. */
+  awaitsCopy = false
 
   private packet: Uint8Array | undefined
 

@@ -328,7 +328,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
    */
   get isBehind(): boolean {
     const count = this.inbox.acknowledgementCount
-    return count > 0 && count >= this.services.settings.store.maxHeldAnswers
+    return (count > 0 && count >= this.services.settings.store.maxHeldAnswers) || this.lastWill?.awaitsCopy === true
   }
 
   get isForBridge(): boolean {
@@ -484,6 +484,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
       this.durable = new DurableState(journal, journal.nextSession(), 0)
     }
     inCluster?.attached(sessionPresent, command.connect.cleanStart)
+    inCluster?.holdUntilCopied(connection)
     this.save()
     this.keepWill()
     this.sendAck(

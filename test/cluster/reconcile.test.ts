@@ -75,6 +75,47 @@ describe("DedupWindow", () => {
   })
 })
 
+describe("a new client with a will", () => {
+  const connect = (isOwnWorker: boolean, result?: object) => {
+    const network = new MemoryNetwork({ delayMillis: 1 })
+    const [bus] = [busOf(network, "a"), busOf(network, "b")]
+    const copies = new WillCopies({
+      bus,
+      sessions: { clientIds: () => [], get: () => undefined },
+      requests: { send: (_kind, _peer, _request, done) => result && done(result) },
+      now: () => network.now,
+      post: () => {},
+      isOwnWorker: () => isOwnWorker
+    })
+    bus.add(copies)
+    network.connectAll()
+    network.advance(200)
+    const client = { network, waits: false }
+    copies.willChanged("device")
+    client.waits = copies.holdUntilCopied("device", () => client.waits = false)
+    return client
+  }
+
+  it("does not wait for another worker of its node", () => {
+    expect([connect(false).waits, connect(true).waits]).toEqual([true, false])
+  })
+
+  it("does not wait for a backup node of an earlier release", () => {
+    const client = connect(false, { error: "unsupported" })
+    client.network.advance(200)
+    expect(client.waits).toBe(false)
+  })
+
+  it("stops waiting when the last peer is gone", () => {
+    const client = connect(false)
+    client.network.advance(200)
+    expect(client.waits).toBe(true)
+    client.network.kill("b")
+    client.network.advance(100)
+    expect(client.waits).toBe(false)
+  })
+})
+
 describe("the backup node of a dead node", () => {
   const afterDeath = (absent: Set<string>) => {
     const network = new MemoryNetwork({ delayMillis: 1 })
@@ -84,7 +125,8 @@ describe("the backup node of a dead node", () => {
     const copies = new WillCopies({
       bus: a,
       sessions: { clientIds: () => wills.keys(), get: (id) => ({ move: { willCopy: wills.get(id) } }) },
-      post: () => {}
+      post: () => {},
+      isOwnWorker: () => false
     })
     const published: Array<string> = []
     const publish = (_, clientId, copy) => {

@@ -160,6 +160,11 @@ export interface Reconciler {
   connected(clientId: string, token: number, cleanStart: boolean): void
   ended(clientId: string, token: number): void
   willChanged(clientId: string): void
+  /**
+   * Returns true if a new connection has to wait until another node has its will. Then it calls `release` in a later
+   * turn, also if that node does not respond.
+   */
+  holdUntilCopied(clientId: string, release: () => void): boolean
   /** Calls `publish` now or after the resync, unless the will is outdated. */
   passWill(will: Message, origin: WillOrigin, publish: () => void): void
   /** Identifies the message that the router is delivering. Undefined: it has no position, as with QoS 0. */

@@ -129,6 +129,16 @@ export class SessionMove {
     if (this.session.lastWill !== null) this.reconciler?.willChanged(this.session.clientId)
   }
 
+  /** A new connection publishes nothing before the backup node has its will. Call this after `attached`. */
+  holdUntilCopied(connection: { wake(): void }): void {
+    const { reconciler, session: { clientId, lastWill } } = this
+    if (lastWill === null || reconciler === null) return
+    lastWill.awaitsCopy = reconciler.holdUntilCopied(clientId, () => {
+      lastWill.awaitsCopy = false
+      connection.wake()
+    })
+  }
+
   /** Undefined if there is no will to publish. */
   get willCopy(): WillCopy | undefined {
     const { clientId, expiryMillis, lastWill, services } = this.session

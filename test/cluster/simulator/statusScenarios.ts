@@ -57,6 +57,49 @@ const endBackup = async (stage: Stage, how: "stop" | "leave", isDead = true): Pr
 }
 
 export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "a status does not outlive a node that is lost before the backup node has the will": async (stage) => {
+    const { a, network, world } = stage
+    const [backup] = stage.backupFirst(a)
+    const device = stage.device()
+    const heal = network.cut([[a.name, backup.name]])
+    // The claim needs no other node, so only the copy of the will is late.
+    const { reconciler, takeover } = a.broker.clusteredNode
+    takeover.ownership.claim = (_, done) => done({ _tag: "Granted", token: reconciler.arrivalToken(), state: null })
+    await stage.visit(device, a, 200)
+    assert.ok(device.isConnected)
+    a.losePower()
+    heal()
+    await world.advance(40_000)
+    assert.ok(!stage.statuses.includes("online"), String(stage.statuses))
+  },
+
+  "a silent backup node delays only the first client with a will, until it responds again": async (stage) => {
+    const { a, network, world } = stage
+    const [backup] = stage.backupFirst(a)
+    const [device, plain] = [stage.device(), stage.client()]
+    const status = () => String(a.broker.services.retainer.get("status")?.payload)
+    const announce = (client: Client, payload: string) => {
+      client.onAccepted = () => client.publish("status", payload, 1, true)
+      return stage.visit(client, a, 150)
+    }
+    for (const client of [device, plain]) await stage.visit(client, a)
+    for (const round of [1, 2]) {
+      const heal = network.cut([[backup.name, a.name]])
+      await announce(plain, `plain ${round}`)
+      assert.equal(status(), `plain ${round}`)
+      await announce(device, "first")
+      assert.ok(device.isConnected && status() !== "first")
+      await world.advance(600)
+      assert.equal(status(), "first")
+      await announce(device, "second")
+      assert.equal(status(), "second")
+      heal()
+      await world.advance(2_000)
+    }
+    await announce(device, "confirmed")
+    assert.equal(status(), "confirmed")
+  },
+
   "a backup node publishes the wills of a lost node before it stops": (stage) => endBackup(stage, "stop"),
   "a backup node publishes the wills of a lost node before it leaves": (stage) => endBackup(stage, "leave"),
   "a backup node that stops hands over the wills of a suspect node": (stage) => endBackup(stage, "stop", false),

@@ -2,6 +2,7 @@
 // together, and decides whether a will is still valid. The registry and the sessions call the methods of Reconciler in
 // their own turns. While the cluster is settled, the only work here for a CONNECT is to copy its will.
 import { tickMillisAt } from "../../../config/crowding.ts"
+import { nodeOfWorker } from "../../../config/workerSettings.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { MessageId } from "../../../router/RemoteRoutes.ts"
 import { LastWill } from "../../../session/LastWill.ts"
@@ -45,7 +46,7 @@ export class ClusterReconciler implements Reconciler, BusPart {
   constructor(options: ClusterReconcilerOptions) {
     this.options = options
     this.idOf = options.idOf
-    const { services: { counters, settings: { cluster } }, sessions } = options
+    const { services: { counters, settings: { cluster, node } }, sessions } = options
     const absences = this.absences = new Absences(options)
     const records = this.records = new ConnectionRecords({
       ...options,
@@ -57,7 +58,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.awaited = new AwaitedMembers({ ...options, records })
     this.resync = new Resync({ ...options, absences, records })
     this.windows = new DedupWindows(options.now, cluster.maxReceiptBlocks, counters)
-    this.copies = new WillCopies(options)
+    const isOwnWorker = (name: string) => node.worker > 0 && nodeOfWorker(name) === nodeOfWorker(node.name)
+    this.copies = new WillCopies({ ...options, isOwnWorker })
     this.backup = new WillBackup({ ...options, absences, publish: this.execute.bind(this) })
     this.parts = [absences, records, this.awaited, this.resync, this.copies, this.backup, this]
   }
@@ -129,6 +131,10 @@ export class ClusterReconciler implements Reconciler, BusPart {
 
   willChanged(clientId: string): void {
     this.copies.willChanged(clientId)
+  }
+
+  holdUntilCopied(clientId: string, release: () => void): boolean {
+    return this.copies.holdUntilCopied(clientId, release)
   }
 
   passWill(will: Message, origin: WillOrigin, publish: () => void): void {

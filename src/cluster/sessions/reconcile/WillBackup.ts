@@ -22,22 +22,49 @@ const maxChanged = 100_000
 /** A larger will may not fit into a frame. Its payload has at most 64 KiB, so only huge properties exceed this. */
 const maxWillBytes = 128 * 1024
 
+/** A client waits this long for a backup node that does not respond, in ms. */
+const holdMillis = 500
+
+/** A link keeps the order of its frames. So the response confirms all copies that were sent before the request. */
+const confirmWills = requestKind<void, void>("confirm wills", { isUrgent: true })
+
+/** A new connection whose packets wait until the backup node has its will. */
+interface HeldClient {
+  readonly clientId: string
+  readonly until: number
+  readonly release: () => void
+}
+
+export interface WillCopiesOptions extends PostingContext {
+  /** True for another worker of this node. */
+  readonly isOwnWorker: (name: string) => boolean
+}
+
 const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
 
 /**
- * One frame has all changes of a turn, and no client waits for it.
+ * One frame has all changes of a turn. CONNACK does not wait for it, but the packets after CONNECT do. Otherwise a
+ * client's status could reach a third node and outlive this one, while the copy of its will is lost on the way.
  * Invariant: a new backup node gets all wills, and the former one is told to drop its copies.
  */
 export class WillCopies implements BusPart {
-  private readonly options: PostingContext
+  private readonly options: WillCopiesOptions
   /** "": there is no peer. */
   private backup = ""
   /** The sessions that the backup node has not got yet. With "all", it also has to drop its current copies. */
   private uncopied: Iterator<string> | "all" | null = null
   private readonly changed = new Set<string>()
   private readonly body = new BodyWriter()
+  /** The oldest is first. */
+  private readonly held = new Set<HeldClient>()
+  /** False without a backup node, and for a worker of this node. No network is between workers. */
+  private needsConfirmation = false
+  /** The node that owes a confirmation. "": there is none. */
+  private asked = ""
+  /** True from a wait in vain until the backup node responds. No client waits meanwhile. */
+  private isSilent = false
 
-  constructor(options: PostingContext) {
+  constructor(options: WillCopiesOptions) {
     this.options = options
   }
 
@@ -45,6 +72,13 @@ export class WillCopies implements BusPart {
     if (this.backup === "" || this.uncopied === "all") return
     if (this.changed.size === 0) this.options.post(() => this.flush())
     if (this.changed.add(clientId).size > maxChanged) this.beginAgain()
+  }
+
+  /** Call this after `willChanged`. Returns false if the client need not wait. Otherwise it calls `release` later. */
+  holdUntilCopied(clientId: string, release: () => void): boolean {
+    if (!this.needsConfirmation || this.isSilent) return false
+    this.held.add({ clientId, until: this.options.now() + holdMillis, release })
+    return true
   }
 
   linkUp(): void {
@@ -56,11 +90,17 @@ export class WillCopies implements BusPart {
   }
 
   tick(): void {
-    const { bus, sessions } = this.options
+    const { bus, now, sessions } = this.options
+    const [oldest] = this.held
+    if (oldest !== undefined && now() >= oldest.until) {
+      this.isSilent = true
+      this.release(this.held)
+    }
     if (this.backup === "" || bus.isCongested(this.backup)) return
     if (this.uncopied === "all") {
       if (!bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))) return
       this.uncopied = sessions.clientIds()[Symbol.iterator]()
+      for (const { clientId } of this.held) this.changed.add(clientId)
     }
     this.uncopied = forNext(this.uncopied, sessionsPerTick, (clientId) => {
       if (sessions.get(clientId)?.move.willCopy !== undefined) this.changed.add(clientId)
@@ -70,13 +110,17 @@ export class WillCopies implements BusPart {
 
   /** Prefers a node on another host, because the workers of one host are lost together. */
   private choose(): void {
-    const { bus } = this.options
+    const { bus, isOwnWorker } = this.options
     const able = [...bus.peers.values()].filter(reconciles).map(({ name }) => name)
     const distant = able.filter((name) => hostOf(name) !== hostOf(bus.self.name))
     const backup = able.length === 0 ? "" : rendezvous(distant.length > 0 ? distant : able, bus.self.name)
     if (backup === this.backup) return
     bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))
     this.backup = backup
+    this.needsConfirmation = backup !== "" && !isOwnWorker(backup)
+    this.asked = ""
+    this.isSilent = false
+    if (!this.needsConfirmation) this.release(this.held)
     this.beginAgain()
     this.tick()
   }
@@ -97,6 +141,28 @@ export class WillCopies implements BusPart {
       }
       if (!bus.send(backup, FrameKind.Wills, body.written())) this.beginAgain()
     }
+    if (this.held.size > 0 || this.isSilent) this.confirm()
+  }
+
+  /** One request is open at a time, for all clients that wait. After an error, the next tick asks again. */
+  private confirm(): void {
+    const { backup } = this
+    if (this.asked !== "" || this.changed.size > 0 || this.uncopied === "all") return
+    const clients = [...this.held]
+    this.asked = backup
+    this.options.requests.send(confirmWills, backup, undefined, (result) => {
+      if (this.asked !== backup) return
+      this.asked = ""
+      // A node of an earlier release cannot confirm.
+      if ("error" in result && result.error !== "unsupported") return
+      this.isSilent = false
+      this.release(clients)
+      if (this.held.size > 0) this.flush()
+    })
+  }
+
+  private release(clients: Iterable<HeldClient>): void {
+    for (const client of clients) if (this.held.delete(client)) client.release()
   }
 }
 
@@ -174,6 +240,7 @@ export class WillBackup implements BusPart {
   constructor(options: WillBackupOptions) {
     this.options = options
     options.requests.serveAtOnce(lostWills, (slice, respond) => respond(this.takeOver(slice)))
+    options.requests.serveAtOnce(confirmWills, (_, respond) => respond())
   }
 
   /**
