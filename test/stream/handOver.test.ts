@@ -108,6 +108,21 @@ describe("a hand-over of history", () => {
     assert.strictEqual(held(c), 0)
   })
 
+  it("keeps the age of deleted messages, so only earlier readers are told", async () => {
+    const [a, b] = await start("a b")
+    await publish(b, 1)
+    await Effect.runPromise(streams(b).clear("s"))
+    await publish(b, 1)
+    letTimePass(a, 100 * day)
+    await move(b, "a")
+    const { now, steadyNow } = streams(a).parts
+    streams(a).local.parts.steadyNow = steadyNow
+    streams(a).parts.now = () => now() + day
+    const lossesAfter = async (millis: number) =>
+      (await readAll(a.broker, "#", Object.assign(new Position(0), { beganAt: now() + day - millis }))).losses
+    assert.deepStrictEqual([await lossesAfter(60_000), await lossesAfter(-1_000)], [["expired"], []])
+  })
+
   it("exceeds max_bytes until new messages displace the old ones", async () => {
     const [first, b] = await start("a b", withStream({ maxBytes: mebibyte }))
     for (const node of [first, b]) await publish(node, 80, 10_000)

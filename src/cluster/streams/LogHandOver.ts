@@ -257,9 +257,10 @@ export class LogHandOver implements HandOver, BusPart {
     if (part === undefined) return accepted
     if (part.index === 0 && !arriving.has(id)) {
       const log = new StreamLog(id, row, parts)
-      log.change({ state: "partial", origin: row.origin || peer })
+      const ahead = parts.steadyNow() - steadyNow
+      log.change({ state: "partial", origin: row.origin || peer, deletedBehind: row.deletedBehind - ahead })
       arriving.set(id, log)
-      this.arrivals.set(peer, { log, ahead: parts.steadyNow() - steadyNow, nextPart: 0, idleSeconds: 0 })
+      this.arrivals.set(peer, { log, ahead, nextPart: 0, idleSeconds: 0 })
     }
     const arrival = this.arrivals.get(peer)
     if (arrival?.log.id !== id || arrival.nextPart++ !== part.index) return { message: "the transfer was interrupted" }

@@ -368,7 +368,8 @@ export class StreamLog {
     const { blocks, bytes, end, first, lastTime } = segment
     for (let block = 0; block <= blocks; block++) this.blocks.delete(this.id, first, block)
     this.journal.deleteRecordLazily(segmentKind, segmentKey(this.id, first))
-    this.change({ expiredBefore: end, deletedUntil: Math.min(this.parts.now(), lastTime) })
+    const deletedUntil = Math.min(this.parts.now(), lastTime)
+    this.change({ expiredBefore: end, deletedUntil, deletedBehind: deletedUntil - keptAt(segment) })
     if (this.formerHead?.first === first) this.formerHead = undefined
     this.segmentBytes -= bytes
     this.segmentMessages -= messagesIn(segment)

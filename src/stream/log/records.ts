@@ -53,6 +53,8 @@ export interface LogRow extends Timing {
   readonly runsEnd: number
   /** The timestamp of the last message that was deleted for any reason. */
   readonly deletedUntil: number
+  /** `deletedUntil` minus this is the time on the broker's clock. NaN if it is unknown. */
+  readonly deletedBehind: number
   /** The size that the stream may keep after a hand-over, even above `maxBytes`. */
   readonly graceBytes: number
   /** The member that has written the log. "" if it has never left this store. */
@@ -65,7 +67,7 @@ export interface LogRow extends Timing {
 export const tombstoneOf = (log: string): string => hex(2 ** 48 - 1 - parseInt(log, 16), 12)
 
 const laterFields = { behind: NaN, isDated: true, droppedUntil: 0, segmentsEnd: 0, runsEnd: 0 }
-const clusterFields = { deletedUntil: 0, graceBytes: 0, origin: "", isTombstone: false }
+const clusterFields = { deletedUntil: 0, deletedBehind: NaN, graceBytes: 0, origin: "", isTombstone: false }
 
 export const newLogRow = (given: Pick<LogRow, "stream" | "state"> & Partial<LogRow>): LogRow => ({
   maxAgeMillis: Infinity,
@@ -113,6 +115,7 @@ export const writeLog = (row: LogRow): Uint8Array => {
   for (const value of [row.deletedUntil, row.graceBytes]) to.float64(value)
   to.text(row.origin)
   to.uint8(Number(row.isTombstone))
+  to.float64(row.deletedBehind)
   return to.written()
 }
 
@@ -135,7 +138,8 @@ export const readLog = (value: Uint8Array): LogRow => {
       deletedUntil: from.float64(),
       graceBytes: from.float64(),
       origin: from.text(),
-      isTombstone: from.uint8() === 1
+      isTombstone: from.uint8() === 1,
+      deletedBehind: from.atEnd ? NaN : from.float64()
     })
   }
 }

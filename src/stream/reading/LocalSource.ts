@@ -2,6 +2,7 @@
 // about one segment's worth of blocks, and lets other work run between its steps.
 import { Effect, Schedule } from "effect"
 import { setImmediate } from "node:timers"
+import { isCalendarSet } from "../../otp/SteadyClock.ts"
 import { sumOf } from "../../std/collections.ts"
 import { firstIndex, firstWhere } from "../../std/SortedMap.ts"
 import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
@@ -109,15 +110,14 @@ export class LocalSource implements LogSource {
     const isKnown = ({ id, row }: StreamLog) =>
       known.includes(id) || (row.isTombstone && known.includes(tombstoneOf(id)))
     // An empty closed log concerns only its former readers. They learn from it whether they have missed messages.
-    const all = [...stream.logs.values()].filter((log) => !log.isSpent || isKnown(log) || isCutShort(log, asked))
+    const all = [...stream.logs.values()].filter((log) => !log.isSpent || isKnown(log) || this.isCutShort(log, asked))
     // A new reader gets everything that was published before it, also with QoS 0.
     for (const log of all) {
       if (!known.includes(log.id)) log.extendGap()
       if (log.readableEnd < log.head.end) yield* this.committed(log)
     }
     const logs: Array<ListedLog> = []
-    const owedSince = (asked.beganAt || Infinity) - this.parts.now() + this.parts.steadyNow()
-    const oldestAllowed = Math.min(stream.oldestAllowed, owedSince)
+    const oldestAllowed = Math.min(stream.oldestAllowed, this.toSteady(asked.beganAt || Infinity, asked))
     for (const log of all) {
       logs.push({
         log: log.id,
@@ -129,21 +129,42 @@ export class LocalSource implements LogSource {
     return { logs, isKept, revision: stream.revision, bytes: stream.bytes }
   }
 
+  /** Converts a time of the reader to the broker's clock. In doubt the result is early, so the reader misses nothing. */
+  private toSteady(time: number, { skew = 0 }: Subject): number {
+    return time - Math.max(0, skew) - this.parts.now() + this.parts.steadyNow()
+  }
+
+  /**
+   * True if messages of the range were deleted for lack of space, or have come and gone since the reader began.
+   * Otherwise "earliest" asks only for what is left.
+   */
+  private isCutShort(log: StreamLog, asked: Questions["seek"]): boolean {
+    const { deletedBehind: behind, deletedUntil, droppedUntil } = log.row
+    const owed = owedSince(asked)
+    // A node that starts without its links may stamp messages far behind the cluster's time. So their age counts too.
+    if (deletedUntil > owed || deletedUntil - behind > this.toSteady(owed, asked)) return true
+    if (asked.since === 0 || droppedUntil === 0) return false
+    const dropped = { ...log.oldest, first: 0, lastTime: droppedUntil, behind, isDated: isCalendarSet(droppedUntil) }
+    return this.rangeOf(log, asked).of(dropped).has(-Infinity, droppedUntil)
+  }
+
   /** No matching message below the result is in the range and within `max_age`. */
   private *startOf(log: StreamLog, asked: Questions["seek"], oldestAllowed: number) {
     if (asked.since === forever) return log.readableEnd
-    if (isCutShort(log, asked)) return log.row.expiredBefore - 1
+    if (this.isCutShort(log, asked)) return log.row.expiredBefore - 1
     const choice = new TopicChoice(asked.filter)
     const range = this.rangeOf(log, asked)
     const { end } = range
+    const owed = this.toSteady(owedSince(asked), asked)
     // The reader of an empty range stands before the later messages.
-    const isStart = (span: Span) => keptAt(span) >= oldestAllowed && (span.first >= end || range.overlaps(span))
+    const isStart = (span: Span) =>
+      keptAt(span) >= oldestAllowed && (span.first >= end || range.overlaps(span) || keptAt(span) > owed)
     const segment = log.segments.find(isStart)
     const span = segment ?? log.headSpan
     if (log.readableEnd <= span.first || !isStart(span)) return log.readableEnd
     const { has, latest } = range.of(span)
     const hasBegun = (time: number) =>
-      time - span.behind >= oldestAllowed && (time > latest || has(span.firstTime, time))
+      time - span.behind >= oldestAllowed && (time > latest || has(span.firstTime, time) || time - span.behind > owed)
     if (hasBegun(span.firstTime)) return span.first
     const [part] = segment === undefined
       ? [headPart(log.head, span, choice, { before: log.readableEnd })]
@@ -345,13 +366,9 @@ export class LocalSource implements LogSource {
 
 const notKept: PageLoss = { loss: "damaged", cause: "not_kept" }
 
-/**
- * True if messages of the range were deleted for lack of space, or have come and gone since the reader began. Otherwise
- * "earliest" asks only for what is left.
- */
-const isCutShort = ({ row }: StreamLog, { beganAt = 0, since, until = forever }: Questions["seek"]): boolean =>
-  (since > 0 && since <= row.droppedUntil) ||
-  (beganAt > 0 && beganAt < until && row.deletedUntil > Math.max(beganAt, since))
+/** The reader is owed each message that came after this time, whatever its timestamp is. */
+const owedSince = ({ beganAt = 0, since, until = forever }: Questions["seek"]): number =>
+  beganAt > 0 && beganAt < until ? Math.max(beganAt, since) : Infinity
 
 /** If `most` messages match, the part ends behind them. */
 const headPart = (

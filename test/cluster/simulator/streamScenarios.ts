@@ -48,6 +48,31 @@ const readAfterSilence = (timeouts: number) => async (stage: Stage): Promise<voi
   assert.deepEqual(reader.received.map(({ payload }) => payload), publisher.sent.map(({ payload }) => payload))
 }
 
+/** Node b restarts during a split, and so loses the lead of a's clock. It gets a message, and then a reader begins on a. */
+const publishBehind = async (stage: Stage, lead: number, start: string, maxAge: string) => {
+  const { a, b, network, world } = stage
+  a.site.flags = { "streams.kept.filters": ["data"], "streams.kept.max_age": maxAge }
+  a.process.clockError = lead
+  for (const machine of stage.machines) await stage.restart(machine)
+  await world.advance(10_000)
+  const heal = network.cut([["a", "b"], ["b", "a"], ["b", "c"], ["c", "b"]])
+  await stage.restart(b)
+  const [reader, publisher] = ["reader0", "pub0"].map((id) => stage.client(id))
+  reader.topicFilter = `$stream/kept@${start}`
+  await stage.visit(publisher, b, 12_000)
+  publisher.publish("data", "early", 1)
+  await stage.visit(reader, a, 8_000)
+  const rejoin = async () => {
+    await world.advance(8_000)
+    heal()
+    await world.advance(10_000)
+  }
+  const seen = () => reader.received.map(({ payload, topic }) => topic === "data" ? payload : topic)
+  return { publisher, reader, rejoin, seen }
+}
+
+const expired = "$SYS/streams/kept/expired"
+
 export const streamScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a reader keeps the order of a publisher although a connection to the store breaks": async (stage) => {
     const { a, b, c, world } = stage
@@ -76,6 +101,38 @@ export const streamScenarios: Record<string, (stage: Stage) => Promise<void>> = 
 
   "a reader keeps the order of a publisher right after a silent link has recovered": readAfterSilence(1),
   "a reader keeps the order of a publisher after several time-outs on a silent link": readAfterSilence(3),
+
+  "a reader is told of a message that expired on a node whose time was behind": async (stage) => {
+    const { publisher, rejoin, seen } = await publishBehind(stage, 250_000, "earliest", "5s")
+    publisher.publish("data", "owed", 1)
+    await rejoin()
+    assert.deepEqual(seen(), [expired])
+  },
+
+  "a reader is not told of a message from before its start on a node whose time was behind": async (stage) => {
+    const { rejoin, seen } = await publishBehind(stage, 250_000, "earliest", "5s")
+    await rejoin()
+    assert.deepEqual(seen(), [])
+  },
+
+  "a reader gets the new messages of a node whose time was hours behind": async (stage) => {
+    const { publisher, reader, rejoin, seen } = await publishBehind(stage, 7_200_000, "latest", "1d")
+    publisher.publish("data", "owed", 1)
+    // The reader meets b only after the time of b has jumped.
+    reader.leave("close")
+    await rejoin()
+    await stage.visit(reader, stage.a)
+    assert.deepEqual(seen(), ["owed"])
+  },
+
+  "a new reader is told of a message that gave way on a node whose time was behind": async (stage) => {
+    const { rejoin } = await publishBehind(stage, 250_000, "latest", "1d")
+    stage.b.run(Effect.sync(() => stage.b.broker.services.streams.find("kept").giveWay(() => true)), () => {})
+    await rejoin()
+    const reader = Object.assign(stage.client("reader1"), { topicFilter: "$stream/kept@1m" })
+    await stage.visit(reader, stage.a)
+    assert.deepEqual(reader.received.map(({ topic }) => topic), [expired])
+  },
 
   "a reader goes on without a node that lists its logs, but whose reads stall": async (stage) => {
     const { a, b, c, world } = stage
