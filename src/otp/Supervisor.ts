@@ -105,9 +105,20 @@ interface Recovery {
   delay: Fiber.Fiber<unknown> | undefined
 }
 
-/** There can be many of these: keep the class small. */
+type Role = Omit<ChildSpec, "id" | "start">
+
+/** Connections and sessions share these, so that no spec stays in memory for each of them. */
+const workerRoles: Readonly<Record<Restart, Role>> = {
+  permanent: { kind: "worker", restart: "permanent" },
+  transient: { kind: "worker", restart: "transient" },
+  temporary: { kind: "worker", restart: "temporary" }
+}
+
+/** There can be many of these. With a ninth field, Bun needs 16 bytes more for each. */
 class Child implements RosterMember {
-  readonly spec: ChildSpec
+  readonly id: ChildSpec["id"]
+  readonly start: ChildSpec["start"]
+  readonly role: Role
   status: TreeNode["status"] = "ended"
   fiber: Fiber.Fiber<unknown, unknown> | undefined = undefined
   recovery: Recovery | undefined = undefined
@@ -116,7 +127,9 @@ class Child implements RosterMember {
   isTerminated = false
 
   constructor(spec: ChildSpec) {
-    this.spec = spec
+    this.id = spec.id
+    this.start = spec.start
+    this.role = spec.kind === "worker" && spec.inspect === undefined ? workerRoles[spec.restart] : spec
   }
 
   get isAlive(): boolean {
@@ -208,13 +221,13 @@ export class Supervisor {
   /** The current state: at most `own` children of this supervisor, and at most `limit` of each supervisor below it. */
   tree(limit = Infinity, own = Infinity): TreeNode {
     const children: Array<TreeNode> = []
-    for (const { recovery, spec, status } of this.all()) {
+    for (const { id, recovery, role, status } of this.all()) {
       if (children.length >= own) break
-      const below = spec.inspect?.(limit)
+      const below = role.inspect?.(limit)
       children.push({
-        name: String(spec.id),
-        kind: spec.kind,
-        restart: spec.restart,
+        name: String(id),
+        kind: role.kind,
+        restart: role.restart,
         status,
         restarts: recovery?.restarts ?? 0,
         children: below?.children ?? [],
@@ -273,7 +286,7 @@ export class Supervisor {
 
   private begin(child: Child): void {
     if (child.isTerminated) return
-    const { start } = child.spec
+    const { start } = child
     child.status = "running"
     if (child.recovery !== undefined) child.recovery.startedAt = this.now()
     const fiber = start instanceof Actor ? start.live(this.fork) : this.fork(Effect.scoped(start))
@@ -291,7 +304,7 @@ export class Supervisor {
       if (cause !== undefined) this.report(child, cause, "ended", 0)
       return
     }
-    const { restart } = child.spec
+    const { restart } = child.role
     if (restart === "permanent" || (restart === "transient" && cause !== undefined)) return this.recover(child, cause)
     if (cause !== undefined) this.report(child, cause, "ended", 0)
     child.status = "ended"
@@ -299,7 +312,7 @@ export class Supervisor {
   }
 
   private forget(child: Child): void {
-    const { id } = child.spec
+    const { id } = child
     if (typeof id === "number") this.numbered.delete(child)
     else if (this.named.get(id) === child) this.named.delete(id)
   }
@@ -333,7 +346,7 @@ export class Supervisor {
   private giveUp(child: Child, cause: Cause.Cause<unknown> | undefined): void {
     const failure = new IntensityExceeded({
       supervisor: this.name,
-      child: String(child.spec.id),
+      child: String(child.id),
       intensity: this.options.intensity,
       cause: prettyCause(cause)
     })
@@ -364,7 +377,7 @@ export class Supervisor {
           this.options.shutdown === "together" ? this.endTogether(lastFirst) : this.endInOrder(lastFirst),
           Effect.sync(() => {
             if (this.phase === "stopping") this.phase = "down"
-            for (const child of lastFirst) if (child.spec.restart === "temporary") this.forget(child)
+            for (const child of lastFirst) if (child.role.restart === "temporary") this.forget(child)
           })
         )
         this.stopping = this.fork(program)
@@ -417,7 +430,7 @@ export class Supervisor {
     const fiber = child.fiber
     if (fiber === undefined) return Effect.void
     const end = Effect.asVoid(Fiber.await(fiber))
-    if (child.spec.kind === "supervisor") return end
+    if (child.role.kind === "supervisor") return end
     return Effect.timeoutOrElse(end, {
       duration: shutdownMillis,
       orElse: () =>
@@ -440,7 +453,7 @@ export class Supervisor {
     try {
       this.options.onCrash?.({
         supervisor: this.name,
-        child: String(child.spec.id),
+        child: String(child.id),
         restarts: child.recovery?.restarts ?? 0,
         cause: prettyCause(cause),
         defect: cause === undefined ? undefined : Cause.squash(cause),
