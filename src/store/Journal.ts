@@ -370,13 +370,11 @@ export class Journal implements Task {
     return this.record(kind, key, null) ? this.changed() : 0
   }
 
-  /** Like `putRecord`, but nobody waits for it. It is committed with the next batch, or at the next tick. */
-  putRecordLazily(kind: string, key: string, value: Uint8Array): number {
-    return this.record(kind, key, value) ? this.changedLazily() : 0
-  }
-
-  /** Stores a record that must be committed together with the last deliveries. It waits as long as they do. */
-  putRecordOfDeliveries(kind: string, key: string, value: Uint8Array, deferral: Deferral | null): number {
+  /**
+   * Like `putRecord`, but nobody waits for it. It is committed with the next batch, or at the next tick. With a
+   * `deferral`, it waits as long as those deliveries do.
+   */
+  putRecordLazily(kind: string, key: string, value: Uint8Array, deferral: Deferral | null = null): number {
     return this.record(kind, key, value) ? this.changedLazily(deferral) : 0
   }
 
@@ -471,15 +469,14 @@ export class Journal implements Task {
     }
     if (!this.gathered.isEmpty && now - this.gatheredAt >= gatherMillis) this.barrier()
     this.beating ||= wentAt > 0 && now - wentAt >= beatMillis
-    if (this.beating || (this.lazy > 0 && now - wentAt >= this.intervalAtTick())) this.flushAll()
+    const isOverdue = this.deferrals?.tick() === true
+    if (this.beating || isOverdue || (this.lazy > 0 && now - wentAt >= this.lazyIntervalMillis)) this.flushAll()
   }
 
-  /** The least time between commits that nobody has asked for, in ms. */
-  private intervalAtTick(): number {
-    const { deferrals, gatherMillis } = this
-    if (deferrals === null) return gatherMillis
-    if (deferrals.tick()) return 0
-    return this.isAllDeferred ? Math.max(gatherMillis, deferredIntervalMillis) : gatherMillis
+  /** The least time between commits that nobody has asked for. */
+  private get lazyIntervalMillis(): number {
+    const { deferrals, gatherMillis, isAllDeferred } = this
+    return deferrals !== null && isAllDeferred ? Math.max(gatherMillis, deferredIntervalMillis) : gatherMillis
   }
 
   /** False if `tick` may come late, because no time limit depends on it. */

@@ -96,7 +96,7 @@ export class Reception {
     let batch = 0
     // If nothing was recorded, no durable session got a message. A crash ends all other sessions anyway.
     if (journal.changes !== changes) {
-      batch = journal.putRecordOfDeliveries(positionKind, this.peer, positionValue(position), deferral)
+      batch = journal.putRecordLazily(positionKind, this.peer, positionValue(position), deferral)
     }
     const forwards = this.forwards ?? noForwards
     this.forwards = undefined
