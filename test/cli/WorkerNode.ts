@@ -34,13 +34,14 @@ export class WorkerNode {
 
   private readonly args: ReadonlyArray<string>
 
-  private constructor(port: number, directory: string, args: ReadonlyArray<string>) {
+  private constructor(port: number, directory: string, args: ReadonlyArray<string>, executable?: string) {
     this.args = args
     this.port = port
     this.directory = directory
     const listen = ["--host", "127.0.0.1", "--port", `${port}`, "--set", "listeners.ws.enabled=false"]
     this.process = new EmqttdProcess(["--log-format", "logfmt", ...listen, "--data", directory, ...args], {
-      cwd: directory
+      cwd: directory,
+      executable
     })
   }
 
@@ -60,9 +61,14 @@ export class WorkerNode {
   }
 
   /** Two workers that start. */
-  static async begin(...args: ReadonlyArray<string>): Promise<WorkerNode> {
+  static begin(...args: ReadonlyArray<string>): Promise<WorkerNode> {
+    return WorkerNode.beginWith(undefined, ...args)
+  }
+
+  /** The same with another build. `again` starts this build. */
+  static async beginWith(executable: string | undefined, ...args: ReadonlyArray<string>): Promise<WorkerNode> {
     const directory = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-workers-"))
-    return new WorkerNode(await freePort(), directory, ["--workers", "2", ...args])
+    return new WorkerNode(await freePort(), directory, ["--workers", "2", ...args], executable)
   }
 
   /** Processes of its workers, those that start among them. */

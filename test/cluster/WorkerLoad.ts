@@ -27,10 +27,10 @@ export class WorkerLoad {
     return [...this.subscribers, ...this.publishers]
   }
 
-  /** Returns when the publishers run and each worker knows all subscribers. */
-  async begin({ port }: WorkerNode): Promise<void> {
-    this.port = port
-    for (const client of this.clients) await client.connect(port)
+  /** Returns when the publishers run and each worker knows all subscribers. The clients begin on the nodes in turn. */
+  async begin(...nodes: ReadonlyArray<WorkerNode>): Promise<void> {
+    this.port = nodes[0].port
+    for (const [index, client] of this.clients.entries()) await client.connect(nodes[index % nodes.length].port)
     for (const [index, one] of this.subscribers.entries()) await one.subscribe("load/#", index % 2 === 0 ? 2 : 1)
     for (let reached = false; !reached;) {
       for (const publisher of this.publishers) publisher.one()

@@ -46,6 +46,19 @@ describe(`kill -9 under load, seed ${seed}`, { timeout: 300_000 + rounds * 60_00
     tell(`workers ${killed.join()} killed`)
   })
 
+  it("of a frozen worker that counts as dead: nothing acknowledged is lost, and order is kept", async () => {
+    const started = node = await WorkerNode.start(...enough, "--set", "cluster.suspicion_timeout=1s")
+    await load.begin(started)
+    await load.progress(200)
+    const [victim] = started.processes
+    process.kill(victim, "SIGSTOP")
+    await started.process.told(/cluster: member is dead/)
+    process.kill(victim, "SIGKILL")
+    await started.process.told(/(?:is ready" worker=[^]*){3}/)
+    await load.progress(200)
+    assert.deepStrictEqual(await load.findings(), nothing)
+  })
+
   it("of all of them at once, and a new start: nothing acknowledged is lost, order is kept", async () => {
     let started = node = await WorkerNode.start(...enough)
     const random = seeded(seed)

@@ -1,6 +1,8 @@
 // A node with several workers is in a cluster with another node. `emqttd ctl cluster` acts on all its workers.
+// FORMER names the executable of the former release, for the mixed cluster.
 import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
-import { WorkerNode } from "../cli/WorkerNode.ts"
+import { until, WorkerNode } from "../cli/WorkerNode.ts"
+import { skipUnless } from "../support/applicable.ts"
 import { freePort } from "../support/freePort.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { NodeFarm } from "./ClusterNode.ts"
@@ -39,6 +41,42 @@ describe("a node of two workers in a cluster", { timeout: 300_000 }, () => {
     await load.progress(200)
     assert.deepStrictEqual(await load.findings(), nothing)
     assert.strictEqual((await node.status()).sessions, 0)
+  })
+
+  it("works with the workers of the former release: messages, wills and sessions cross in both directions", async (context) => {
+    const executable = process.env["FORMER"]
+    skipUnless(context, executable !== undefined, "FORMER names no executable")
+    const flags = ["queue.capacity=1000000", "http.enabled=false"].flatMap((setting) => ["--set", setting])
+    const address = `127.0.0.1:${await freePort(2)}`
+    const former = await WorkerNode.beginWith(executable, "--node-name", "o@one", "--cluster-listen", address, ...flags)
+    context.onTestFinished(() => former.close())
+    await former.process.told(/all workers are ready/)
+    const current = node = await WorkerNode.start(
+      ...["--node-name", "n@two", "--cluster-listen", `127.0.0.1:${await freePort(2)}`, "--cluster", address, ...flags]
+    )
+    for (const { process } of [former, current]) await process.told(/(?:cluster: link up[^]*){6}/)
+    await load.begin(former, current)
+    for (const [from, to] of [[current, former], [former, current]]) {
+      await load.progress(500)
+      const topic = `status/${to.port}`
+      const watcher = await to.connect(`watcher-${to.port}`)
+      await watcher.subscribe(topic, 0)
+      const device = await from.connect(`device-${to.port}`, { will: { topic, payload: "offline", qos: 1 } })
+      let hasRoute = false
+      const first = watcher.receive("publish").finally(() => hasRoute = true)
+      await until(() => device.publish(topic, "probe", { qos: 1 }).then(() => hasRoute))
+      await first
+      await device.publish(topic, "online", { qos: 1 })
+      device.drop()
+      const statuses: Array<string> = []
+      while (statuses.at(-1) !== "offline") statuses.push(String((await watcher.receive("publish")).payload))
+      assert.deepStrictEqual(statuses.filter((one) => one !== "probe"), ["online", "offline"])
+      load.port = to.port
+      for (const { client } of load.subscribers) client.drop()
+    }
+    await load.progress(500)
+    assert.deepStrictEqual(await load.findings(), nothing)
+    assert.deepStrictEqual(load.subscribers.map(({ losses }) => losses), [0, 0, 0, 0])
   })
 
   it("a ctl command that changes something covers the cluster, or names the members that it leaves out", async () => {
