@@ -9,9 +9,15 @@ export const deferCompiler = (): void => setPolicy(50)
 
 export const resumeCompiler = (): void => setPolicy(1)
 
+/** Bun's default for how much a function has to run before the most expensive compiler optimises it. */
+const usualThreshold = 64_000
+const maxFactor = 10
+
 /**
- * With more workers than cores, each compiles the same code, and no core is free for that. So a function has to run ten
- * times as much before the most expensive compiler optimises it. Bun reads this option only from the environment.
+ * With more workers than cores, each compiles the same code, and no core is free for that. So the threshold grows with
+ * the number of workers for each core. Bun reads this option only from the environment.
  */
-export const compilerEnvironment = (workers: number, cores: number): Readonly<Record<string, string>> =>
-  workers > cores ? { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "640000" } : {}
+export const compilerEnvironment = (workers: number, cores: number): Readonly<Record<string, string>> => {
+  const factor = Math.min(maxFactor, Math.ceil(workers / cores))
+  return factor > 1 ? { BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: String(usualThreshold * factor) } : {}
+}
