@@ -52,9 +52,9 @@ export class Sessions extends MailboxActor<SessionsMessage>
   readonly makers: Map<SessionKind, MakeSession> = new Map([
     ["bridge", (clientId, services, registry) => new BridgeSession(clientId, services, registry, this.bridges)]
   ])
-  /** The sessions of one zone share their services. */
   /** The batches that end replaced sessions, by client id, until they are committed. */
   private readonly unstoredEnds = new Map<string, number>()
+  /** The sessions of one zone share their services. */
   private readonly zones = new Map<string, SessionServices>()
   /** Null: there are no other nodes. Set before the broker listens. */
   remote: RemoteSessions | null = null
@@ -231,12 +231,17 @@ export class Sessions extends MailboxActor<SessionsMessage>
    * earlier CONNECT that the client has given up, because a crash would still bring its session back.
    */
   forget(clientId: string, session: Session | undefined): number {
-    const { services: { journal }, unstoredEnds } = this
     const batch = session?.forget() ?? 0
-    if (batch <= journal.committed) return unstoredEnds.get(clientId) ?? batch
+    this.awaitEnd(clientId, batch)
+    return this.unstoredEnds.get(clientId) ?? batch
+  }
+
+  /** This batch ends a session of the client. No new one is confirmed before its commit. */
+  awaitEnd(clientId: string, batch: number): void {
+    const { services: { journal }, unstoredEnds } = this
+    if (batch <= journal.committed || batch <= (unstoredEnds.get(clientId) ?? 0)) return
     unstoredEnds.set(clientId, batch)
     whenCommitted(journal, batch, () => void (unstoredEnds.get(clientId) === batch && unstoredEnds.delete(clientId)))
-    return batch
   }
 
   // --- the start of the broker -------------------------------------------------------------------------------------

@@ -21,6 +21,7 @@ export interface ConnectingRegistry {
   opening: ClientConnection | null
   get(clientId: string): Session | undefined
   open(request: OpenRequest, owner: Owner): Session
+  awaitEnd(clientId: string, batch: number): void
   inTurn(run: () => void): boolean
 }
 
@@ -45,6 +46,8 @@ const superseded: ConnectionEvent = {
 
 /** A CONNECT needs no claim if this node holds its client id. */
 const unclaimed: GrantedToken = { token: 0 }
+
+const isStored = (session: Session | undefined): boolean => session !== undefined && session.durable !== null
 
 export class WaitingConnects {
   private readonly registry: ConnectingRegistry
@@ -207,16 +210,20 @@ export class WaitingConnects {
 
   /** The connection attaches in a later turn, so the session has its token by then. */
   private open(request: OpenRequest, owner: Owner, granted: GrantedToken): void {
-    const { registry, registry: { remote, services: { cluster: { reconciler } }, transfers } } = this
+    const { registry, registry: { remote, services: { cluster: { reconciler }, journal }, transfers } } = this
     const { clientId, connect } = request
     const present = registry.get(clientId)
     if (granted.isFinal !== true) present?.move.applyRecord()
     const outdated = transfers.takeOutdated(clientId)
+    // Copies stay in the store for a while. A clean start ends them with a tombstone, or a crash would bring them back.
+    const endsCopies = connect.cleanStart && (isStored(outdated) || transfers.of(clientId).some(isStored))
+    if (endsCopies) registry.awaitEnd(clientId, journal.barrier())
     const session = registry.open(request, owner)
     if (session !== present) transfers.outdate(clientId)
     const { isOfClient, move } = session
     if (remote !== null) move.token = tokenOfConnection(reconciler, remote, session, granted)
-    if (reconciler?.isUnsettled === true && isOfClient) reconciler.connected(clientId, move.token, connect.cleanStart)
+    const needsRecord = isOfClient && (endsCopies || reconciler?.isUnsettled === true)
+    if (needsRecord) reconciler?.connected(clientId, move.token, connect.cleanStart)
     if (outdated !== undefined) transfers.mergeAtHome(outdated)
   }
 }

@@ -5,6 +5,7 @@ import { Wanted } from "../../../src/cluster/sessions/orderFrames.ts"
 import { storeFailure } from "../../../src/store/Engine.ts"
 import type { Client } from "./Client.ts"
 import { databaseHost } from "./DatabaseServer.ts"
+import { startCleanBesideCopy } from "./oldCopyScenarios.ts"
 import type { Stage } from "./Stage.ts"
 import { keepData } from "./streamScenarios.ts"
 
@@ -268,6 +269,8 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     await stage.visit(client, b, 5_000)
     assert.ok(client.isConnected)
   },
+
+  "a crash after a clean start does not bring a copy back": startCleanBesideCopy(true),
 
   "a clean session begins while the database is down": async (stage) => {
     const client = stage.client()

@@ -13,6 +13,30 @@ const keepCopies = ({ broker }: Machine): void => {
     yieldTo(id, end, (readout) => reply(readout && Object.assign(readout, { finish: () => {} })))
 }
 
+/** In a settled cluster, the client starts clean on a node that still has a copy. That node crashes at CONNACK. */
+export const startCleanBesideCopy = (isDurable: boolean) => async (stage: Stage): Promise<void> => {
+  const { a, b, c, world } = stage
+  const [client, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+  const { terms } = client
+  client.topicFilter = "data"
+  await stage.visit(publisher, c)
+  keepCopies(a)
+  for (const machine of [a, b]) await stage.visit(client, machine)
+  await world.advance(40_000)
+  assert.ok(!a.broker.services.cluster.reconciler.isUnsettled)
+  Object.assign(client, { terms: { cleanStart: true, isDurable }, topicFilter: undefined })
+  client.onAccepted = () => a.kill()
+  await stage.visit(client, a)
+  assert.equal(a.broker, undefined)
+  Object.assign(client, { terms, onAccepted: () => {} })
+  a.start()
+  await world.advance(5_000)
+  await stage.visit(client, a)
+  publisher.publish("data", "unwanted", 1)
+  await world.advance(2_000)
+  assert.deepEqual([client.isConnected, client.received.length], [true, 0])
+}
+
 /** A member of a shared group visits these machines. It moves on to c while a QoS 2 exchange is open. */
 const leaveCopies = async (stage: Stage, machines: ReadonlyArray<Machine>): Promise<Client> => {
   const [member, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
@@ -75,6 +99,9 @@ export const oldCopyScenarios: Record<string, (stage: Stage) => Promise<void>> =
     await world.advance(10_000)
     assert.deepEqual(client.received.map(({ payload }) => payload).sort(), ["kept", "skipped"])
   },
+
+  "old copy: a crash after a clean start does not bring it back": startCleanBesideCopy(true),
+  "old copy: a crash after a clean session does not bring it back": startCleanBesideCopy(false),
 
   "old copy: a CONNECT that finds its session late does not undo a later clean start": async (stage) => {
     const { a, b, c, network, world } = stage
