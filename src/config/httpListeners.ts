@@ -1,4 +1,5 @@
 // The HTTP listeners of the settings, `[http]` and `[http_listeners]`, in the forms in which others need them. Pure.
+import { isTlsType } from "./sections/listener.ts"
 import {
   defaultListener,
   type HttpListenerSettings,
@@ -38,4 +39,4 @@ export const encryptedListeners = (settings: Settings): ReadonlyArray<readonly [
   [
     ...settings.listeners.map((one) => [`listeners.${one.name}`, one] as const),
     ...enabledHttpListeners(settings).map(asMqttListener).map((one) => [one.name, one] as const)
-  ].filter(([, { enabled, type }]) => enabled && (type === "tls" || type === "wss"))
+  ].filter(([, { enabled, type }]) => enabled && isTlsType(type))

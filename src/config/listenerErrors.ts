@@ -4,6 +4,7 @@ import { Redacted } from "effect"
 import { unixPath } from "../platform/hostPort.ts"
 import { usesHttps } from "./httpListeners.ts"
 import { givesWay, httpDefaults } from "./sections/http.ts"
+import { isTlsType } from "./sections/listener.ts"
 import type { HttpListenerSettings, ListenerSettings, Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
 
@@ -40,7 +41,7 @@ const errorsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyAr
       }`
     )
   }
-  if (listener.type === "tls" || listener.type === "wss") {
+  if (isTlsType(listener.type)) {
     const usesAcme = settings.acme.domains.length > 0 && listener.certificate === "" && listener.key === ""
     for (const key of usesAcme ? [] : ["certificate", "key"] as const) {
       const paths = [[...table, key], table, ["acme", "domains"]]

@@ -5,6 +5,7 @@ import { InputError } from "../std/InputError.ts"
 import { azureTopics } from "./bridgePresets.ts"
 import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
+import { isTlsType } from "./sections/listener.ts"
 import type { BridgeSettings, Settings } from "./Settings.ts"
 
 export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
@@ -16,12 +17,15 @@ export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
 
 /** The type defaults to "tcp", so it is easy to forget. It is no error, because released versions start with it. */
 const plainListenerWarnings = ({ listeners }: Settings): ReadonlyArray<string> =>
-  listeners.flatMap(({ ca, certificate, clientCertificate, enabled, name, sniCertificates, type }) => {
-    const asksForTls = certificate !== "" || ca !== "" || sniCertificates.length > 0 || clientCertificate !== "off"
-    if (!enabled || !asksForTls || type === "tls" || type === "wss") return []
-    return `listeners.${name} has TLS settings, but its type is "${type}": it neither encrypts nor checks client ` +
-      `certificates. Set type = "${type === "ws" ? "wss" : "tls"}"`
-  })
+  listeners.flatMap(
+    ({ ca, certificate, ciphers, clientCertificate, crl, enabled, key, name, sniCertificates, type }) => {
+      const asksForTls = [ca, certificate, ciphers, crl, key].some((value) => value !== "") ||
+        sniCertificates.length > 0 || clientCertificate !== "off"
+      if (!enabled || !asksForTls || isTlsType(type)) return []
+      return `listeners.${name} has TLS settings, but its type is "${type}": it neither encrypts nor checks client ` +
+        `certificates. Set type = "${type === "ws" ? "wss" : "tls"}"`
+    }
+  )
 
 /** The broker gives this advice to a bridge that has reached it from the same broker or cluster. */
 export const ownBridgeAdvice =

@@ -2,6 +2,7 @@
 // Invariant: there are never more connections than `maxConnections`. Further clients get the reason as a response to
 // their CONNECT.
 import { Effect } from "effect"
+import { isTlsType } from "../config/sections/listener.ts"
 import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
 import { Connection } from "../connection/Connection.ts"
 import type { ConnectionServices, ListenerHandle } from "../connection/ConnectionServices.ts"
@@ -268,7 +269,7 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
       return overload.refuse(now, `listeners.${name}.max_connections`, ReasonCode.QuotaExceeded)
     }
     // For TLS the rate was checked before the handshake.
-    const tooFast = type === "tls" || type === "wss" ? undefined : overload.checkRate(now, network)
+    const tooFast = isTlsType(type) ? undefined : overload.checkRate(now, network)
     if (tooFast !== undefined) return tooFast
     if (this.rate?.take(1, now) === false) {
       this.services.counters.connections_rate_exceeded_total++

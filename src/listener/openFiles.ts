@@ -2,6 +2,7 @@
 // runtime uses all its CPU time or accepts no more connections, so the sockets must stay below the system's limit.
 // A listener may use all slots that the others leave free. Only TLS handshakes and refusals have fixed shares, because
 // they do not count as connections.
+import { isTlsType } from "../config/sections/listener.ts"
 import type { ListenerSettings } from "../config/Settings.ts"
 import { sumOf } from "../std/collections.ts"
 
@@ -27,8 +28,7 @@ export interface OpenFileShares {
   readonly isLow: boolean
 }
 
-const hasHandshakes = ({ proxyProtocol, type }: ListenerSettings): boolean =>
-  proxyProtocol || type === "tls" || type === "wss"
+const hasHandshakes = ({ proxyProtocol, type }: ListenerSettings): boolean => proxyProtocol || isTlsType(type)
 
 /** `limit` is the number of open files; Infinity if unknown. */
 export const shareOpenFiles = (limit: number, listeners: ReadonlyArray<ListenerSettings>): OpenFileShares => {

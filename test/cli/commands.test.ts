@@ -143,8 +143,8 @@ describe("emqttd check", () => {
     assert.match(good.stderr, /^warning: this file has no access rules file=empty\.config .*no_match=allow\n$/)
   })
 
-  it("warns of TLS settings on a listener without TLS", async () => {
-    const { stderr } = await run(["check", "--set", "listeners.tcp.client_certificate=required"], { cwd: directory })
+  it.each(["client_certificate=required", "ciphers=HIGH"])("warns of %s on a listener without TLS", async (setting) => {
+    const { stderr } = await run(["check", "--set", `listeners.tcp.${setting}`], { cwd: directory })
     assert.match(stderr, /^warning: listeners\.tcp has TLS settings, but its type is "tcp".*Set type = "tls"\n$/)
   })
 

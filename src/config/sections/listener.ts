@@ -20,6 +20,8 @@ import { authenticatorTypes } from "./authentication.ts"
 export const listenerTypes = ["tcp", "tls", "ws", "wss"] as const
 export type ListenerType = (typeof listenerTypes)[number]
 
+export const isTlsType = (type: string): boolean => type === "tls" || type === "wss"
+
 /** The default port of each type, as in the original. */
 export const usualPorts: { readonly [Type in ListenerType]: number } = { tcp: 1883, tls: 8883, ws: 8083, wss: 8084 }
 

@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises"
 import type { Upload } from "../../access/uploads/Upload.ts"
 import { asMqttListener, enabledHttpListeners } from "../../config/httpListeners.ts"
 import { domainsOf, usesAcme } from "../../config/sections/acme.ts"
+import { isTlsType } from "../../config/sections/listener.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
 import { caOf } from "../../listener/certificates/issueCertificate.ts"
 import { decodePem } from "../../platform/decodeText.ts"
@@ -27,7 +28,7 @@ export const certificatesInUse = ({ builtIn, currentSettings }: ManagedNode) =>
   Effect.forEach(
     [...currentSettings.listeners, ...enabledHttpListeners(currentSettings).map(asMqttListener)].filter((
       { enabled, type }
-    ) => enabled && (type === "tls" || type === "wss")),
+    ) => enabled && isTlsType(type)),
     (listener) => {
       const isHttp = !currentSettings.listeners.includes(listener)
       if (usesAcme(listener, currentSettings.acme)) {

@@ -1,6 +1,6 @@
 // Converts the listeners of the original emqttd, EMQ and EMQX. Plain code without I/O. A listener with an unknown key
 // or value is closed.
-import { type ListenerType, usualPorts } from "../../../config/sections/listener.ts"
+import { isTlsType, type ListenerType, usualPorts } from "../../../config/sections/listener.ts"
 import { isLoopback } from "../../../platform/addresses.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type FlatSetting, flatSetting } from "../flatSettings.ts"
@@ -124,7 +124,7 @@ class Listener {
     this.#networks()
     this.#mountPoint()
     this.#origins()
-    this.#certificateName((type === "tls" || type === "wss") && this.#tls())
+    this.#certificateName(isTlsType(type) && this.#tls())
     if (!this.#isOn("enable", true) || !this.#isOn("enabled", true)) return void this.#set("enabled", false)
     return { name: this.#name, zone: this.#zone, lines }
   }
