@@ -3,7 +3,8 @@
 // Invariant: once the writer has the batch of a delivery, each further change of the delivery goes into a later batch.
 import type { Recorded } from "../mqtt/Message.ts"
 import type { Deferral } from "./Deferrals.ts"
-import { type DeliveryRow, DeliveryState } from "./Engine.ts"
+import { DeliveryState, type StoredDelivery } from "./Engine.ts"
+import { messageIdIn, type RecordedWithId } from "./messageId.ts"
 
 export class DurableDelivery {
   readonly session: number
@@ -43,11 +44,14 @@ export class DurableDelivery {
     this.batch = batch
   }
 
-  static stored(row: DeliveryRow): DurableDelivery {
+  static stored(row: StoredDelivery): DurableDelivery {
+    // Only a QoS 2 message is checked for a repeat when it is sent.
+    const id = row.qos === 2 ? messageIdIn(row.stored.publisher) : undefined
+    const recorded: RecordedWithId = { batch: 0, number: row.message, users: 1, withdrawn: false, id }
     const delivery = new DurableDelivery(
       row.session,
       row.sequence,
-      { batch: 0, number: row.message, users: 1, withdrawn: false },
+      recorded,
       row.qos,
       row.retain,
       row.topicFilter,

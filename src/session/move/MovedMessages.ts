@@ -10,6 +10,7 @@ import type { MessageId } from "../../router/RemoteRoutes.ts"
 import { Route } from "../../router/Route.ts"
 import { isShared } from "../../router/Subscription.ts"
 import { getOrInsert } from "../../std/collections.ts"
+import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import { DeliveryState, type StoredDelivery } from "../../store/Engine.ts"
 import { messageIdIn, recordedId, setMessageId, withId, withoutId } from "../../store/messageId.ts"
 import { messageOf } from "../../store/storedMessage.ts"
@@ -138,7 +139,16 @@ export class MovedMessages {
     return this.dedup !== null
   }
 
-  endDedup(): void {
+  /** The window is old. But the session has to know its repeats until it has sent what waits in its queue. */
+  expireDedup(): void {
+    const repeats = this.dedup?.repeats ?? []
+    this.endDedup()
+    if (repeats.length === 0) return
+    const { connected, outgoing: { inflight, owed } } = this.session
+    if (owed > (connected ? inflight.size : 0)) this.keepDedup({ before: this.lastIds, blocks: repeats })
+  }
+
+  private endDedup(): void {
     if (this.dedup === null) return
     this.services.cluster.reconciler?.windows.remove(this)
     this.dedup.end()
@@ -176,6 +186,20 @@ export class MovedMessages {
     })
   }
 
+  // --- QoS 2 messages that two sessions of the client have -----------------------------------------------------------
+
+  /** The client has sent PUBREC. With a database, it never uses two sessions. */
+  delivered(record: DurableDelivery): void {
+    const id = this.dedup === null || this.services.cluster.reconciler?.hasDatabase ? undefined : idOfRecord(record)
+    if (id !== undefined) this.dedup?.addDelivered(id)
+  }
+
+  /** True if another session has delivered the message. */
+  isRepeat(record: DurableDelivery): boolean {
+    const id = this.dedup === null ? undefined : idOfRecord(record)
+    return id !== undefined && this.dedup?.isRepeat(id) === true
+  }
+
   // --- what comes from another node --------------------------------------------------------------------------------
 
   /** Begins this session as it was on another node. It holds the router's messages back until `release`. */
@@ -190,39 +214,6 @@ export class MovedMessages {
     const behind = this.services.router.remote.behind(seen)
     if (behind.length > 0 && this.dedup === null) this.seen = behind
     this.isHolding = this.awaitsNode = true
-  }
-
-  /**
-   * Returns the rows of a session that replaces this one, without the QoS 2 messages that this one has delivered. The
-   * merge that follows only adds messages. An open exchange goes on with PUBREL, because the client may know its packet
-   * identifier.
-   */
-  withoutDelivered(rows: ReadonlyArray<StoredDelivery>): ReadonlyArray<StoredDelivery> {
-    const { dedup } = this
-    const owed = dedup === null ? undefined : this.owedIds()
-    if (dedup === null || owed === undefined) return rows
-    return rows.flatMap((row) => {
-      const id = idOfRow(row)
-      if (row.qos !== 2 || id === undefined || !dedup.has(id) || owed.has(keyOf(id))) return row
-      return row.state === DeliveryState.Queued ? [] : { ...row, state: DeliveryState.AwaitingPubcomp }
-    })
-  }
-
-  /** The ids of the messages that the client may still lack. Undefined: not all of these ids are in memory. */
-  private owedIds(): ReadonlySet<string> | undefined {
-    const { inbox, outgoing: { inflight, onDisk, queue } } = this.session
-    if (onDisk.messages > 0) return undefined
-    const owed = [...inbox.unsharedMessages]
-    for (const { message, route } of [...inflight.inOrder(), ...queue.toArray()]) {
-      if (message !== null && route?.group === undefined) owed.push(message)
-    }
-    const ids = new Set<string>()
-    for (const { qos, recorded } of owed) {
-      const id = recordedId(recorded)
-      if (id !== undefined) ids.add(keyOf(id))
-      else if (qos === 2) return undefined
-    }
-    return ids
   }
 
   /**
@@ -464,6 +455,10 @@ const keyOf = (id: MessageId): string => withId("", id)
  */
 const idOfRow = ({ stored, topicFilter }: StoredDelivery): MessageId | undefined =>
   isShared(topicFilter) || hasName(stored) ? undefined : messageIdIn(stored.publisher)
+
+/** A new subscription gets a retained message again, so that is no repeat. */
+const idOfRecord = ({ qos, recorded, retain, topicFilter }: DurableDelivery): MessageId | undefined =>
+  qos !== 2 || retain || isShared(topicFilter) ? undefined : recordedId(recorded)
 
 /** The name of an exchange has the form of a message id. No node's name begins with a slash. */
 const hasName = ({ publisher }: StoredDelivery["stored"]): boolean => publisher.includes("\0/")

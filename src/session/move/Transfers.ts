@@ -117,11 +117,7 @@ export class Transfers {
     if (outdated !== true) this.outdate(clientId)
     const session = registry.create(clientId, zone)
     session.move.token = (session.isOfClient ? token : undefined) ?? registry.remote?.tokenOf(clientId) ?? 0
-    // The client may have used the present session last: an abandoned CONNECT can give an old copy the higher token.
-    const deliveries = present?.isOfClient === true && !this.isAnothers(present, state)
-      ? present.move.messages.withoutDelivered(state.deliveries)
-      : state.deliveries
-    recreate(session, { ...state, deliveries }, done)
+    recreate(session, state, done)
     session.move.applyRecord()
     if (present !== undefined) this.mergeAtHome(present)
   }
@@ -249,6 +245,10 @@ export class Transfers {
   mergeAtHome(older: Session): void {
     const newer = this.registry.get(older.clientId)
     if (newer === undefined) return
+    // A client may attach before the first page is read. It may have used the older session last, because an abandoned
+    // CONNECT can give an old copy the higher token.
+    const window = this.isAnothers(newer, older) ? undefined : older.movedMessages?.dedup?.state
+    if (window !== undefined) newer.movedMessages?.dedup?.includeDelivered(window)
     this.depart(older, (readout) => {
       if (readout !== null) this.mergePage(readout, newer, true)
     })
@@ -286,11 +286,11 @@ export class Transfers {
 
   /** `done` gets the batch that has everything. */
   private merge(present: Session, state: SessionState, done: (batch: number) => void): void {
-    if (this.isAnothers(present, state)) giveUp(present, state, done)
+    if (this.isAnothers(present, state.row)) giveUp(present, state, done)
     else present.command({ _tag: "Step", run: () => mergeInto(present, state, done) })
   }
 
-  private isAnothers(present: Session, { row: { userName } }: SessionState): boolean {
+  private isAnothers(present: Session, { userName }: { readonly userName?: string | null | undefined }): boolean {
     return this.registry.services.settings.authentication.takeover === "same_user" &&
       userName !== undefined && present.userName !== undefined && userName !== present.userName
   }

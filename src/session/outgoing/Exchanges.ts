@@ -19,7 +19,14 @@ const { Puback, Pubcomp, Pubrec } = PacketType
 
 const noEntries: ReadonlyArray<InflightEntry> = []
 
+/** In a cluster, a client can have two sessions with the same QoS 2 message. Only one of them may deliver it. */
+export interface Repeats {
+  delivered(record: DurableDelivery): void
+  isRepeat(record: DurableDelivery): boolean
+}
+
 interface SendingSession extends Waiter {
+  readonly repeats: Repeats | null
   /** Returns true if the message has to wait for memory. */
   postpones(message: Message): boolean
 }
@@ -101,6 +108,7 @@ export class Exchanges {
   begin(message: Message, route: Route, retain: boolean, record: DurableDelivery | null): void {
     const { connection } = this
     if (connection === null || this.isWithdrawn(record)) return
+    if (record?.qos === 2 && this.session.repeats?.isRepeat(record) === true) return this.journal.done(record)
     message.detach()
     // [MQTT-3.8.4-6] [MQTT5-3.8.4-8] the lower of the two QoS
     let qos: QoS = message.qos < route.qos ? message.qos : route.qos
@@ -173,6 +181,7 @@ export class Exchanges {
       entry.sentAt = this.services.scheduler.now
       // If a crash lost the PUBREC after the PUBREL was sent, the message would be sent a second time.
       if (entry.record !== null) {
+        this.session.repeats?.delivered(entry.record)
         entry.batch = this.journal.exchange(entry.record, entry.state, packetIdentifier)
         if (this.connection !== null) this.hold().release(entry)
         return
@@ -193,7 +202,7 @@ export class Exchanges {
     }
   }
 
-  /** Gives up the message of an absent client. With QoS 2 the client may hold the identifier, so it gets PUBREL. */
+  /** Gives up a message. With QoS 2 the client may hold the identifier, so it gets PUBREL. */
   abandon(entry: InflightEntry): void {
     if (entry.qos === 1) return this.inflight.close(entry)
     entry.state = ExchangeState.AwaitingPubcomp
@@ -288,6 +297,7 @@ export class Exchanges {
 
   private sendAgain(connection: ClientConnection, entry: InflightEntry, acl: ReadAuthorizer | null): void {
     if (!entry.written && this.isWithdrawn(entry.record)) return this.finish(entry)
+    if (entry.record !== null && this.session.repeats?.isRepeat(entry.record) === true) this.abandon(entry)
     // [MQTT5-4.8.2-5] Without its route, a QoS 2 message that was sent goes to no other member of a shared group.
     const route = entry.written && entry.qos === 2 ? null : entry.route
     if (entry.message !== null && acl?.refuses(entry.message, entry.qos, route) === true) return this.finish(entry)

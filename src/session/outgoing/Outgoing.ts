@@ -22,7 +22,7 @@ import { StreamReaders } from "../streams/StreamReaders.ts"
 import { Backlog, storedMessage } from "./Backlog.ts"
 import type { Sender } from "./Backpressure.ts"
 import { DropLog } from "./DropLog.ts"
-import { Exchanges } from "./Exchanges.ts"
+import { Exchanges, type Repeats } from "./Exchanges.ts"
 import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
 import { type Delivery, OutgoingQueue, surplusFactor } from "./OutgoingQueue.ts"
@@ -47,6 +47,7 @@ const limitFor = (held: number, setting: number, former: number): number =>
 interface Recipient extends ReadingSession, Subscriber, Waiter {
   /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isLine?: true
+  readonly movedMessages?: Repeats | null
 }
 
 /** It has 18 fields. With a 19th, Bun needs more memory for each client. */
@@ -112,6 +113,10 @@ export class Outgoing implements MemoryHolder, Sender {
 
   wake(): void {
     this.session.wake()
+  }
+
+  get repeats(): Repeats | null {
+    return this.session.movedMessages ?? null
   }
 
   get inflight(): InflightWindow {
