@@ -85,7 +85,8 @@ describe("a new client with a will", () => {
       requests: { send: (_kind, _peer, _request, done) => result && done(result) },
       now: () => network.now,
       post: () => {},
-      isOwnWorker: () => isOwnWorker
+      isOwnWorker: () => isOwnWorker,
+      runsHere: () => false
     })
     bus.add(copies)
     network.connectAll()
@@ -126,7 +127,8 @@ describe("the backup node of a dead node", () => {
       bus: a,
       sessions: { clientIds: () => wills.keys(), get: (id) => ({ move: { willCopy: wills.get(id) } }) },
       post: () => {},
-      isOwnWorker: () => false
+      isOwnWorker: () => false,
+      runsHere: () => false
     })
     const published: Array<string> = []
     const publish = (_, clientId, copy) => {
@@ -139,6 +141,7 @@ describe("the backup node of a dead node", () => {
         bus: b,
         members: { status: () => "dead" },
         absences: { absent },
+        copies: { inheritanceChanged: () => {}, willChanged: () => {} },
         requests: { serveAtOnce: () => {} },
         now: () => network.now,
         publish

@@ -102,7 +102,7 @@ const makeParts = Effect.fnUntraced(function* (
   const guard = data && new JoinGuard(links, journal, () => scheduler.now, data)
   // The first part sends the first frame on a link.
   if (guard !== undefined) cluster.add(guard)
-  const lifecycle: Lifecycle = { state: "member", isStopping: false, recoveries: 0 }
+  const lifecycle: Lifecycle = { state: "member", isStopping: false, recoveries: new Set() }
   const membership: Membership = new Membership({
     ...settings.cluster,
     bus: links,

@@ -43,6 +43,7 @@ export const startTakeover = Effect.fnUntraced(function* (
   const reconciler = services.cluster.reconciler = new ClusterReconciler({
     ...context,
     services,
+    runsHere: (name) => clusteredNode.lifecycle.recoveries.has(name),
     hasLease: (name) => lease?.seesRunning(name) === true,
     others: () =>
       [...routes.others(), ...membership.table.members.keys()].filter((name) =>
@@ -122,7 +123,8 @@ const makeDatabase = (needs: OwnershipNeeds, takeover: Takeover, table: OwnerTab
     ...sharedOptions(needs),
     table,
     databaseMillis: needs.core.services.settings.store.refuseAfterMillis,
-    isAmongOthers: () => needs.clusteredNode.membership.seesMajority && needs.clusteredNode.lifecycle.recoveries === 0,
+    isAmongOthers: () =>
+      needs.clusteredNode.membership.seesMajority && needs.clusteredNode.lifecycle.recoveries.size === 0,
     onFailure: (failure) => {
       const { log } = needs.core.services
       if (failure === undefined) return log.info("cluster: the table of owners responds again", {})

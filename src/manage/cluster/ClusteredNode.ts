@@ -80,8 +80,8 @@ export interface Lifecycle {
   state: "member" | "leaving" | "left"
   /** True from `prepareStop` on. */
   isStopping: boolean
-  /** The number of recovery brokers for dead members that run in this process. */
-  recoveries: number
+  /** The dead members whose recovery brokers run in this process. */
+  readonly recoveries: Set<string>
 }
 
 export interface PreparedNode {

@@ -322,6 +322,44 @@ export const databaseScenarios: Record<string, (stage: Stage) => Promise<void>> 
     assert.ok(!device.isConnected)
   },
 
+  "a node keeps no copies of wills in its own recovery broker": async (stage) => {
+    const { a: host, world } = stage
+    const [lost, other] = stage.backupFirst(host)
+    other.broker.engine.lease.watch.isLost = () => false
+    lost.kill()
+    while (host.brokers.size < 2) await world.advance(100)
+    await world.advance(2_000)
+    const { links, reconciler } = host.broker.clusteredNode
+    assert.deepEqual([links.peers.size, reconciler.copies.backup], [2, other.name])
+  },
+
+  "a clean start without the database is not confirmed if a waiting CONNECT has outranked it": async (stage) => {
+    const { b, c, database, network, world } = stage
+    const [client, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+    const { terms } = client
+    client.topicFilter = "data"
+    for (const one of [client, publisher]) await stage.visit(one, b)
+    client.leave("disconnect")
+    publisher.publish("data", "unwanted", 1)
+    await world.advance(500)
+    const start = database.server.stop()
+    await stage.visit(client, b, 10)
+    Object.assign(client, { terms: { cleanStart: true, isDurable: false }, topicFilter: undefined })
+    await stage.visit(client, c, 2_000)
+    // The database responds to b first.
+    const heal = network.cut([[c.name, databaseHost]])
+    start()
+    await world.advance(1_000)
+    if (!client.isConnected) await stage.visit(client, c, 2_000)
+    assert.ok(client.isConnected)
+    client.leave("disconnect")
+    heal()
+    await world.advance(5_000)
+    client.terms = terms
+    await stage.visit(client, b)
+    assert.deepEqual([client.isConnected, client.visit.sessionPresent, payloadsOf(client)], [true, false, []])
+  },
+
   "a CONNECT that waits for a lost owner does not revive an ended session": async (stage) => {
     const { a, b, c, network, world } = stage
     const client = stage.client()

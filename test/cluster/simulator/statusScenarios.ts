@@ -56,6 +56,25 @@ const endBackup = async (stage: Stage, how: "stop" | "leave", isDead = true): Pr
   assert.deepEqual(stage.statuses, ["offline", "offline"])
 }
 
+/** The backup node of a crashes after it has declared a dead. Only it has had the will, which is in no store. */
+const loseBackup = async (stage: Stage, isAlive: boolean): Promise<void> => {
+  const { a, network, world } = stage
+  const [backup, third] = stage.backupFirst(a)
+  const [device, watcher] = [stage.device(), stage.client()]
+  device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+  watcher.topicFilter = "status"
+  await stage.visit(watcher, third)
+  await stage.visit(device, a)
+  const heal = network.cut([backup, third].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
+  if (!isAlive) a.losePower()
+  while (backup.broker.clusteredNode.membership.status("a") !== "dead") await world.advance(100)
+  await world.advance(1_000)
+  await stage.restart(backup)
+  if (isAlive) heal()
+  await world.advance(60_000)
+  assert.deepEqual(watcher.received.map(({ payload }) => payload), isAlive ? ["online"] : ["online", "offline"])
+}
+
 export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a status does not outlive a node that is lost before the backup node has the will": async (stage) => {
     const { a, network, world } = stage
@@ -104,6 +123,9 @@ export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = 
   "a backup node publishes the wills of a lost node before it leaves": (stage) => endBackup(stage, "leave"),
   "a backup node that stops hands over the wills of a suspect node": (stage) => endBackup(stage, "stop", false),
   "a backup node that leaves hands over the wills of a suspect node": (stage) => endBackup(stage, "leave", false),
+
+  "the wills of a dead node survive a crash of its backup node": (stage) => loseBackup(stage, false),
+  "the inherited wills of a node that was only cut off are not published": (stage) => loseBackup(stage, true),
 
   "a status is repaired when a will has replaced the copy from a third node": async (stage) => {
     const { b, c, network, world } = stage

@@ -56,8 +56,8 @@ export const runRecoveryBroker = Effect.fnUntraced(function* (
 ) {
   const { lifecycle } = hostNode
   yield* Effect.acquireRelease(
-    Effect.sync(() => lifecycle.recoveries++),
-    () => Effect.sync(() => lifecycle.recoveries--)
+    Effect.sync(() => lifecycle.recoveries.add(name)),
+    () => Effect.sync(() => lifecycle.recoveries.delete(name))
   )
   // If all nodes have new names, only the dead stores know the stored limits, bridges and message rules.
   const { revisions } = host.nodeSettings

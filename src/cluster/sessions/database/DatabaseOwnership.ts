@@ -40,8 +40,8 @@ export class DatabaseOwnership implements Ownership {
   private readonly parts: ClaimParts
   /** The open claims of each client id. Only the first one runs. */
   private readonly claims = new Map<string, Array<OwnerClaim>>()
-  /** The claims for which all members were told to end their sessions. */
-  private readonly endOrdered = new WeakSet<OwnerClaim>()
+  /** The claims for which all members were told to end their sessions, with the tokens of these orders. */
+  private readonly endOrdered = new WeakMap<OwnerClaim, number>()
   private hasBegun = false
   private stalledAt = -Infinity
 
@@ -167,7 +167,7 @@ export class DatabaseOwnership implements Ownership {
       checks.unentered.add(clientId)
       claim.respond({ _tag: "Granted", token, state: null, isFinal: true })
     }
-    endOrdered.add(claim)
+    endOrdered.set(claim, token)
     this.options.reconciler.absences.unsettle()
     for (const name of others) {
       bus.send(name, FrameKind.OwnerOrder, OwnerOrder.write({ clientId, token, wanted: Wanted.End, mark: null }))
@@ -179,10 +179,14 @@ export class DatabaseOwnership implements Ownership {
   // --- moves -------------------------------------------------------------------------------------------------------
 
   decideOrder(order: Order): ReturnType<Ownership["decideOrder"]> {
-    const { clientId, wanted } = order
+    const { clientId, peer, wanted } = order
     // The response "no session" would be wrong, because the registry is about to open one.
     if (this.claims.get(clientId)?.[0]?.mayOwn === true) return "blocked"
-    if (this.isOverruled(order)) return "overruled"
+    if (this.isOverruled(order)) {
+      // The response "no session" follows. A clean start without the database must not take it for the session's end.
+      if (wanted === Wanted.End) this.refuse(peer, { ...order, mark: null })
+      return "overruled"
+    }
     if (wanted !== Wanted.End) this.checks.held.delete(clientId)
     return "ready"
   }
@@ -217,14 +221,25 @@ export class DatabaseOwnership implements Ownership {
     if (kind === FrameKind.OwnerChanged) return Names.read(bytes).forEach((clientId) => this.checks.add(clientId))
     const order = OwnerOrder.read(bytes)
     if (kind === FrameKind.OwnerOrder) this.onOrder(name, order)
-    else this.claims.get(order.clientId)?.[0]?.refused(name, order.token)
+    else this.onRefused(name, order)
+  }
+
+  private onRefused(peer: string, { clientId, token }: OwnerOrder): void {
+    const claims = this.claims.get(clientId) ?? []
+    const ending = claims.find((claim) => this.endOrdered.get(claim) === token)
+    // The peer has a later claim. If the client still waits, its next CONNECT outranks that.
+    if (ending !== undefined) ending.respond({ _tag: "Superseded" })
+    else claims[0]?.refused(peer, token)
+  }
+
+  private refuse(peer: string, order: OwnerOrder): void {
+    this.options.bus.send(peer, FrameKind.OwnerRefused, OwnerOrder.write(order))
   }
 
   private onOrder(to: string, order: OwnerOrder): void {
-    const { options: { bus, clock }, takeover } = this
+    const { options: { clock }, takeover } = this
     clock.observe(order.token)
-    const respond = (may: boolean) =>
-      may ? takeover.departures.order({ ...order, to }) : bus.send(to, FrameKind.OwnerRefused, OwnerOrder.write(order))
+    const respond = (may: boolean) => may ? takeover.departures.order({ ...order, to }) : this.refuse(to, order)
     if (order.mark === null) respond(true)
     else takeover.authorizeUser(order.clientId, order.mark, respond)
   }

@@ -18,9 +18,10 @@ import type { ClusterContext, PostingContext } from "../ClusterContext.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ConnectionRecords } from "./ConnectionRecords.ts"
-import { WillBackup, type WillBackupOptions, WillCopies } from "./WillBackup.ts"
+import { WillBackup, type WillBackupOptions, WillCopies, type WillCopiesOptions } from "./WillBackup.ts"
 
-export interface ClusterReconcilerOptions extends AbsencesOptions, PostingContext, Pick<WillBackupOptions, "hasLease"> {
+export interface ClusterReconcilerOptions
+  extends AbsencesOptions, PostingContext, Pick<WillBackupOptions, "hasLease">, Pick<WillCopiesOptions, "runsHere"> {
   readonly services: SessionServices
   readonly retained: RetainedReplica
   readonly idOf: (message: Message) => MessageId | undefined
@@ -59,8 +60,8 @@ export class ClusterReconciler implements Reconciler, BusPart {
     this.resync = new Resync({ ...options, absences, records })
     this.windows = new DedupWindows(options.now, cluster.maxReceiptBlocks, counters)
     const isOwnWorker = (name: string) => node.worker > 0 && nodeOfWorker(name) === nodeOfWorker(node.name)
-    this.copies = new WillCopies({ ...options, isOwnWorker })
-    this.backup = new WillBackup({ ...options, absences, publish: this.execute.bind(this) })
+    const copies = this.copies = new WillCopies({ ...options, isOwnWorker })
+    this.backup = copies.inherited = new WillBackup({ ...options, absences, copies, publish: this.execute.bind(this) })
     this.parts = [absences, records, this.awaited, this.resync, this.copies, this.backup, this]
   }
 

@@ -1,5 +1,6 @@
 // Each node copies the wills of its clients to one peer, its backup node, which publishes them if the node is lost. The
-// copies are in memory only, and the limits of their nodes keep their number bounded.
+// copies are in memory only, and the limits of their nodes keep their number bounded. The backup node of a dead node
+// inherits its wills, and copies them to its own backup node.
 // Invariant: a node that sees less than half of the members publishes no wills, because it may be the one that is cut
 // off.
 import { Effect } from "effect"
@@ -38,6 +39,16 @@ interface HeldClient {
 export interface WillCopiesOptions extends PostingContext {
   /** True for another worker of this node. */
   readonly isOwnWorker: (name: string) => boolean
+  /** True for a recovery broker in this process. */
+  readonly runsHere: (name: string) => boolean
+}
+
+/** One start of a node. */
+type Start = Pick<Peer, "name" | "epoch">
+
+interface SentWill extends WillCopy {
+  /** The dead node of an inherited will. */
+  readonly owner?: Start
 }
 
 const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
@@ -48,11 +59,14 @@ const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
  * Invariant: a new backup node gets all wills, and the former one is told to drop its copies.
  */
 export class WillCopies implements BusPart {
+  inherited: Pick<WillBackup, "clientIds" | "copyOf"> | undefined
   private readonly options: WillCopiesOptions
   /** "": there is no peer. */
   private backup = ""
   /** The sessions that the backup node has not got yet. With "all", it also has to drop its current copies. */
   private uncopied: Iterator<string> | "all" | null = null
+  /** The clients of dead nodes whose wills have come or gone. */
+  private uncopiedInherited: Array<Iterator<string>> = []
   private readonly changed = new Set<string>()
   private readonly body = new BodyWriter()
   /** The oldest is first. */
@@ -72,6 +86,11 @@ export class WillCopies implements BusPart {
     if (this.backup === "" || this.uncopied === "all") return
     if (this.changed.size === 0) this.options.post(() => this.flush())
     if (this.changed.add(clientId).size > maxChanged) this.beginAgain()
+  }
+
+  /** Like `willChanged`, for more clients than fit into one turn. */
+  inheritanceChanged(clientIds: Iterator<string>): void {
+    if (this.backup !== "") this.uncopiedInherited.push(clientIds)
   }
 
   /** Call this after `willChanged`. Returns false if the client need not wait. Otherwise it calls `release` later. */
@@ -100,18 +119,21 @@ export class WillCopies implements BusPart {
     if (this.uncopied === "all") {
       if (!bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))) return
       this.uncopied = sessions.clientIds()[Symbol.iterator]()
+      this.uncopiedInherited = this.inherited?.clientIds() ?? []
       for (const { clientId } of this.held) this.changed.add(clientId)
     }
     this.uncopied = forNext(this.uncopied, sessionsPerTick, (clientId) => {
       if (sessions.get(clientId)?.move.willCopy !== undefined) this.changed.add(clientId)
     })
+    const [inherited = null] = this.uncopiedInherited
+    if (forNext(inherited, sessionsPerTick, (id) => this.changed.add(id)) === null) this.uncopiedInherited.shift()
     this.flush()
   }
 
   /** Prefers a node on another host, because the workers of one host are lost together. */
   private choose(): void {
-    const { bus, isOwnWorker } = this.options
-    const able = [...bus.peers.values()].filter(reconciles).map(({ name }) => name)
+    const { bus, isOwnWorker, runsHere } = this.options
+    const able = [...bus.peers.values()].filter(reconciles).map(({ name }) => name).filter((name) => !runsHere(name))
     const distant = able.filter((name) => hostOf(name) !== hostOf(bus.self.name))
     const backup = able.length === 0 ? "" : rendezvous(distant.length > 0 ? distant : able, bus.self.name)
     if (backup === this.backup) return
@@ -127,6 +149,7 @@ export class WillCopies implements BusPart {
 
   private beginAgain(): void {
     this.uncopied = "all"
+    this.uncopiedInherited = []
     this.changed.clear()
   }
 
@@ -136,7 +159,7 @@ export class WillCopies implements BusPart {
       body.reset().uint8(0)
       for (const clientId of changed) {
         changed.delete(clientId)
-        writeWill(body, clientId, sessions.get(clientId)?.move.willCopy)
+        writeWill(body, clientId, sessions.get(clientId)?.move.willCopy ?? this.inherited?.copyOf(clientId))
         if (body.length >= frameBytes) break
       }
       if (!bus.send(backup, FrameKind.Wills, body.written())) this.beginAgain()
@@ -168,30 +191,33 @@ export class WillCopies implements BusPart {
 
 /**
  * The first byte of a frame is 1 if all earlier copies are void. Then each entry has a client id and the bytes of its
- * will. Without bytes, the client has no will any more.
+ * will. Without bytes, the client has no will any more. Earlier releases skip the owner at the end of a will.
  */
-const writeWill = (to: BodyWriter, clientId: string, copy: WillCopy | undefined): void => {
+const writeWill = (to: BodyWriter, clientId: string, copy: SentWill | undefined): void => {
   const start = to.text(clientId).uint32(0).length
   if (copy === undefined || copy.packet.length > maxWillBytes) return
   to.uint64(copy.token).float64(copy.delayMillis).uint8(copy.isArmed ? 1 : 0).data(Buffer.from(copy.by)).data(
     copy.packet
   )
+  if (copy.owner !== undefined) to.text(copy.owner.name).float64(copy.owner.epoch)
   to.overwriteUint32(start - 4, to.length - start)
 }
 
-const readWill = (bytes: Buffer): WillCopy => {
+const readWill = (bytes: Buffer): SentWill => {
   const from = new BodyReader(bytes)
   return {
     token: from.uint64(),
     delayMillis: from.float64(),
     isArmed: from.uint8() === 1,
     by: from.data().toString(),
-    packet: from.data()
+    packet: from.data(),
+    ...(from.atEnd ? {} : { owner: { name: from.text(), epoch: from.float64() } })
   }
 }
 
 export interface WillBackupOptions extends PostingContext {
   readonly absences: Pick<Absences, "absent">
+  readonly copies: Pick<WillCopies, "inheritanceChanged" | "willChanged">
   readonly services: Pick<SessionServices, "log">
   /** True if the member renews its lease in the shared database. Then it is only cut off, and still has its clients. */
   readonly hasLease?: (name: string) => boolean
@@ -207,13 +233,18 @@ interface KeptCopy {
 
 /** The wills of a node whose link has broken. Each start of that node has its own set. */
 interface LostNode {
-  readonly peer: Pick<Peer, "name" | "epoch">
+  readonly peer: Start
   readonly wills: Map<string, KeptCopy>
   readonly lostAt: number
   /** The last tick at which the node did not count as lost. */
   doubtedAt: number
   unchecked: Iterator<[string, KeptCopy]>
+  /** True once the node has counted as dead. A link that only breaks causes no further copies. */
+  isInherited: boolean
 }
+
+const dueAt = ({ lostAt }: LostNode, { receivedAt }: KeptCopy, { delayMillis, isArmed }: WillCopy): number =>
+  (isArmed ? receivedAt : lostAt) + delayMillis
 
 /** The clients of a dead node have this long to connect to another one, in ms. */
 const graceMillis = 10_000
@@ -250,7 +281,7 @@ export class WillBackup implements BusPart {
   linkUp({ epoch, name }: Peer): void {
     for (const lost of this.lostNodes) {
       if (lost.peer.name !== name) continue
-      if (lost.peer.epoch === epoch) this.lostNodes.delete(lost)
+      if (lost.peer.epoch === epoch) this.forget(lost)
       else lost.doubtedAt = this.options.now()
     }
   }
@@ -262,10 +293,38 @@ export class WillBackup implements BusPart {
     this.addLost(peer, wills, this.options.now())
   }
 
-  private addLost(peer: LostNode["peer"], wills: LostNode["wills"], lostAt: number): LostNode {
-    const lost = { peer, wills, lostAt, doubtedAt: this.options.now(), unchecked: wills.entries() }
+  private addLost(peer: Start, wills: LostNode["wills"], lostAt: number): LostNode {
+    const lost = { peer, wills, lostAt, doubtedAt: this.options.now(), unchecked: wills.entries(), isInherited: false }
     this.lostNodes.add(lost)
     return lost
+  }
+
+  private forget(lost: LostNode): void {
+    this.lostNodes.delete(lost)
+    if (lost.isInherited && lost.wills.size > 0) this.options.copies.inheritanceChanged(lost.wills.keys())
+  }
+
+  private drop({ isInherited, wills }: LostNode, clientId: string): void {
+    wills.delete(clientId)
+    if (isInherited) this.options.copies.willChanged(clientId)
+  }
+
+  /** The clients whose wills this node has inherited. */
+  clientIds(): Array<Iterator<string>> {
+    return [...this.lostNodes].flatMap(({ isInherited, wills }) => isInherited ? [wills.keys()] : [])
+  }
+
+  /** Returns the inherited will of the client's latest connection. */
+  copyOf(clientId: string): SentWill | undefined {
+    let latest: SentWill | undefined
+    for (const lost of this.lostNodes) {
+      const kept = lost.isInherited ? lost.wills.get(clientId) : undefined
+      if (kept === undefined) continue
+      const will = readWill(Buffer.from(kept.bytes, "latin1"))
+      const delayMillis = dueAt(lost, kept, will) - this.options.now()
+      if (will.token >= (latest?.token ?? 0)) latest = { owner: lost.peer, ...will, isArmed: true, delayMillis }
+    }
+    return latest
   }
 
   receive({ name }: Peer, _: FrameKind, body: Buffer): void {
@@ -285,15 +344,19 @@ export class WillBackup implements BusPart {
   }
 
   tick(now: number): void {
-    const { bus, members } = this.options
+    const { copies, members } = this.options
     for (const lost of this.lostNodes) {
       const { name } = lost.peer
-      const isBack = bus.peers.has(name)
+      const isBack = this.running(name) !== undefined
+      if (!lost.isInherited && members.status(name) === "dead") {
+        lost.isInherited = true
+        copies.inheritanceChanged(lost.wills.keys())
+      }
       if (this.isInDoubt(lost)) lost.doubtedAt = now
       // A node that has come back may have the will too. The margin lets that node publish the will first.
       if (now - lost.doubtedAt >= graceMillis) this.publishDue(lost, isBack ? now - 2 * graceMillis : now)
       const isReplaced = !isBack && members.status(name) === "alive" && now - lost.lostAt >= replacedMillis
-      if (isReplaced || lost.wills.size === 0) this.lostNodes.delete(lost)
+      if (isReplaced || lost.wills.size === 0) this.forget(lost)
     }
   }
 
@@ -329,14 +392,15 @@ export class WillBackup implements BusPart {
   }
 
   /** Returns true if the receiver has taken the slice. */
-  private sendSlice({ lostAt, peer: { epoch, name }, wills }: LostNode, receiver: string): Effect.Effect<boolean> {
+  private sendSlice(lost: LostNode, receiver: string): Effect.Effect<boolean> {
+    const { lostAt, peer: { epoch, name }, wills } = lost
     const { now, post, requests } = this.options
     return Effect.callback((resume) =>
       post(() => {
         const slice: Array<LostWills["wills"][number]> = []
         forNext(wills.entries(), willsPerTick, ([id, copy]) => slice.push([id, copy.bytes, now() - copy.receivedAt]))
         requests.send(lostWills, receiver, { name, epoch, age: now() - lostAt, wills: slice }, (result) => {
-          for (const [clientId] of "response" in result ? slice : []) wills.delete(clientId)
+          for (const [clientId] of "response" in result ? slice : []) this.drop(lost, clientId)
           resume(Effect.succeed("response" in result))
         })
       })
@@ -345,21 +409,28 @@ export class WillBackup implements BusPart {
 
   private takeOver({ age, epoch, name, wills }: LostWills): void {
     // That node still runs, and has chosen another backup node.
-    if (this.options.bus.peers.get(name)?.epoch === epoch) return
+    if (this.running(name)?.epoch === epoch) return
     const now = this.options.now()
     const lost = [...this.lostNodes].find(({ peer }) => peer.name === name && peer.epoch === epoch) ??
       this.addLost({ name, epoch }, new Map(), now - age)
     for (const [clientId, bytes, willAge] of wills) {
       const receivedAt = now - willAge
       if (receivedAt > (lost.wills.get(clientId)?.receivedAt ?? 0)) lost.wills.set(clientId, { bytes, receivedAt })
+      if (lost.isInherited) this.options.copies.willChanged(clientId)
     }
+  }
+
+  /** A node that has restarted can get back the wills of its former start. */
+  private running(name: string): Start | undefined {
+    const { peers, self } = this.options.bus
+    return name === self.name ? self : peers.get(name)
   }
 
   private isInDoubt({ peer: { name } }: LostNode): boolean {
     const { absences, bus, hasLease, members } = this.options
     const status = members.status(name)
-    const mayRun = !bus.peers.has(name) && (status === "alive" || status === "suspect" || hasLease?.(name) === true)
-    return mayRun || absences.absent.size > bus.peers.size + 1
+    const mayRun = status === "alive" || status === "suspect" || hasLease?.(name) === true
+    return (mayRun && this.running(name) === undefined) || absences.absent.size > bus.peers.size + 1
   }
 
   /** Checks one slice. Returns false after the last one. */
@@ -370,11 +441,14 @@ export class WillBackup implements BusPart {
         lost.unchecked = lost.wills.entries()
         return false
       }
-      const [clientId, { bytes, receivedAt }] = value
-      const will = readWill(Buffer.from(bytes, "latin1"))
-      if (now < (will.isArmed ? receivedAt : lost.lostAt) + will.delayMillis) continue
-      lost.wills.delete(clientId)
-      this.options.publish(lost.peer.name, clientId, will)
+      const [clientId, kept] = value
+      const { owner = lost.peer, ...will } = readWill(Buffer.from(kept.bytes, "latin1"))
+      const isOwn = owner.name === lost.peer.name && owner.epoch === lost.peer.epoch
+      if (isOwn && now < dueAt(lost, kept, will)) continue
+      this.drop(lost, clientId)
+      if (isOwn) this.options.publish(owner.name, clientId, will)
+      // The owner may have been dead only for the lost node. So its wills wait until it counts as lost here.
+      else this.takeOver({ ...owner, age: 0, wills: [[clientId, kept.bytes, this.options.now() - kept.receivedAt]] })
     }
     return true
   }
