@@ -1,6 +1,7 @@
 // The limits and times of connection records, deduplication windows and copied wills, which the runs of the simulator
 // are too small to reach.
 import { describe, expect, it } from "vitest"
+import { FrameKind } from "../../src/cluster/Bus.ts"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
 import { ConnectionRecords } from "../../src/cluster/sessions/reconcile/ConnectionRecords.ts"
 import { WillBackup, WillCopies } from "../../src/cluster/sessions/reconcile/WillBackup.ts"
@@ -115,6 +116,35 @@ describe("a new client with a will", () => {
     client.network.advance(100)
     expect(client.waits).toBe(false)
   })
+})
+
+describe("an inherited will", () => {
+  it.each([["a backup node", { response: undefined }, 1], ["none of an earlier release", { error: "unsupported" }, 0]])(
+    "goes to %s",
+    (_, result, expected) => {
+      const network = new MemoryNetwork({ delayMillis: 1 })
+      const [a, b] = [busOf(network, "a"), busOf(network, "b")]
+      const copies = new WillCopies({
+        bus: a,
+        sessions: { clientIds: () => [], get: () => undefined },
+        requests: { send: (_kind, _peer, _request, done) => done(result) },
+        post: () => {},
+        isOwnWorker: () => false,
+        runsHere: () => false
+      })
+      const will = { token: 1, packet: Buffer.from("last words"), by: "", isArmed: true, delayMillis: 0 }
+      copies.inherited = {
+        clientIds: () => [["device"].values()],
+        copyOf: () => ({ ...will, owner: { name: "c", epoch: 1 } })
+      }
+      const frames: Array<Buffer> = []
+      a.add(copies)
+      b.add({ kinds: [FrameKind.Wills], receive: (_peer, _kind, body) => frames.push(Buffer.from(body)) })
+      network.connectAll()
+      network.advance(1_000)
+      expect(frames.filter((frame) => frame.includes("last words"))).toHaveLength(expected)
+    }
+  )
 })
 
 describe("the backup node of a dead node", () => {

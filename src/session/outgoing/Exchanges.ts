@@ -297,7 +297,7 @@ export class Exchanges {
 
   private sendAgain(connection: ClientConnection, entry: InflightEntry, acl: ReadAuthorizer | null): void {
     if (!entry.written && this.isWithdrawn(entry.record)) return this.finish(entry)
-    if (entry.record !== null && this.session.repeats?.isRepeat(entry.record) === true) this.abandon(entry)
+    if (entry.qos === 2 && entry.record !== null && this.session.repeats?.isRepeat(entry.record)) this.abandon(entry)
     // [MQTT5-4.8.2-5] Without its route, a QoS 2 message that was sent goes to no other member of a shared group.
     const route = entry.written && entry.qos === 2 ? null : entry.route
     if (entry.message !== null && acl?.refuses(entry.message, entry.qos, route) === true) return this.finish(entry)

@@ -57,7 +57,7 @@ const endBackup = async (stage: Stage, how: "stop" | "leave", isDead = true): Pr
 }
 
 /** The backup node of a crashes after it has declared a dead. Only it has had the will, which is in no store. */
-const loseBackup = async (stage: Stage, isAlive: boolean): Promise<void> => {
+const loseBackup = async (stage: Stage, fate: "lost" | "back" | "back, then restarted"): Promise<void> => {
   const { a, network, world } = stage
   const [backup, third] = stage.backupFirst(a)
   const [device, watcher] = [stage.device(), stage.client()]
@@ -66,12 +66,20 @@ const loseBackup = async (stage: Stage, isAlive: boolean): Promise<void> => {
   await stage.visit(watcher, third)
   await stage.visit(device, a)
   const heal = network.cut([backup, third].flatMap(({ name }) => [[a.name, name], [name, a.name]]))
+  const isAlive = fate !== "lost"
   if (!isAlive) a.losePower()
   while (backup.broker.clusteredNode.membership.status("a") !== "dead") await world.advance(100)
   await world.advance(1_000)
   await stage.restart(backup)
   if (isAlive) heal()
-  await world.advance(60_000)
+  if (fate === "back, then restarted") {
+    while (!third.broker.clusteredNode.links.peers.has("a")) await world.advance(100)
+    await world.advance(1_000)
+    device.leave("disconnect")
+    await world.advance(1_000)
+    await stage.restart(a)
+  }
+  await world.advance(70_000)
   assert.deepEqual(watcher.received.map(({ payload }) => payload), isAlive ? ["online"] : ["online", "offline"])
 }
 
@@ -124,8 +132,10 @@ export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = 
   "a backup node that stops hands over the wills of a suspect node": (stage) => endBackup(stage, "stop", false),
   "a backup node that leaves hands over the wills of a suspect node": (stage) => endBackup(stage, "leave", false),
 
-  "the wills of a dead node survive a crash of its backup node": (stage) => loseBackup(stage, false),
-  "the inherited wills of a node that was only cut off are not published": (stage) => loseBackup(stage, true),
+  "the wills of a dead node survive a crash of its backup node": (stage) => loseBackup(stage, "lost"),
+  "the inherited wills of a node that was only cut off are not published": (stage) => loseBackup(stage, "back"),
+  "the inherited wills of such a node do not outlive a DISCONNECT": (stage) =>
+    loseBackup(stage, "back, then restarted"),
 
   "a status is repaired when a will has replaced the copy from a third node": async (stage) => {
     const { b, c, network, world } = stage

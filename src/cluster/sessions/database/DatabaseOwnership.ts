@@ -227,7 +227,7 @@ export class DatabaseOwnership implements Ownership {
   private onRefused(peer: string, { clientId, token }: OwnerOrder): void {
     const claims = this.claims.get(clientId) ?? []
     const ending = claims.find((claim) => this.endOrdered.get(claim) === token)
-    // The peer has a later claim. If the client still waits, its next CONNECT outranks that.
+    // The peer has a later claim. If the client still waits, it connects again and gets a new token.
     if (ending !== undefined) ending.respond({ _tag: "Superseded" })
     else claims[0]?.refused(peer, token)
   }

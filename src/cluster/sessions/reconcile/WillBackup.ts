@@ -67,6 +67,8 @@ export class WillCopies implements BusPart {
   private uncopied: Iterator<string> | "all" | null = null
   /** The clients of dead nodes whose wills have come or gone. */
   private uncopiedInherited: Array<Iterator<string>> = []
+  /** An earlier release would take inherited wills for those of this node. Undefined: the backup node is not asked yet. */
+  private takesInherited: boolean | undefined
   private readonly changed = new Set<string>()
   private readonly body = new BodyWriter()
   /** The oldest is first. */
@@ -125,9 +127,16 @@ export class WillCopies implements BusPart {
     this.uncopied = forNext(this.uncopied, sessionsPerTick, (clientId) => {
       if (sessions.get(clientId)?.move.willCopy !== undefined) this.changed.add(clientId)
     })
-    const [inherited = null] = this.uncopiedInherited
-    if (forNext(inherited, sessionsPerTick, (id) => this.changed.add(id)) === null) this.uncopiedInherited.shift()
+    this.copyInherited()
     this.flush()
+  }
+
+  private copyInherited(): void {
+    const [clientIds] = this.uncopiedInherited
+    if (clientIds === undefined) return
+    if (this.takesInherited === undefined) return this.confirm()
+    const rest = this.takesInherited ? forNext(clientIds, sessionsPerTick, (id) => this.changed.add(id)) : null
+    if (rest === null) this.uncopiedInherited.shift()
   }
 
   /** Prefers a node on another host, because the workers of one host are lost together. */
@@ -142,6 +151,7 @@ export class WillCopies implements BusPart {
     this.needsConfirmation = backup !== "" && !isOwnWorker(backup)
     this.asked = ""
     this.isSilent = false
+    this.takesInherited = undefined
     if (!this.needsConfirmation) this.release(this.held)
     this.beginAgain()
     this.tick()
@@ -155,11 +165,12 @@ export class WillCopies implements BusPart {
 
   private flush(): void {
     const { body, changed, backup, options: { bus, sessions } } = this
+    const inherited = this.takesInherited === true ? this.inherited : undefined
     while (changed.size > 0 && !bus.isCongested(backup)) {
       body.reset().uint8(0)
       for (const clientId of changed) {
         changed.delete(clientId)
-        writeWill(body, clientId, sessions.get(clientId)?.move.willCopy ?? this.inherited?.copyOf(clientId))
+        writeWill(body, clientId, sessions.get(clientId)?.move.willCopy ?? inherited?.copyOf(clientId))
         if (body.length >= frameBytes) break
       }
       if (!bus.send(backup, FrameKind.Wills, body.written())) this.beginAgain()
@@ -178,6 +189,7 @@ export class WillCopies implements BusPart {
       this.asked = ""
       // A node of an earlier release cannot confirm.
       if ("error" in result && result.error !== "unsupported") return
+      this.takesInherited = "response" in result
       this.isSilent = false
       this.release(clients)
       if (this.held.size > 0) this.flush()
@@ -191,7 +203,7 @@ export class WillCopies implements BusPart {
 
 /**
  * The first byte of a frame is 1 if all earlier copies are void. Then each entry has a client id and the bytes of its
- * will. Without bytes, the client has no will any more. Earlier releases skip the owner at the end of a will.
+ * will. Without bytes, the client has no will any more. An inherited will ends with its owner.
  */
 const writeWill = (to: BodyWriter, clientId: string, copy: SentWill | undefined): void => {
   const start = to.text(clientId).uint32(0).length
@@ -199,9 +211,11 @@ const writeWill = (to: BodyWriter, clientId: string, copy: SentWill | undefined)
   to.uint64(copy.token).float64(copy.delayMillis).uint8(copy.isArmed ? 1 : 0).data(Buffer.from(copy.by)).data(
     copy.packet
   )
-  if (copy.owner !== undefined) to.text(copy.owner.name).float64(copy.owner.epoch)
+  if (copy.owner !== undefined) writeOwner(to, copy.owner)
   to.overwriteUint32(start - 4, to.length - start)
 }
+
+const writeOwner = (to: BodyWriter, { epoch, name }: Start): BodyWriter => to.text(name).float64(epoch)
 
 const readWill = (bytes: Buffer): SentWill => {
   const from = new BodyReader(bytes)
@@ -284,6 +298,12 @@ export class WillBackup implements BusPart {
       if (lost.peer.epoch === epoch) this.forget(lost)
       else lost.doubtedAt = this.options.now()
     }
+    // The node was only cut off. The node that has inherited its wills may not live to say so.
+    const owner = Buffer.from(writeOwner(new BodyWriter(), { epoch, name }).written()).toString("latin1")
+    const isVoid = ({ bytes }: KeptCopy) =>
+      bytes.endsWith(owner) && readWill(Buffer.from(bytes, "latin1")).owner !== undefined
+    for (const wills of this.copies.values()) for (const [id, kept] of wills) if (isVoid(kept)) wills.delete(id)
+    for (const lost of this.lostNodes) for (const [id, kept] of lost.wills) if (isVoid(kept)) this.drop(lost, id)
   }
 
   linkDown(peer: Peer): void {
