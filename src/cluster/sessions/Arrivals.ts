@@ -240,7 +240,7 @@ export class Arrivals {
   private checkComplete(move: Arrival): void {
     const { now, ownership } = this.options
     const { onArrival, clientId, completeAt, head, isComplete, peer, phase, token } = move
-    if (phase !== "receiving" || !isComplete) return
+    if (phase !== "receiving" || !isComplete || this.followsLateMessages(move)) return
     const session = { clientId, token, peer, head, isAwaited: onArrival !== null, waitedMillis: now() - completeAt }
     const event = ownership().decideArrival(session)
     if (event === "wait") return
@@ -248,6 +248,14 @@ export class Arrivals {
       move,
       head === null ? "no session" : this.hasEnded(clientId, head.row.token ?? Infinity) ? "ended" : event
     )
+  }
+
+  /** An outdated copy may have newer messages than those that the session's former node has not sent yet. */
+  private followsLateMessages({ clientId, head, onArrival }: Arrival): boolean {
+    return onArrival === null && head?.row.outdated === true &&
+      this.moves.of(clientId).some(({ head, phase }) =>
+        (phase === "installing" || phase === "catching up") && head?.row.outdated !== true
+      )
   }
 
   /** The time limit begins anew while older messages are on their way, through the former node or straight here. */
@@ -346,6 +354,7 @@ export class Arrivals {
         if (move.awaited.size === 0) this.moves.fire(move, "barriers passed")
       },
       release: (move) => {
+        for (const other of this.moves.of(move.clientId)) this.checkComplete(other)
         // Another node may still be sending late messages for this client.
         if (this.moves.of(move.clientId).some(({ phase }) => phase !== "receiving")) return
         sessions.transfers.with(sessionIdIn(move), (session) => session?.release())

@@ -59,6 +59,41 @@ export const outageScenarios: Record<string, (stage: Stage) => Promise<void>> = 
     assert.deepEqual(payloadsOf(other), ["2", "3"])
   },
 
+  "an outdated copy lets no message overtake those that the former node has": async (stage) => {
+    const { a, b, c, database, world } = stage
+    const [client, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
+    client.topicFilter = "data"
+    await stage.visit(publisher, c)
+    await stage.visit(client, a)
+    const [former, { departures }] = [a, b].map(({ broker }) => broker.clusteredNode.takeover)
+    // A later CONNECT leaves a copy on b, whose merge has to wait.
+    const order = departures.order.bind(departures)
+    let merge: () => void
+    departures.order = (one) => merge = () => order(one)
+    database.server.slowness.set(b.name, 40)
+    await stage.visit(client, b, 0)
+    while (b.broker.sessions.get(client.id) === undefined) await world.advance(1)
+    // The former node keeps a message while the barrier of b is missing. The copy lacks that message.
+    const copy = Object.assign(b.broker.sessions.get(client.id), { deliver: () => {} })
+    const barrierPassed = former.departures.barrierPassed.bind(former.departures)
+    former.departures.barrierPassed = (member, ...rest) => member === "b" || barrierPassed(member, ...rest)
+    const { onTransition } = former
+    former.onTransition = (_, __, event) => {
+      if (event !== "detached") return
+      former.onTransition = onTransition
+      world.after(0, () => publisher.publish("data", "1", 1))
+    }
+    await stage.visit(client, c, 400)
+    database.server.slowness.delete(b.name)
+    delete copy.deliver
+    publisher.publish("data", "2", 1)
+    await world.advance(200)
+    assert.deepEqual([client.isConnected, payloadsOf(client), copy.owed], [true, [], 1])
+    world.after(0, () => merge(), b.process)
+    await world.advance(5_000)
+    assert.deepEqual([payloadsOf(client), b.broker.sessions.size], [["1", "2"], 0])
+  },
+
   "no message overtakes one whose refusal still waits": async (stage) => {
     const { a, database, world } = stage
     const [subscriber, publisher] = ["sub0", "pub0"].map((id) => stage.client(id))
