@@ -83,6 +83,35 @@ const loseBackup = async (stage: Stage, fate: "lost" | "back" | "back, then rest
   assert.deepEqual(watcher.received.map(({ payload }) => payload), isAlive ? ["online"] : ["online", "offline"])
 }
 
+/** The backup node of a ends while its link to a looks intact. */
+const endBesideSilence = async (stage: Stage, how: "stop" | "leave", thaws = false): Promise<void> => {
+  const { a, world } = stage
+  const [backup, third] = stage.backupFirst(a)
+  const [device, watcher] = [stage.device(), stage.client()]
+  device.terms = { ...device.terms, cleanStart: true, isDurable: false }
+  watcher.topicFilter = "status"
+  await stage.visit(watcher, third)
+  await stage.visit(device, a)
+  if (thaws) a.process.frozen = []
+  else a.losePower()
+  if (how === "stop") backup.stop(() => {})
+  else backup.leave([a.name], () => {})
+  await world.advance(1_400)
+  if (thaws) {
+    assert.equal(third.broker.clusteredNode.reconciler.backup.lostNodes.size, 1)
+    world.thaw(a.process)
+    await world.advance(2_000)
+    // The third node must have dropped its copy.
+    device.leave("disconnect")
+    await world.advance(1_000)
+    await stage.restart(a)
+  }
+  await world.advance(30_000)
+  if (how === "stop") backup.start()
+  await world.advance(40_000)
+  assert.deepEqual(watcher.received.map(({ payload }) => payload), thaws ? ["online"] : ["online", "offline"])
+}
+
 export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   "a status does not outlive a node that is lost before the backup node has the will": async (stage) => {
     const { a, network, world } = stage
@@ -132,6 +161,9 @@ export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = 
   "a backup node that stops hands over the wills of a suspect node": (stage) => endBackup(stage, "stop", false),
   "a backup node that leaves hands over the wills of a suspect node": (stage) => endBackup(stage, "leave", false),
 
+  "a backup node that stops hands over the wills of a silent node": (stage) => endBesideSilence(stage, "stop"),
+  "a backup node that leaves hands over the wills of a silent node": (stage) => endBesideSilence(stage, "leave"),
+  "the wills of a silent node are dropped when it responds": (stage) => endBesideSilence(stage, "stop", true),
   "the wills of a dead node survive a crash of its backup node": (stage) => loseBackup(stage, "lost"),
   "the inherited wills of a node that was only cut off are not published": (stage) => loseBackup(stage, "back"),
   "the inherited wills of such a node do not outlive a DISCONNECT": (stage) =>

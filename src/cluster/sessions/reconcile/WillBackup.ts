@@ -10,6 +10,7 @@ import { forNext } from "../../../std/collections.ts"
 import { rendezvous } from "../../../std/hash.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
+import type { RequestError } from "../../requests/PeerRequests.ts"
 import { requestKind } from "../../requests/RequestKind.ts"
 import type { PostingContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
@@ -255,6 +256,8 @@ interface LostNode {
   unchecked: Iterator<[string, KeptCopy]>
   /** True once the node has counted as dead. A link that only breaks causes no further copies. */
   isInherited: boolean
+  /** True while the node is asked whether it runs, because its link still looks intact. */
+  isAsked: boolean
 }
 
 const dueAt = ({ lostAt }: LostNode, { receivedAt }: KeptCopy, { delayMillis, isArmed }: WillCopy): number =>
@@ -265,6 +268,8 @@ const graceMillis = 10_000
 /** If a node is still alive this long after its link broke, that node has chosen another backup node. In ms. */
 const replacedMillis = 30_000
 const willsPerTick = 500
+/** A node that runs responds within this time, in ms. */
+const pingMillis = 1_000
 
 /** A slice of a LostNode. The clocks of nodes differ, so its times are ages in ms. */
 interface LostWills {
@@ -314,7 +319,8 @@ export class WillBackup implements BusPart {
   }
 
   private addLost(peer: Start, wills: LostNode["wills"], lostAt: number): LostNode {
-    const lost = { peer, wills, lostAt, doubtedAt: this.options.now(), unchecked: wills.entries(), isInherited: false }
+    const doubtedAt = this.options.now()
+    const lost = { peer, wills, lostAt, doubtedAt, unchecked: wills.entries(), isInherited: false, isAsked: false }
     this.lostNodes.add(lost)
     return lost
   }
@@ -367,17 +373,50 @@ export class WillBackup implements BusPart {
     const { copies, members } = this.options
     for (const lost of this.lostNodes) {
       const { name } = lost.peer
-      const isBack = this.running(name) !== undefined
+      const isBack = this.isBack(name)
       if (!lost.isInherited && members.status(name) === "dead") {
         lost.isInherited = true
         copies.inheritanceChanged(lost.wills.keys())
       }
+      if (this.isLinked(lost.peer) && !lost.isAsked) this.forgetIfRunning(lost)
       if (this.isInDoubt(lost)) lost.doubtedAt = now
       // A node that has come back may have the will too. The margin lets that node publish the will first.
       if (now - lost.doubtedAt >= graceMillis) this.publishDue(lost, isBack ? now - 2 * graceMillis : now)
       const isReplaced = !isBack && members.status(name) === "alive" && now - lost.lostAt >= replacedMillis
       if (isReplaced || lost.wills.size === 0) this.forget(lost)
     }
+  }
+
+  /** A node that runs has chosen another backup node. */
+  private forgetIfRunning(lost: LostNode): void {
+    lost.isAsked = true
+    this.ping(lost.peer.name, (error) => {
+      lost.isAsked = false
+      if (error === undefined || error === "unsupported") this.forget(lost)
+    })
+  }
+
+  private ping(name: string, done: (error: RequestError | undefined) => void): void {
+    const { requests, slowdown } = this.options
+    const kind = { ...confirmWills, limitMillis: pingMillis * slowdown }
+    requests.send(kind, name, undefined, (result) => done("error" in result ? result.error : undefined))
+  }
+
+  /** A link can outlive its node for seconds. Such a node copies its wills to nobody else when this one ends. */
+  private loseIfSilent(name: string): Effect.Effect<void> {
+    const { bus, now, post } = this.options
+    return Effect.callback((resume) =>
+      post(() =>
+        this.ping(name, (error) => {
+          const [peer, wills] = [bus.peers.get(name), this.copies.get(name)]
+          if (error === "timeout" && peer !== undefined && wills !== undefined) {
+            this.addLost(peer, new Map(wills), now())
+          }
+          // If the link has just broken, this part has not heard of it yet.
+          post(() => resume(Effect.void))
+        })
+      )
+    )
   }
 
   /** The copies end with this node. So before it stops or leaves, it publishes the due ones without a grace period. */
@@ -397,7 +436,9 @@ export class WillBackup implements BusPart {
   handOver(receivers: ReadonlyArray<string>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
       const usable = new Set(receivers)
-      for (const lost of [...this.lostNodes]) {
+      const owners = [...this.copies].filter(([name, wills]) => wills.size > 0 && receivers.some((one) => one !== name))
+      yield* Effect.forEach(owners, ([name]) => this.loseIfSilent(name), { concurrency: "unbounded", discard: true })
+      for (const lost of this.lostNodes) {
         const { peer: { name }, wills } = lost
         while (wills.size > 0 && this.lostNodes.has(lost)) {
           const receiver = [...usable].find((one) => one !== name)
@@ -428,8 +469,8 @@ export class WillBackup implements BusPart {
   }
 
   private takeOver({ age, epoch, name, wills }: LostWills): void {
-    // That node still runs, and has chosen another backup node.
-    if (this.running(name)?.epoch === epoch) return
+    const { self } = this.options.bus
+    if (name === self.name && epoch === self.epoch) return
     const now = this.options.now()
     const lost = [...this.lostNodes].find(({ peer }) => peer.name === name && peer.epoch === epoch) ??
       this.addLost({ name, epoch }, new Map(), now - age)
@@ -440,17 +481,21 @@ export class WillBackup implements BusPart {
     }
   }
 
-  /** A node that has restarted can get back the wills of its former start. */
-  private running(name: string): Start | undefined {
-    const { peers, self } = this.options.bus
-    return name === self.name ? self : peers.get(name)
+  private isLinked({ epoch, name }: Start): boolean {
+    return this.options.bus.peers.get(name)?.epoch === epoch
   }
 
-  private isInDoubt({ peer: { name } }: LostNode): boolean {
+  /** A node that has restarted can get back the wills of its former start. */
+  private isBack(name: string): boolean {
+    const { peers, self } = this.options.bus
+    return name === self.name || peers.has(name)
+  }
+
+  private isInDoubt({ peer, peer: { name } }: LostNode): boolean {
     const { absences, bus, hasLease, members } = this.options
     const status = members.status(name)
     const mayRun = status === "alive" || status === "suspect" || hasLease?.(name) === true
-    return (mayRun && this.running(name) === undefined) || absences.absent.size > bus.peers.size + 1
+    return this.isLinked(peer) || (mayRun && !this.isBack(name)) || absences.absent.size > bus.peers.size + 1
   }
 
   /** Checks one slice. Returns false after the last one. */
