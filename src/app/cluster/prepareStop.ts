@@ -36,7 +36,7 @@ export const prepareStop = (node: RestoredNode, sessions: Sessions): Effect.Effe
     log.info("cluster: sessions have followed their clients", { moved: gone, of: awaited.length })
   })
   const drained = Effect.all([bridgesGone, clientsGone, reconciler.backup.publishNow], { concurrency: "unbounded" })
-  const willsGone = Effect.suspend(() => reconciler.backup.handOver(staying()))
+  const willsGone = reconciler.backup.handOver(staying)
   return Effect.all([drained, willsGone, confirmStop(node, sessions)], { discard: true })
 }
 

@@ -84,7 +84,7 @@ const loseBackup = async (stage: Stage, fate: "lost" | "back" | "back, then rest
 }
 
 /** The backup node of a ends while its link to a looks intact. */
-const endBesideSilence = async (stage: Stage, how: "stop" | "leave", thaws = false): Promise<void> => {
+const endBesideSilence = async (stage: Stage, how: "stop" | "leave" | "stay", thaws = false): Promise<void> => {
   const { a, world } = stage
   const [backup, third] = stage.backupFirst(a)
   const [device, watcher] = [stage.device(), stage.client()]
@@ -95,7 +95,9 @@ const endBesideSilence = async (stage: Stage, how: "stop" | "leave", thaws = fal
   if (thaws) a.process.frozen = []
   else a.losePower()
   if (how === "stop") backup.stop(() => {})
-  else backup.leave([a.name], () => {})
+  else if (how === "leave") backup.leave([a.name], () => {})
+  // As in a leave that fails afterwards.
+  else backup.run(backup.broker.clusteredNode.reconciler.backup.handOver(() => [third.name]), () => {})
   await world.advance(1_400)
   if (thaws) {
     assert.equal(third.broker.clusteredNode.reconciler.backup.lostNodes.size, 1)
@@ -163,6 +165,8 @@ export const statusScenarios: Record<string, (stage: Stage) => Promise<void>> = 
 
   "a backup node that stops hands over the wills of a silent node": (stage) => endBesideSilence(stage, "stop"),
   "a backup node that leaves hands over the wills of a silent node": (stage) => endBesideSilence(stage, "leave"),
+  "the wills of a silent node are published once if their backup node stays": (stage) =>
+    endBesideSilence(stage, "stay"),
   "the wills of a silent node are dropped when it responds": (stage) => endBesideSilence(stage, "stop", true),
   "the wills of a dead node survive a crash of its backup node": (stage) => loseBackup(stage, "lost"),
   "the inherited wills of a node that was only cut off are not published": (stage) => loseBackup(stage, "back"),

@@ -97,7 +97,7 @@ export class Leaving {
       yield* this.moveAuditLog(this.receivers(options))
       for (let round = 1;; round++) {
         const stuck = yield* this.moveAll(options)
-        yield* reconciler.backup.handOver(this.receivers(options))
+        yield* reconciler.backup.handOver(() => this.receivers(options))
         if (yield* this.inTurn(() => this.conclude(options, (kind) => round === maxRounds || stuck.has(kind)))) break
       }
     }

@@ -10,7 +10,6 @@ import { forNext } from "../../../std/collections.ts"
 import { rendezvous } from "../../../std/hash.ts"
 import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
-import type { RequestError } from "../../requests/PeerRequests.ts"
 import { requestKind } from "../../requests/RequestKind.ts"
 import type { PostingContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
@@ -315,7 +314,12 @@ export class WillBackup implements BusPart {
     const wills = this.copies.get(peer.name)
     if (wills === undefined) return
     this.copies.delete(peer.name)
-    this.addLost(peer, wills, this.options.now())
+    // The wills of a silent node may be on another node by now.
+    if (this.lostOf(peer) === undefined) this.addLost(peer, wills, this.options.now())
+  }
+
+  private lostOf(start: Start | undefined): LostNode | undefined {
+    return [...this.lostNodes].find(({ peer }) => peer.name === start?.name && peer.epoch === start.epoch)
   }
 
   private addLost(peer: Start, wills: LostNode["wills"], lostAt: number): LostNode {
@@ -383,35 +387,33 @@ export class WillBackup implements BusPart {
       // A node that has come back may have the will too. The margin lets that node publish the will first.
       if (now - lost.doubtedAt >= graceMillis) this.publishDue(lost, isBack ? now - 2 * graceMillis : now)
       const isReplaced = !isBack && members.status(name) === "alive" && now - lost.lostAt >= replacedMillis
-      if (isReplaced || lost.wills.size === 0) this.forget(lost)
+      if (isReplaced || (lost.wills.size === 0 && !this.isLinked(lost.peer))) this.forget(lost)
     }
   }
 
-  /** A node that runs has chosen another backup node. */
+  /** A node that runs has a backup node. An earlier release cannot be asked. */
   private forgetIfRunning(lost: LostNode): void {
     lost.isAsked = true
-    this.ping(lost.peer.name, (error) => {
-      lost.isAsked = false
-      if (error === undefined || error === "unsupported") this.forget(lost)
-    })
-  }
-
-  private ping(name: string, done: (error: RequestError | undefined) => void): void {
-    const { requests, slowdown } = this.options
-    const kind = { ...confirmWills, limitMillis: pingMillis * slowdown }
-    requests.send(kind, name, undefined, (result) => done("error" in result ? result.error : undefined))
+    this.options.requests.send(
+      { ...confirmWills, limitMillis: replacedMillis },
+      lost.peer.name,
+      undefined,
+      (result) => {
+        lost.isAsked = false
+        if ("response" in result || result.error === "unsupported") this.forget(lost)
+      }
+    )
   }
 
   /** A link can outlive its node for seconds. Such a node copies its wills to nobody else when this one ends. */
   private loseIfSilent(name: string): Effect.Effect<void> {
-    const { bus, now, post } = this.options
+    const { bus, now, post, requests, slowdown } = this.options
     return Effect.callback((resume) =>
       post(() =>
-        this.ping(name, (error) => {
+        requests.send({ ...confirmWills, limitMillis: pingMillis * slowdown }, name, undefined, (result) => {
           const [peer, wills] = [bus.peers.get(name), this.copies.get(name)]
-          if (error === "timeout" && peer !== undefined && wills !== undefined) {
-            this.addLost(peer, new Map(wills), now())
-          }
+          const isSilent = "error" in result && result.error === "timeout"
+          if (isSilent && peer !== undefined && wills !== undefined) this.addLost(peer, new Map(wills), now())
           // If the link has just broken, this part has not heard of it yet.
           post(() => resume(Effect.void))
         })
@@ -433,11 +435,14 @@ export class WillBackup implements BusPart {
   })
 
   /** Gives the remaining wills of lost nodes to the first receiver that takes them. */
-  handOver(receivers: ReadonlyArray<string>): Effect.Effect<void> {
+  handOver(receivers: () => ReadonlyArray<string>): Effect.Effect<void> {
     return Effect.gen({ self: this }, function* () {
-      const usable = new Set(receivers)
-      const owners = [...this.copies].filter(([name, wills]) => wills.size > 0 && receivers.some((one) => one !== name))
+      const isResponsive = (name: string) => this.lostOf(this.options.bus.peers.get(name)) === undefined
+      const owners = [...this.copies].filter(([name, wills]) =>
+        wills.size > 0 && isResponsive(name) && receivers().some((one) => one !== name)
+      )
       yield* Effect.forEach(owners, ([name]) => this.loseIfSilent(name), { concurrency: "unbounded", discard: true })
+      const usable = new Set(receivers().filter(isResponsive))
       for (const lost of this.lostNodes) {
         const { peer: { name }, wills } = lost
         while (wills.size > 0 && this.lostNodes.has(lost)) {
@@ -472,8 +477,7 @@ export class WillBackup implements BusPart {
     const { self } = this.options.bus
     if (name === self.name && epoch === self.epoch) return
     const now = this.options.now()
-    const lost = [...this.lostNodes].find(({ peer }) => peer.name === name && peer.epoch === epoch) ??
-      this.addLost({ name, epoch }, new Map(), now - age)
+    const lost = this.lostOf({ name, epoch }) ?? this.addLost({ name, epoch }, new Map(), now - age)
     for (const [clientId, bytes, willAge] of wills) {
       const receivedAt = now - willAge
       if (receivedAt > (lost.wills.get(clientId)?.receivedAt ?? 0)) lost.wills.set(clientId, { bytes, receivedAt })
