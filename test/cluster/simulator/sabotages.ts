@@ -16,7 +16,7 @@ export const sabotages: Record<string, Sabotage> = {
   // No node publishes the wills of a lost node.
   "no-will-backup": {
     file: "src/cluster/sessions/reconcile/WillBackup.ts",
-    text: "this.options.publish(lost.peer.name, clientId, will)",
+    text: "this.options.publish(owner.name, clientId, will)",
     replacement: ""
   },
   // A late will replaces what its client has published since.

@@ -18,7 +18,8 @@ import type { ClusterContext, PostingContext } from "../ClusterContext.ts"
 import { Absences, type AbsencesOptions } from "./Absences.ts"
 import { AwaitedMembers } from "./AwaitedMembers.ts"
 import { ConnectionRecords } from "./ConnectionRecords.ts"
-import { WillBackup, type WillBackupOptions, WillCopies, type WillCopiesOptions } from "./WillBackup.ts"
+import { WillBackup, type WillBackupOptions } from "./WillBackup.ts"
+import { WillCopies, type WillCopiesOptions } from "./WillCopies.ts"
 
 export interface ClusterReconcilerOptions
   extends AbsencesOptions, PostingContext, Pick<WillBackupOptions, "hasLease">, Pick<WillCopiesOptions, "runsHere"> {

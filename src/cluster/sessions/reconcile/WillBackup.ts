@@ -1,233 +1,19 @@
-// Each node copies the wills of its clients to one peer, its backup node, which publishes them if the node is lost. The
-// copies are in memory only, and the limits of their nodes keep their number bounded. The backup node of a dead node
-// inherits its wills, and copies them to its own backup node.
+// Keeps the wills that other nodes copy to this one (WillCopies.ts), and publishes them if their node is lost. The
+// copies are in memory only, and the limits of their nodes keep their number bounded. This node inherits the wills of a
+// dead node, so they also go to its own backup node.
 // Invariant: a node that sees less than half of the members publishes no wills, because it may be the one that is cut
 // off.
 import { Effect } from "effect"
 import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { forNext } from "../../../std/collections.ts"
-import { rendezvous } from "../../../std/hash.ts"
-import { type BusPart, FrameKind, type Peer, reconciles } from "../../Bus.ts"
+import { type BusPart, FrameKind, type Peer } from "../../Bus.ts"
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
 import { requestKind } from "../../requests/RequestKind.ts"
 import type { PostingContext } from "../ClusterContext.ts"
 import type { Absences } from "./Absences.ts"
-
-const frameBytes = 32 * 1024
-/** How many sessions one tick checks for a new backup node. */
-const sessionsPerTick = 2_000
-/** Limit of changes that wait for a congested link. Above it, all wills are copied again later. */
-const maxChanged = 100_000
-
-/** A larger will may not fit into a frame. Its payload has at most 64 KiB, so only huge properties exceed this. */
-const maxWillBytes = 128 * 1024
-
-/** A client waits this long for a backup node that does not respond, in ms. */
-const holdMillis = 500
-
-/** A link keeps the order of its frames. So the response confirms all copies that were sent before the request. */
-const confirmWills = requestKind<void, void>("confirm wills", { isUrgent: true })
-
-/** A new connection whose packets wait until the backup node has its will. */
-interface HeldClient {
-  readonly clientId: string
-  readonly until: number
-  readonly release: () => void
-}
-
-export interface WillCopiesOptions extends PostingContext {
-  /** True for another worker of this node. */
-  readonly isOwnWorker: (name: string) => boolean
-  /** True for a recovery broker in this process. */
-  readonly runsHere: (name: string) => boolean
-}
-
-/** One start of a node. */
-type Start = Pick<Peer, "name" | "epoch">
-
-interface SentWill extends WillCopy {
-  /** The dead node of an inherited will. */
-  readonly owner?: Start
-}
-
-const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
-
-/**
- * One frame has all changes of a turn. CONNACK does not wait for it, but the packets after CONNECT do. Otherwise a
- * client's status could reach a third node and outlive this one, while the copy of its will is lost on the way.
- * Invariant: a new backup node gets all wills, and the former one is told to drop its copies.
- */
-export class WillCopies implements BusPart {
-  inherited: Pick<WillBackup, "clientIds" | "copyOf"> | undefined
-  private readonly options: WillCopiesOptions
-  /** "": there is no peer. */
-  private backup = ""
-  /** The sessions that the backup node has not got yet. With "all", it also has to drop its current copies. */
-  private uncopied: Iterator<string> | "all" | null = null
-  /** The clients of dead nodes whose wills have come or gone. */
-  private uncopiedInherited: Array<Iterator<string>> = []
-  /** An earlier release would take inherited wills for those of this node. Undefined: the backup node is not asked yet. */
-  private takesInherited: boolean | undefined
-  private readonly changed = new Set<string>()
-  private readonly body = new BodyWriter()
-  /** The oldest is first. */
-  private readonly held = new Set<HeldClient>()
-  /** False without a backup node, and for a worker of this node. No network is between workers. */
-  private needsConfirmation = false
-  /** The node that owes a confirmation. "": there is none. */
-  private asked = ""
-  /** True from a wait in vain until the backup node responds. No client waits meanwhile. */
-  private isSilent = false
-
-  constructor(options: WillCopiesOptions) {
-    this.options = options
-  }
-
-  willChanged(clientId: string): void {
-    if (this.backup === "" || this.uncopied === "all") return
-    if (this.changed.size === 0) this.options.post(() => this.flush())
-    if (this.changed.add(clientId).size > maxChanged) this.beginAgain()
-  }
-
-  /** Like `willChanged`, for more clients than fit into one turn. */
-  inheritanceChanged(clientIds: Iterator<string>): void {
-    if (this.backup !== "") this.uncopiedInherited.push(clientIds)
-  }
-
-  /** Call this after `willChanged`. Returns false if the client need not wait. Otherwise it calls `release` later. */
-  holdUntilCopied(clientId: string, release: () => void): boolean {
-    if (!this.needsConfirmation || this.isSilent) return false
-    this.held.add({ clientId, until: this.options.now() + holdMillis, release })
-    return true
-  }
-
-  linkUp(): void {
-    this.choose()
-  }
-
-  linkDown(): void {
-    this.choose()
-  }
-
-  tick(): void {
-    const { bus, now, sessions } = this.options
-    const [oldest] = this.held
-    if (oldest !== undefined && now() >= oldest.until) {
-      this.isSilent = true
-      this.release(this.held)
-    }
-    if (this.backup === "" || bus.isCongested(this.backup)) return
-    if (this.uncopied === "all") {
-      if (!bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))) return
-      this.uncopied = sessions.clientIds()[Symbol.iterator]()
-      this.uncopiedInherited = this.inherited?.clientIds() ?? []
-      for (const { clientId } of this.held) this.changed.add(clientId)
-    }
-    this.uncopied = forNext(this.uncopied, sessionsPerTick, (clientId) => {
-      if (sessions.get(clientId)?.move.willCopy !== undefined) this.changed.add(clientId)
-    })
-    this.copyInherited()
-    this.flush()
-  }
-
-  private copyInherited(): void {
-    const [clientIds] = this.uncopiedInherited
-    if (clientIds === undefined) return
-    if (this.takesInherited === undefined) return this.confirm()
-    const rest = this.takesInherited ? forNext(clientIds, sessionsPerTick, (id) => this.changed.add(id)) : null
-    if (rest === null) this.uncopiedInherited.shift()
-  }
-
-  /** Prefers a node on another host, because the workers of one host are lost together. */
-  private choose(): void {
-    const { bus, isOwnWorker, runsHere } = this.options
-    const able = [...bus.peers.values()].filter(reconciles).map(({ name }) => name).filter((name) => !runsHere(name))
-    const distant = able.filter((name) => hostOf(name) !== hostOf(bus.self.name))
-    const backup = able.length === 0 ? "" : rendezvous(distant.length > 0 ? distant : able, bus.self.name)
-    if (backup === this.backup) return
-    bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))
-    this.backup = backup
-    this.needsConfirmation = backup !== "" && !isOwnWorker(backup)
-    this.asked = ""
-    this.isSilent = false
-    this.takesInherited = undefined
-    if (!this.needsConfirmation) this.release(this.held)
-    this.beginAgain()
-    this.tick()
-  }
-
-  private beginAgain(): void {
-    this.uncopied = "all"
-    this.uncopiedInherited = []
-    this.changed.clear()
-  }
-
-  private flush(): void {
-    const { body, changed, backup, options: { bus, sessions } } = this
-    const inherited = this.takesInherited === true ? this.inherited : undefined
-    while (changed.size > 0 && !bus.isCongested(backup)) {
-      body.reset().uint8(0)
-      for (const clientId of changed) {
-        changed.delete(clientId)
-        writeWill(body, clientId, sessions.get(clientId)?.move.willCopy ?? inherited?.copyOf(clientId))
-        if (body.length >= frameBytes) break
-      }
-      if (!bus.send(backup, FrameKind.Wills, body.written())) this.beginAgain()
-    }
-    if (this.held.size > 0 || this.isSilent) this.confirm()
-  }
-
-  /** One request is open at a time, for all clients that wait. After an error, the next tick asks again. */
-  private confirm(): void {
-    const { backup } = this
-    if (this.asked !== "" || this.changed.size > 0 || this.uncopied === "all") return
-    const clients = [...this.held]
-    this.asked = backup
-    this.options.requests.send(confirmWills, backup, undefined, (result) => {
-      if (this.asked !== backup) return
-      this.asked = ""
-      // A node of an earlier release cannot confirm.
-      if ("error" in result && result.error !== "unsupported") return
-      this.takesInherited = "response" in result
-      this.isSilent = false
-      this.release(clients)
-      if (this.held.size > 0) this.flush()
-    })
-  }
-
-  private release(clients: Iterable<HeldClient>): void {
-    for (const client of clients) if (this.held.delete(client)) client.release()
-  }
-}
-
-/**
- * The first byte of a frame is 1 if all earlier copies are void. Then each entry has a client id and the bytes of its
- * will. Without bytes, the client has no will any more. An inherited will ends with its owner.
- */
-const writeWill = (to: BodyWriter, clientId: string, copy: SentWill | undefined): void => {
-  const start = to.text(clientId).uint32(0).length
-  if (copy === undefined || copy.packet.length > maxWillBytes) return
-  to.uint64(copy.token).float64(copy.delayMillis).uint8(copy.isArmed ? 1 : 0).data(Buffer.from(copy.by)).data(
-    copy.packet
-  )
-  if (copy.owner !== undefined) writeOwner(to, copy.owner)
-  to.overwriteUint32(start - 4, to.length - start)
-}
-
-const writeOwner = (to: BodyWriter, { epoch, name }: Start): BodyWriter => to.text(name).float64(epoch)
-
-const readWill = (bytes: Buffer): SentWill => {
-  const from = new BodyReader(bytes)
-  return {
-    token: from.uint64(),
-    delayMillis: from.float64(),
-    isArmed: from.uint8() === 1,
-    by: from.data().toString(),
-    packet: from.data(),
-    ...(from.atEnd ? {} : { owner: { name: from.text(), epoch: from.float64() } })
-  }
-}
+import type { InheritedWills, WillCopies } from "./WillCopies.ts"
+import { confirmWills, readWill, type SentWill, type Start, writeOwner } from "./willFrames.ts"
 
 export interface WillBackupOptions extends PostingContext {
   readonly absences: Pick<Absences, "absent">
@@ -280,7 +66,7 @@ interface LostWills {
 
 const lostWills = requestKind<LostWills, void>("lost wills", { limitMillis: 1_000 })
 
-export class WillBackup implements BusPart {
+export class WillBackup implements BusPart, InheritedWills {
   readonly kinds = [FrameKind.Wills]
   private readonly options: WillBackupOptions
   private readonly copies = new Map<string, Map<string, KeptCopy>>()
@@ -339,12 +125,10 @@ export class WillBackup implements BusPart {
     if (isInherited) this.options.copies.willChanged(clientId)
   }
 
-  /** The clients whose wills this node has inherited. */
   clientIds(): Array<Iterator<string>> {
     return [...this.lostNodes].flatMap(({ isInherited, wills }) => isInherited ? [wills.keys()] : [])
   }
 
-  /** Returns the inherited will of the client's latest connection. */
   copyOf(clientId: string): SentWill | undefined {
     let latest: SentWill | undefined
     for (const lost of this.lostNodes) {
@@ -394,15 +178,11 @@ export class WillBackup implements BusPart {
   /** A node that runs has a backup node. An earlier release cannot be asked. */
   private forgetIfRunning(lost: LostNode): void {
     lost.isAsked = true
-    this.options.requests.send(
-      { ...confirmWills, limitMillis: replacedMillis },
-      lost.peer.name,
-      undefined,
-      (result) => {
-        lost.isAsked = false
-        if ("response" in result || result.error === "unsupported") this.forget(lost)
-      }
-    )
+    const patient = { ...confirmWills, limitMillis: replacedMillis }
+    this.options.requests.send(patient, lost.peer.name, undefined, (result) => {
+      lost.isAsked = false
+      if ("response" in result || result.error === "unsupported") this.forget(lost)
+    })
   }
 
   /** A link can outlive its node for seconds. Such a node copies its wills to nobody else when this one ends. */

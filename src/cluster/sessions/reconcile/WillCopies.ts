@@ -1,0 +1,188 @@
+// Copies the wills of this node's clients to one peer, its backup node (WillBackup.ts). It also copies the wills that
+// this node has inherited from a dead one.
+import { forNext } from "../../../std/collections.ts"
+import { rendezvous } from "../../../std/hash.ts"
+import { type BusPart, FrameKind, reconciles } from "../../Bus.ts"
+import { BodyWriter } from "../../frameBody.ts"
+import type { PostingContext } from "../ClusterContext.ts"
+import { confirmWills, type SentWill, writeWill } from "./willFrames.ts"
+
+const frameBytes = 32 * 1024
+/** How many sessions one tick checks for a new backup node. */
+const sessionsPerTick = 2_000
+/** Limit of changes that wait for a congested link. Above it, all wills are copied again later. */
+const maxChanged = 100_000
+
+/** A client waits this long for a backup node that does not respond, in ms. */
+const holdMillis = 500
+
+/** A new connection whose packets wait until the backup node has its will. */
+interface HeldClient {
+  readonly clientId: string
+  readonly until: number
+  readonly release: () => void
+}
+
+export interface WillCopiesOptions extends PostingContext {
+  /** True for another worker of this node. */
+  readonly isOwnWorker: (name: string) => boolean
+  /** True for a recovery broker in this process. */
+  readonly runsHere: (name: string) => boolean
+}
+
+/** The wills of dead nodes whose backup node this one is. */
+export interface InheritedWills {
+  clientIds(): Array<Iterator<string>>
+  /** Returns the will of the client's latest connection. */
+  copyOf(clientId: string): SentWill | undefined
+}
+
+const hostOf = (name: string): string => name.slice(name.indexOf("@") + 1)
+
+/**
+ * One frame has all changes of a turn. CONNACK does not wait for it, but the packets after CONNECT do. Otherwise a
+ * client's status could reach a third node and outlive this one, while the copy of its will is lost on the way.
+ * Invariant: a new backup node gets all wills, and the former one is told to drop its copies.
+ */
+export class WillCopies implements BusPart {
+  inherited: InheritedWills | undefined
+  private readonly options: WillCopiesOptions
+  /** "": there is no peer. */
+  private backup = ""
+  /** The sessions that the backup node has not got yet. With "all", it also has to drop its current copies. */
+  private uncopied: Iterator<string> | "all" | null = null
+  /** The clients of dead nodes whose wills have come or gone. */
+  private uncopiedInherited: Array<Iterator<string>> = []
+  /** An earlier release would take inherited wills for those of this node. Undefined: the backup node is not asked yet. */
+  private takesInherited: boolean | undefined
+  private readonly changed = new Set<string>()
+  private readonly body = new BodyWriter()
+  /** The oldest is first. */
+  private readonly held = new Set<HeldClient>()
+  /** False without a backup node, and for a worker of this node. No network is between workers. */
+  private needsConfirmation = false
+  /** The node that owes a confirmation. "": there is none. */
+  private asked = ""
+  /** True from a wait in vain until the backup node responds. No client waits meanwhile. */
+  private isSilent = false
+
+  constructor(options: WillCopiesOptions) {
+    this.options = options
+  }
+
+  willChanged(clientId: string): void {
+    if (this.backup === "" || this.uncopied === "all") return
+    if (this.changed.size === 0) this.options.post(() => this.flush())
+    if (this.changed.add(clientId).size > maxChanged) this.beginAgain()
+  }
+
+  /** Like `willChanged`, for more clients than fit into one turn. */
+  inheritanceChanged(clientIds: Iterator<string>): void {
+    if (this.backup !== "") this.uncopiedInherited.push(clientIds)
+  }
+
+  /** Call this after `willChanged`. Returns false if the client need not wait. Otherwise it calls `release` later. */
+  holdUntilCopied(clientId: string, release: () => void): boolean {
+    if (!this.needsConfirmation || this.isSilent) return false
+    this.held.add({ clientId, until: this.options.now() + holdMillis, release })
+    return true
+  }
+
+  linkUp(): void {
+    this.choose()
+  }
+
+  linkDown(): void {
+    this.choose()
+  }
+
+  tick(): void {
+    const { bus, now, sessions } = this.options
+    const [oldest] = this.held
+    if (oldest !== undefined && now() >= oldest.until) {
+      this.isSilent = true
+      this.release(this.held)
+    }
+    if (this.backup === "" || bus.isCongested(this.backup)) return
+    if (this.uncopied === "all") {
+      if (!bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))) return
+      this.uncopied = sessions.clientIds()[Symbol.iterator]()
+      this.uncopiedInherited = this.inherited?.clientIds() ?? []
+      for (const { clientId } of this.held) this.changed.add(clientId)
+    }
+    this.uncopied = forNext(this.uncopied, sessionsPerTick, (clientId) => {
+      if (sessions.get(clientId)?.move.willCopy !== undefined) this.changed.add(clientId)
+    })
+    this.copyInherited()
+    this.flush()
+  }
+
+  private copyInherited(): void {
+    const [clientIds] = this.uncopiedInherited
+    if (clientIds === undefined) return
+    if (this.takesInherited === undefined) return this.confirm()
+    const rest = this.takesInherited ? forNext(clientIds, sessionsPerTick, (id) => this.changed.add(id)) : null
+    if (rest === null) this.uncopiedInherited.shift()
+  }
+
+  /** Prefers a node on another host, because the workers of one host are lost together. */
+  private choose(): void {
+    const { bus, isOwnWorker, runsHere } = this.options
+    const able = [...bus.peers.values()].filter(reconciles).map(({ name }) => name).filter((name) => !runsHere(name))
+    const distant = able.filter((name) => hostOf(name) !== hostOf(bus.self.name))
+    const backup = able.length === 0 ? "" : rendezvous(distant.length > 0 ? distant : able, bus.self.name)
+    if (backup === this.backup) return
+    bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))
+    this.backup = backup
+    this.needsConfirmation = backup !== "" && !isOwnWorker(backup)
+    this.asked = ""
+    this.isSilent = false
+    this.takesInherited = undefined
+    if (!this.needsConfirmation) this.release(this.held)
+    this.beginAgain()
+    this.tick()
+  }
+
+  private beginAgain(): void {
+    this.uncopied = "all"
+    this.uncopiedInherited = []
+    this.changed.clear()
+  }
+
+  private flush(): void {
+    const { body, changed, backup, options: { bus, sessions } } = this
+    const inherited = this.takesInherited === true ? this.inherited : undefined
+    while (changed.size > 0 && !bus.isCongested(backup)) {
+      body.reset().uint8(0)
+      for (const clientId of changed) {
+        changed.delete(clientId)
+        writeWill(body, clientId, sessions.get(clientId)?.move.willCopy ?? inherited?.copyOf(clientId))
+        if (body.length >= frameBytes) break
+      }
+      if (!bus.send(backup, FrameKind.Wills, body.written())) this.beginAgain()
+    }
+    if (this.held.size > 0 || this.isSilent) this.confirm()
+  }
+
+  /** One request is open at a time, for all clients that wait. After an error, the next tick asks again. */
+  private confirm(): void {
+    const { backup } = this
+    if (this.asked !== "" || this.changed.size > 0 || this.uncopied === "all") return
+    const clients = [...this.held]
+    this.asked = backup
+    this.options.requests.send(confirmWills, backup, undefined, (result) => {
+      if (this.asked !== backup) return
+      this.asked = ""
+      // A node of an earlier release cannot confirm.
+      if ("error" in result && result.error !== "unsupported") return
+      this.takesInherited = "response" in result
+      this.isSilent = false
+      this.release(clients)
+      if (this.held.size > 0) this.flush()
+    })
+  }
+
+  private release(clients: Iterable<HeldClient>): void {
+    for (const client of clients) if (this.held.delete(client)) client.release()
+  }
+}
