@@ -33,7 +33,7 @@ const repeatPrefix = "/repeat "
 
 const prefixed = (prefix: string, id: MessageId): MessageId => ({ ...id, node: prefix + id.node })
 
-/** What another session has delivered is a repeat for this one. */
+/** Renames a block of another session's window: its delivered messages become repeats here. */
 const asOthers = (name: string): string =>
   name.startsWith(deliveredPrefix) ? repeatPrefix + name.slice(deliveredPrefix.length) : name
 

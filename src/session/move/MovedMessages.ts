@@ -139,7 +139,7 @@ export class MovedMessages {
     return this.dedup !== null
   }
 
-  /** The window is old. But the session has to know its repeats until it has sent what waits in its queue. */
+  /** Ends an old window. While messages wait in the queue, a new window keeps its repeats. */
   expireDedup(): void {
     const repeats = this.dedup?.repeats ?? []
     this.endDedup()

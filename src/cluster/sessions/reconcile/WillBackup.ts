@@ -31,7 +31,7 @@ interface KeptCopy {
   readonly receivedAt: number
 }
 
-/** The wills of a node whose link has broken. Each start of that node has its own set. */
+/** The wills of a node whose link has broken or is silent. Each start of that node has its own set. */
 interface LostNode {
   readonly peer: Start
   readonly wills: Map<string, KeptCopy>
@@ -175,7 +175,7 @@ export class WillBackup implements BusPart, InheritedWills {
     }
   }
 
-  /** A node that runs has a backup node. An earlier release cannot be asked. */
+  /** Drops the copies if their node responds, or has an earlier release and cannot be asked. */
   private forgetIfRunning(lost: LostNode): void {
     lost.isAsked = true
     const patient = { ...confirmWills, limitMillis: replacedMillis }

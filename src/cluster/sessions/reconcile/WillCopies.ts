@@ -30,7 +30,7 @@ export interface WillCopiesOptions extends PostingContext {
   readonly runsHere: (name: string) => boolean
 }
 
-/** The wills of dead nodes whose backup node this one is. */
+/** The wills that this node keeps for dead nodes, as their backup node. */
 export interface InheritedWills {
   clientIds(): Array<Iterator<string>>
   /** Returns the will of the client's latest connection. */

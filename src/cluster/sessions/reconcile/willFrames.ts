@@ -1,4 +1,4 @@
-// What a node (WillCopies.ts) and its backup node (WillBackup.ts) send each other. Plain functions.
+// Encodes the wills that a node (WillCopies.ts) sends to its backup node (WillBackup.ts). Plain functions.
 import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
 import type { Peer } from "../../Bus.ts"
 import { BodyReader, type BodyWriter } from "../../frameBody.ts"
