@@ -319,7 +319,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     this.receiveMaximum = isCautious ? 1 : Math.min(connack.receiveMaximum, remoteLimits.maxUnacknowledged)
     this.maximumPacketSize = Math.min(connack.maximumPacketSize, remoteLimits.maxPacketBytes)
     // [MQTT5-3.2.2-5] A new session uses the packet identifiers of the old one again, and these are not duplicates.
-    if (!connack.sessionPresent) this.present?.awaitingPubrel.expire(Infinity)
+    if (!connack.sessionPresent) this.present?.awaitingPubrel.clear()
     translation.limitTo(connack)
     this.aliases = OutgoingAliases.within(connack.topicAliasMaximum, this.services.settings.connection)
     this.keepAliveSeconds = connack.serverKeepAlive ?? login.keepAliveSeconds

@@ -46,6 +46,11 @@ import { ChunkMailbox, takeFrames } from "./takeFrames.ts"
 /** A client that does not read its last bytes is disconnected after this time, in ms. */
 const lingerMillis = 5_000
 
+/** Before the broker closes a connection, its acks may wait this long for the store and for other nodes, in ms. */
+const drainMillis = 1_000
+
+const noFarewell = new Uint8Array(0)
+
 const noSubject = nobodyKnown("")
 
 /** Shared by all connections without an event, so nothing is ever pushed to it. */
@@ -202,6 +207,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
       this.idle.stop()
       this.keepBegun(0)
       if (this.ended) this.listener.closed(this)
+      else if (this.isDraining) this.wake()
     } else if (this.phase === Phase.Connected && this.chunks.isEmpty && !this.reader.hasUnread) {
       // All packets are handled, so no DISCONNECT can follow. When thousands of clients leave at once, the broker first
       // serves the remaining clients.
@@ -216,7 +222,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   onTimer(): void {
-    if (this.phase === Phase.Closed) this.socket.destroy()
+    if (this.phase === Phase.Closed && !this.isDraining) this.socket.destroy()
     else this.wake()
   }
 
@@ -241,7 +247,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   // --- one turn ----------------------------------------------------------------------------------------------------
 
   protected receive(): void {
-    if (this.phase === Phase.Closed) return this.stop()
+    if (this.phase === Phase.Closed) return this.isDraining ? this.goOnDraining() : this.stop()
     if (this.events.length > 0) this.takeEvents()
     if (this.attempt !== null) this.awaitAuthentication(this.attempt)
     for (; this.pings > 0; this.pings--) this.outlet.appendBytes(pingrespBuffer)
@@ -565,13 +571,15 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
    * [MQTT5-3.14.2-2].
    */
   private disconnect(reasonCode: number, reason: string, logged = reason): void {
+    let farewell: Uint8Array | undefined
     if (this.version === 5 && this.session !== null) {
-      const bytes = fittingDisconnect(this.services.settings, { reasonCode, reason }, this.maximumPacketSize)
-      if (bytes !== undefined) this.outlet.appendBytes(bytes)
+      farewell = fittingDisconnect(this.services.settings, { reasonCode, reason }, this.maximumPacketSize)
     } else if (this.phase === Phase.Opening || this.phase === Phase.Authenticating) {
       // Another connection took over, or the session was not there in time. CONNACK has no reason code for that.
       this.sendConnack(refusalConnack(this.version, { reasonCode: ReasonCode.ServerUnavailable, reason }))
     }
+    if (!this.socketGone && this.incoming?.drain() === true) this.incoming.farewell = farewell ?? noFarewell
+    else if (farewell !== undefined) this.outlet.appendBytes(farewell)
     this.finish(endedFor(reasonCode, logged))
   }
 
@@ -585,16 +593,42 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.listener.left(this)
     this.idle.stop()
     if (!this.socketGone) {
-      this.outlet.flush()
       this.chunks.discard()
-      // Without a DISCONNECT of the client, the socket is only half closed. After a full close, bytes that the client
-      // still sends would cause a reset, and the client could lose the reason.
-      if (ending.because === "normal" && this.socket.hangUp !== undefined) this.socket.hangUp()
-      else this.socket.end()
-      this.idle.set(this.scheduler.now + lingerMillis)
+      if (this.isDraining) this.idle.set(this.scheduler.now + drainMillis)
+      else this.closeSocket(ending.because === "normal")
     }
     this.detach()
     this.wakeLast()
+  }
+
+  /** The connection has ended for its session and for the log, but its last acks and its DISCONNECT still wait. */
+  private get isDraining(): boolean {
+    return this.incoming !== null && this.incoming.farewell !== null
+  }
+
+  private goOnDraining(): void {
+    if (!this.socketGone && this.incoming?.drain() === true && !this.idle.hasFired) return
+    this.endDraining()
+    this.wakeLast()
+  }
+
+  private endDraining(): void {
+    const { incoming } = this
+    if (incoming === null || incoming.farewell === null) return
+    const { farewell } = incoming
+    incoming.farewell = null
+    if (this.socketGone) return
+    if (farewell.length > 0) this.outlet.appendBytes(farewell)
+    this.closeSocket(false)
+  }
+
+  private closeSocket(hasSentDisconnect: boolean): void {
+    this.outlet.flush()
+    // Without a DISCONNECT of the client, the socket is only half closed. After a full close, bytes that the client
+    // still sends would cause a reset, and the client could lose the reason.
+    if (hasSentDisconnect && this.socket.hangUp !== undefined) this.socket.hangUp()
+    else this.socket.end()
+    this.idle.set(this.scheduler.now + lingerMillis)
   }
 
   /** A second call does nothing. `wasConnected`: the start of the connection has been reported. */
@@ -615,6 +649,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   protected override closed(): void {
     const crashed = this.phase !== Phase.Closed
     this.phase = Phase.Closed
+    this.endDraining()
     this.outlet.close()
     this.incoming?.close()
     this.reader.discard()

@@ -131,6 +131,10 @@ export class Counters {
   telemetry_exports_failed_total = 0
   /** Repeated QoS 2 PUBLISH packets, which were not published again. */
   messages_duplicate_total = 0
+  /** New QoS 2 messages whose packet identifier still waited for PUBREL. Their publisher has lost its state. */
+  packet_identifiers_reused_total = 0
+  /** Open QoS 2 exchanges without memory for their digest. Only the DUP flag shows their repeats. */
+  pubrel_digests_dropped_total = 0
   /** Messages that came back over a bridge, or came a second time. They are acknowledged but not delivered again. */
   messages_bridged_repeated_total = 0
 

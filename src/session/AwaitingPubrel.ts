@@ -1,29 +1,52 @@
-// The packet identifiers of QoS 2 messages from the client that were published and wait for PUBREL. The set belongs to
-// the session, so that it recognises a duplicate after a reconnect. The attached connection reads and writes it.
+// The packet identifiers of QoS 2 messages from the client that were published and wait for PUBREL, each with the digest
+// of its message. The set belongs to the session, so that it recognises a duplicate after a reconnect. The attached
+// connection reads and writes it. An exchange that an earlier connection has begun is a leftover.
 // Invariant: a message whose identifier is in the set was published exactly once [MQTT-4.3.3-2] [MQTT5-4.3.3-10].
+import type { Counters } from "../metrics/Counters.ts"
 import type { DurableState } from "./DurableState.ts"
 
+/** The digest of an exchange that an earlier release has begun, or for which there was no memory. */
+export const unknownDigest = 0
+
+/** An exchange as the store and other nodes have it. */
+interface StoredExchange {
+  readonly packetIdentifier: number
+  readonly since: number
+}
+
 /**
- * The set keeps the arrival time of this many identifiers. Further identifiers share one arrival time and take one bit
- * each, 8 KiB at most.
+ * The digest is stored as `since`, where earlier releases have a time. They cannot skip a further field, and they take
+ * this one for a time long ago. It is so large that it does not change when a move adds the difference of two clocks.
+ * The real time is not needed, because a restored exchange is a leftover.
  */
+const digestUnit = -(2 ** 100)
+const sinceOf = (digest: number): number => ((digest >>> 0) + 1) * digestUnit
+const digestIn = (since: number): number => since > digestUnit ? unknownDigest : (since / digestUnit - 1) | 0
+
+/** This many exchanges have their own arrival time. Further ones are kept in an `Overflow`. */
 const timedAtMost = 256
+
+/** The arrival time of a leftover. */
+const leftover = -1
 
 export class AwaitingPubrel {
   private readonly durable: DurableState | null
-  // A packet identifier and its arrival time in ms have the same index in the two arrays. There is no order. For a few
-  // entries that change all the time, a search is faster than a Map.
+  private readonly budget: DigestBudget
+  // A packet identifier, its digest and its arrival time in ms have the same index in the three arrays. There is no
+  // order. For a few entries that change all the time, a search is faster than a Map.
   private readonly identifiers: Array<number> = []
+  private readonly digests: Array<number> = []
   private readonly times: Array<number> = []
-  private bits: Uint32Array | undefined = undefined
-  private bitCount = 0
-  /** The time when the last identifier of `bits` came, in ms. */
-  private bitsSince = 0
+  private timedLeftovers = 0
+  private overflow: Overflow | undefined = undefined
+  /** The identifiers whose last message was refused. They are not stored. */
+  private refused: IdentifierSet | undefined = undefined
   /** The batch of the store that has the last change of this set. 0: there was none. */
   changedIn = 0
 
-  constructor(durable: DurableState | null = null) {
+  constructor(durable: DurableState | null, budget = new DigestBudget({ pubrel_digests_dropped_total: 0 })) {
     this.durable = durable
+    this.budget = budget
   }
 
   /** True if the identifiers outlive the process. */
@@ -32,104 +55,275 @@ export class AwaitingPubrel {
   }
 
   get size(): number {
-    return this.identifiers.length + this.bitCount
+    return this.identifiers.length + (this.overflow?.all.size ?? 0)
   }
 
-  has(packetIdentifier: number): boolean {
-    return this.identifiers.includes(packetIdentifier) || (this.bits !== undefined && this.hasBit(packetIdentifier))
+  /** The exchanges of the present connection. Leftovers do not count against its quota (MQTT 5, section 4.9). */
+  get open(): number {
+    return this.size - this.timedLeftovers - (this.overflow?.leftovers.size ?? 0)
+  }
+
+  /** Undefined: the identifier does not wait. */
+  digestOf(packetIdentifier: number): number | undefined {
+    const at = this.identifiers.indexOf(packetIdentifier)
+    return at >= 0 ? this.digests[at] : this.overflow?.digestOf(packetIdentifier)
+  }
+
+  isLeftover(packetIdentifier: number): boolean {
+    const at = this.identifiers.indexOf(packetIdentifier)
+    return at >= 0 ? this.times[at] === leftover : this.overflow?.leftovers.has(packetIdentifier) === true
   }
 
   /** The identifier must not be in the set. */
-  add(packetIdentifier: number, now: number): void {
-    this.keep(packetIdentifier, now)
-    this.record(packetIdentifier, now)
+  add(packetIdentifier: number, digest: number, now: number): void {
+    this.keep(packetIdentifier, digest, now)
+    this.record(packetIdentifier, sinceOf(digest))
+    this.forgetRefusal(packetIdentifier)
+  }
+
+  /** The client has repeated the message of a leftover, so the exchange belongs to the present connection. */
+  resume(packetIdentifier: number, digest: number, now: number): void {
+    this.remove(packetIdentifier)
+    this.keep(packetIdentifier, digest, now)
+  }
+
+  /**
+   * Makes all exchanges leftovers. If there are more than `limit`, it first forgets those that the last connection has
+   * not resumed either, and returns their number.
+   */
+  beginConnection(limit: number): number {
+    const dropped = this.size > limit ? this.releaseAll(this.select(true, Infinity)) : 0
+    this.times.fill(leftover)
+    this.timedLeftovers = this.times.length
+    this.overflow?.leftovers.copy(this.overflow.all)
+    return dropped
   }
 
   /** Takes the identifiers that the store has from before a restart. */
-  restore(exchanges: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>): void {
-    for (const { packetIdentifier, since } of exchanges.toSorted((a, b) => a.since - b.since)) {
-      if (!this.removeTimed(packetIdentifier)) this.clearBit(packetIdentifier)
-      this.keep(packetIdentifier, since)
+  restore(exchanges: ReadonlyArray<StoredExchange>): void {
+    for (const { packetIdentifier, since } of exchanges) {
+      this.remove(packetIdentifier)
+      this.keep(packetIdentifier, digestIn(since), 0)
     }
   }
 
   /** Takes the identifiers that another node has for this session. */
-  takeOver(exchanges: ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }>): void {
+  takeOver(exchanges: ReadonlyArray<StoredExchange>): void {
     this.restore(exchanges)
-    for (const { packetIdentifier, since } of exchanges) this.record(packetIdentifier, since)
+    for (const { packetIdentifier, since } of exchanges) this.record(packetIdentifier, sinceOf(digestIn(since)))
   }
 
-  toArray(): ReadonlyArray<{ readonly packetIdentifier: number; readonly since: number }> {
-    const timed = this.identifiers.map((packetIdentifier, at) => ({ packetIdentifier, since: this.times[at] ?? 0 }))
-    timed.sort((a, b) => a.since - b.since)
-    return [...timed, ...this.bitIdentifiers().map((packetIdentifier) => ({ packetIdentifier, since: this.bitsSince }))]
+  toArray(): ReadonlyArray<StoredExchange> {
+    return this.all().map((packetIdentifier) => ({
+      packetIdentifier,
+      since: sinceOf(this.digestOf(packetIdentifier) ?? unknownDigest)
+    }))
   }
 
   /** Returns false if no such exchange is open. */
   release(packetIdentifier: number): boolean {
-    if (!this.removeTimed(packetIdentifier) && !this.clearBit(packetIdentifier)) return false
+    if (!this.remove(packetIdentifier)) return false
     this.record(packetIdentifier, 0)
     return true
   }
 
+  /** The message with this identifier gets a PUBREC that refuses it. */
+  refuse(packetIdentifier: number): void {
+    this.release(packetIdentifier)
+    this.refused ??= new IdentifierSet()
+    this.refused.add(packetIdentifier)
+  }
+
+  isRefused(packetIdentifier: number): boolean {
+    return this.refused?.has(packetIdentifier) === true
+  }
+
+  forgetRefusal(packetIdentifier: number): void {
+    if (this.refused?.delete(packetIdentifier) === true && this.refused.size === 0) this.refused = undefined
+  }
+
   /**
-   * Forgets exchanges that began before `before` (ms) and returns their number. Identifiers that share one time are
-   * forgotten together.
+   * Forgets the exchanges of the present connection that began before `before` (ms), and returns their number.
+   * Identifiers that share one time are forgotten together.
    */
   expire(before: number): number {
-    const expired = this.bitsSince < before ? this.bitIdentifiers() : []
-    expired.push(...this.identifiers.filter((_, at) => (this.times[at] ?? 0) < before))
-    for (const packetIdentifier of expired) this.release(packetIdentifier)
-    return expired.length
+    return this.releaseAll(this.select(false, before))
+  }
+
+  clear(): void {
+    this.releaseAll(this.all())
+  }
+
+  /** The session has left this node's memory. */
+  close(): void {
+    this.overflow?.dropDigests()
+  }
+
+  private all(): ReadonlyArray<number> {
+    return [...this.identifiers, ...this.overflow?.all ?? []]
+  }
+
+  /** Returns the leftovers or the other exchanges, as far as they began before `before`. */
+  private select(leftovers: boolean, before: number): ReadonlyArray<number> {
+    const { overflow, times } = this
+    const timed = this.identifiers.filter((_, at) =>
+      (times[at] === leftover) === leftovers && (times[at] ?? 0) < before
+    )
+    if (overflow === undefined || overflow.since >= before) return timed
+    return timed.concat([...overflow.all].filter((identifier) => overflow.leftovers.has(identifier) === leftovers))
+  }
+
+  private releaseAll(packetIdentifiers: ReadonlyArray<number>): number {
+    for (const packetIdentifier of packetIdentifiers) this.release(packetIdentifier)
+    return packetIdentifiers.length
   }
 
   private record(packetIdentifier: number, since: number): void {
     if (this.durable !== null) this.changedIn = this.durable.awaitingPubrel(packetIdentifier, since)
   }
 
-  private keep(packetIdentifier: number, since: number): void {
+  private keep(packetIdentifier: number, digest: number, now: number): void {
     if (this.identifiers.length < timedAtMost) {
       this.identifiers.push(packetIdentifier)
-      this.times.push(since)
-      return
-    }
-    this.bits ??= new Uint32Array(65_536 / 32)
-    const word = packetIdentifier >>> 5
-    this.bits[word] = (this.bits[word] ?? 0) | (1 << (packetIdentifier & 31))
-    this.bitCount++
-    this.bitsSince = Math.max(this.bitsSince, since)
+      this.digests.push(digest)
+      this.times.push(now)
+    } else (this.overflow ??= new Overflow(this.budget)).add(packetIdentifier, digest, now)
   }
 
   /** The last entry moves to the free position. */
-  private removeTimed(packetIdentifier: number): boolean {
-    const { identifiers, times } = this
+  private remove(packetIdentifier: number): boolean {
+    const { digests, identifiers, overflow, times } = this
     const at = identifiers.indexOf(packetIdentifier)
-    if (at < 0) return false
-    identifiers[at] = identifiers[identifiers.length - 1] ?? 0
-    times[at] = times[times.length - 1] ?? 0
+    if (at < 0) {
+      if (overflow === undefined || !overflow.delete(packetIdentifier)) return false
+      if (overflow.all.size === 0) this.overflow = undefined
+      return true
+    }
+    if (times[at] === leftover) this.timedLeftovers--
+    const last = identifiers.length - 1
+    identifiers[at] = identifiers[last] ?? 0
+    digests[at] = digests[last] ?? 0
+    times[at] = times[last] ?? 0
     identifiers.pop()
+    digests.pop()
     times.pop()
     return true
   }
+}
 
-  private hasBit(packetIdentifier: number): boolean {
-    return ((this.bits?.[packetIdentifier >>> 5] ?? 0) & (1 << (packetIdentifier & 31))) !== 0
+/** A page has the digests of this many consecutive identifiers, in 1 KiB. */
+const pageSize = 256
+
+/**
+ * Limits the pages of digests in all sessions of a node. Without a page an exchange has an unknown digest, which loses
+ * no message.
+ */
+export class DigestBudget {
+  private readonly counters: Pick<Counters, "pubrel_digests_dropped_total">
+  private pagesLeft: number
+
+  constructor(counters: Pick<Counters, "pubrel_digests_dropped_total">, pages = 8_192) {
+    this.counters = counters
+    this.pagesLeft = pages
   }
 
-  private clearBit(packetIdentifier: number): boolean {
-    const { bits } = this
-    if (bits === undefined || !this.hasBit(packetIdentifier)) return false
-    const word = packetIdentifier >>> 5
-    bits[word] = (bits[word] ?? 0) & ~(1 << (packetIdentifier & 31))
-    if (--this.bitCount === 0) this.bits = undefined
+  take(): Int32Array | undefined {
+    if (this.pagesLeft === 0) return void this.counters.pubrel_digests_dropped_total++
+    this.pagesLeft--
+    return new Int32Array(pageSize)
+  }
+
+  giveBack(pages: number): void {
+    this.pagesLeft += pages
+  }
+}
+
+/** The exchanges of a client with a large window. They share one arrival time. */
+class Overflow {
+  readonly all = new IdentifierSet()
+  readonly leftovers = new IdentifierSet()
+  /** The time when the last identifier came, in ms. */
+  since = 0
+  private readonly pages = new Map<number, { readonly digests: Int32Array; used: number }>()
+  private readonly budget: DigestBudget
+
+  constructor(budget: DigestBudget) {
+    this.budget = budget
+  }
+
+  digestOf(packetIdentifier: number): number | undefined {
+    if (!this.all.has(packetIdentifier)) return undefined
+    return this.pages.get(pageOf(packetIdentifier))?.digests[packetIdentifier % pageSize] ?? unknownDigest
+  }
+
+  add(packetIdentifier: number, digest: number, now: number): void {
+    this.all.add(packetIdentifier)
+    this.since = Math.max(this.since, now)
+    if (digest === unknownDigest) return
+    let page = this.pages.get(pageOf(packetIdentifier))
+    if (page === undefined) {
+      const digests = this.budget.take()
+      if (digests === undefined) return
+      this.pages.set(pageOf(packetIdentifier), page = { digests, used: 0 })
+    }
+    page.digests[packetIdentifier % pageSize] = digest
+    page.used++
+  }
+
+  delete(packetIdentifier: number): boolean {
+    if (!this.all.delete(packetIdentifier)) return false
+    this.leftovers.delete(packetIdentifier)
+    const page = this.pages.get(pageOf(packetIdentifier))
+    if (page === undefined || page.digests[packetIdentifier % pageSize] === unknownDigest) return true
+    page.digests[packetIdentifier % pageSize] = unknownDigest
+    if (--page.used > 0) return true
+    this.pages.delete(pageOf(packetIdentifier))
+    this.budget.giveBack(1)
     return true
   }
 
-  private bitIdentifiers(): Array<number> {
-    const identifiers: Array<number> = []
-    this.bits?.forEach((word, index) => {
-      for (let bit = 0; word !== 0 && bit < 32; bit++) if ((word & (1 << bit)) !== 0) identifiers.push(index * 32 + bit)
-    })
-    return identifiers
+  dropDigests(): void {
+    this.budget.giveBack(this.pages.size)
+    this.pages.clear()
+  }
+}
+
+const pageOf = (packetIdentifier: number): number => Math.floor(packetIdentifier / pageSize)
+
+/** One bit for each packet identifier: 8 KiB. */
+class IdentifierSet {
+  size = 0
+  private readonly bits = new Uint32Array(65_536 / 32)
+
+  has(identifier: number): boolean {
+    return ((this.bits[identifier >>> 5] ?? 0) & (1 << (identifier & 31))) !== 0
+  }
+
+  add(identifier: number): void {
+    if (this.has(identifier)) return
+    this.flip(identifier)
+    this.size++
+  }
+
+  delete(identifier: number): boolean {
+    if (!this.has(identifier)) return false
+    this.flip(identifier)
+    this.size--
+    return true
+  }
+
+  copy(other: IdentifierSet): void {
+    this.bits.set(other.bits)
+    this.size = other.size
+  }
+
+  *[Symbol.iterator](): Iterator<number> {
+    for (const [index, word] of this.bits.entries()) {
+      for (let bit = 0; word !== 0 && bit < 32; bit++) if ((word & (1 << bit)) !== 0) yield index * 32 + bit
+    }
+  }
+
+  private flip(identifier: number): void {
+    this.bits[identifier >>> 5] = (this.bits[identifier >>> 5] ?? 0) ^ (1 << (identifier & 31))
   }
 }

@@ -141,7 +141,7 @@ export interface Changes {
   readonly awaitingPubrel: ReadonlyArray<{
     readonly session: number
     readonly packetIdentifier: number
-    /** 0 = the PUBREL has arrived. */
+    /** 0 = the PUBREL has arrived. Otherwise a time, or a digest (session/AwaitingPubrel.ts). */
     readonly since: number
   }>
   /** By topic. Null deletes the retained message. */

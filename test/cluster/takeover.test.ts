@@ -174,6 +174,8 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     // And one in the other direction: published here, released there.
     first.send({ cmd: "publish", topic: "elsewhere", payload: "x", qos: 2, messageId: 77, dup: false, retain: false })
     await first.receive("pubrec", { messageId: 77 })
+    first.send({ cmd: "publish", topic: "elsewhere", payload: "x2", qos: 2, messageId: 78, dup: false, retain: false })
+    await first.receive("pubrec", { messageId: 78 })
     const again = await nodes.of("b").durable(5, "s")
     expect(again.connack.sessionPresent).toBe(true)
     await again.receive("publish", { messageId: one.messageId, qos: 1, dup: true })
@@ -183,6 +185,9 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     await again.receive("pubrec", { messageId: 77, reasonCode: 0 })
     again.send({ cmd: "pubrel", messageId: 77 })
     await again.receive("pubcomp", { messageId: 77, reasonCode: 0 })
+    // The digest has moved too, so another message with a waiting identifier is new.
+    again.send({ cmd: "publish", topic: "elsewhere", payload: "y", qos: 2, messageId: 78, dup: true, retain: false })
+    await again.receive("pubrec", { messageId: 78 })
     expect(nodes.of("b").broker.counters.messages_duplicate_total).toBe(1)
   })
 

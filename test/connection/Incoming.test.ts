@@ -10,7 +10,7 @@ import { Output } from "../../src/mqtt/Output.ts"
 import type { ProtocolVersion } from "../../src/mqtt/Packet.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Forward, type RemoteRoutes } from "../../src/router/RemoteRoutes.ts"
-import { AwaitingPubrel } from "../../src/session/AwaitingPubrel.ts"
+import { AwaitingPubrel, DigestBudget } from "../../src/session/AwaitingPubrel.ts"
 import { MountTranslation } from "../../src/session/mountpoint.ts"
 import { fakePublish, SlowRules } from "../publish/fakes.ts"
 import { publishBytes } from "../support/packets.ts"
@@ -25,9 +25,13 @@ interface Options {
   /** The session outlives its connection: the store has its packet identifiers. */
   readonly durable?: boolean
   readonly mountpoint?: string
+  /** The open exchanges of an earlier connection. */
+  readonly session?: AwaitingPubrel
+  readonly connectedAt?: number
 }
 
-const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, version = 5 }: Options = {}) => {
+const setUp = (options: Options = {}) => {
+  const { connectedAt = 0, durable = false, limits, mountpoint = "", remote, session, settings, version = 5 } = options
   const parts = fakePublish({ remote })
   const { counters, journal, publish, steps } = parts
   const rules = new SlowRules()
@@ -47,6 +51,7 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
   const link = {
     translation: mountpoint === "" ? undefined : new MountTranslation(mountpoint, topics),
     ...{ version, outlet, mountpoint, sessionId: "c", subject: { userName: "u" }, asking: { permissions: rules } },
+    connectedAt,
     wakes: 0,
     wake: () => void link.wakes++,
     waits: 0,
@@ -56,8 +61,9 @@ const setUp = ({ durable = false, limits, mountpoint = "", remote, settings, ver
       link.next = next
     }
   }
-  const awaitingPubrel = new AwaitingPubrel(
-    durable ? { awaitingPubrel: () => journal.record() } as never : null
+  const awaitingPubrel = session ?? new AwaitingPubrel(
+    durable ? { awaitingPubrel: () => journal.record() } as never : null,
+    new DigestBudget(counters)
   )
   const services = {
     ...{ publish, counters, journal, topics },
@@ -117,6 +123,16 @@ describe("Incoming", () => {
     send("a", 1, 2)
     assert.deepStrictEqual(steps, ["router a"])
     assert.deepStrictEqual(taken(), ["PUBREC 1", "PUBREC 1", "PUBCOMP 1", "PUBCOMP 1", "PUBREC 1"])
+  })
+
+  it("the same message without DUP is new if it comes long after the CONNACK of a later connection", () => {
+    const earlier = setUp()
+    earlier.send("a", 1, 2)
+    for (const [connectedAt, published] of [[999, []], [-20_000, ["router a"]]] as const) {
+      const { send, steps } = setUp({ connectedAt, session: earlier.awaitingPubrel })
+      send("a", 1, 2)
+      assert.deepStrictEqual(steps, [...published])
+    }
   })
 
   it("an ack waits for the store where something was recorded, and those behind it wait with it", () => {
@@ -220,7 +236,7 @@ describe("Incoming", () => {
     send("a", 1, 2)
     journal.failing = {}
     journal.wakeAll()
-    assert.deepStrictEqual([incoming.release(), taken(), awaitingPubrel.has(1)], [true, [], true])
+    assert.deepStrictEqual([incoming.release(), taken(), awaitingPubrel.size], [true, [], 1])
   })
 
   it("while the store fails, MQTT 5 clients are told, and clients of older versions have to go", () => {
@@ -233,7 +249,7 @@ describe("Incoming", () => {
       journal.wakeAll()
       assert.strictEqual(incoming.release(), version === 5)
       assert.deepStrictEqual(taken(), version === 5 ? ["PUBREC 1 97", "PUBREC 1 97"] : [])
-      assert.strictEqual(awaitingPubrel.has(1), version === 4)
+      assert.strictEqual(awaitingPubrel.size, version === 4 ? 1 : 0)
       // Refused before anything was recorded.
       send("b", 2, 1, true)
       assert.deepStrictEqual(taken(), version === 5 ? ["PUBACK 2 97"] : [])

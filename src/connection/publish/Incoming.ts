@@ -16,6 +16,7 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { HookResult, Hooks } from "../../publish/MessageHooks.ts"
 import { later, type PublishResult, refusedWith, unstorable } from "../../publish/publish.ts"
 import { AckMode, originOf } from "../../publish/Source.ts"
+import { unknownDigest } from "../../session/AwaitingPubrel.ts"
 import type { ClientConnection, SessionHandle } from "../../session/ClientConnection.ts"
 import type { Outlet } from "../../session/outgoing/Outlet.ts"
 import type { Deferral } from "../../store/Deferrals.ts"
@@ -23,7 +24,9 @@ import type { Journal } from "../../store/Journal.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import type { FrameSource } from "../takeFrames.ts"
 import { AckGate, type AckType, type WaitingAck } from "./AckGate.ts"
+import { messageDigest } from "./messageDigest.ts"
 import { PublishRate, type RateOwner, rateQuota, sameRates } from "./PublishRate.ts"
+import { Resumption } from "./Resumption.ts"
 import { type PublishHandler, type Received, WaitingPublishes } from "./WaitingPublishes.ts"
 
 /** The connection that an Incoming belongs to. */
@@ -49,6 +52,8 @@ export class Incoming implements PublishHandler, RateOwner {
   readonly ackMode: AckMode
   readonly isLocal = false
   slackMillis = 0
+  /** The DISCONNECT that waits for `drain`. It is empty if the client gets none. Null: the connection does not drain. */
+  farewell: Uint8Array | null = null
   private publishedAt = Infinity
   /** Exists only while acks wait. */
   private gate: AckGate | null = null
@@ -66,6 +71,11 @@ export class Incoming implements PublishHandler, RateOwner {
   private readonly times: PublishTimes
   /** When the last PUBLISH arrived, if its time is measured; otherwise 0. */
   private arrivedAt = 0
+  /** The digest and the DUP flag of the last PUBLISH with QoS 2. */
+  private digest = 0
+  private dup = false
+  /** Null: the session had no open exchange when this connection began. */
+  private readonly resumption: Resumption | null
   private readonly services: ConnectionServices
   private readonly session: SessionHandle
   private readonly outlet: Outlet
@@ -100,6 +110,11 @@ export class Incoming implements PublishHandler, RateOwner {
     this.decoder = new PublishDecoder(services.topics, services.publishLimits)
     this.limits = limits
     this.rate = PublishRate.of(this, services.wheel, limits, services.scheduler.now)
+    const { awaitingPubrel } = session
+    this.resumption = awaitingPubrel.size === 0 ? null : new Resumption(awaitingPubrel, connection.connectedAt)
+    services.counters.pubrel_timed_out_total += awaitingPubrel.beginConnection(
+      services.settings.session.maxAwaitingPubrel
+    )
   }
 
   get isDurable(): boolean {
@@ -144,7 +159,7 @@ export class Incoming implements PublishHandler, RateOwner {
   /** Throws ProtocolError: the connection ends. */
   onPublish(reader: FrameReader): void {
     const { decoder, hooks: { messages: hooks } } = this
-    const decoded = decoder.decode(reader, this.version, this.origin, this.services.scheduler.now)
+    const decoded = this.decode(reader)
     const message = this.translated(decoded)
     const { packetIdentifier } = decoder
     if (message === undefined) return this.passOver(decoded.qos, packetIdentifier)
@@ -158,30 +173,45 @@ export class Incoming implements PublishHandler, RateOwner {
 
   /** Part of `PublishHandler`: the first half of `onPublish`. */
   read(reader: FrameReader): Received {
-    const decoded = this.decoder.decode(reader, this.version, this.origin, this.services.scheduler.now)
+    const decoded = this.decode(reader)
     const message = this.translated(decoded)
     const tooFast = message !== undefined && this.admit(message, reader)
-    const { arrivedAt, decoder: { packetIdentifier } } = this
-    return { message: message ?? decoded, packetIdentifier, isPassedOver: message === undefined, tooFast, arrivedAt }
+    const { arrivedAt, decoder: { packetIdentifier }, digest, dup } = this
+    const isPassedOver = message === undefined
+    return { message: message ?? decoded, packetIdentifier, digest, dup, isPassedOver, tooFast, arrivedAt }
   }
 
   /** Part of `PublishHandler`: the second half of `onPublish`. */
   handleReceived(received: Received, hookResult: HookResult | undefined): boolean {
     const { arrivedAt, isPassedOver, message, packetIdentifier, tooFast } = received
     this.arrivedAt = arrivedAt
+    this.digest = received.digest
+    this.dup = received.dup
     if (!isPassedOver) return this.handle(message, packetIdentifier, tooFast, hookResult)
     this.passOver(message.qos, packetIdentifier)
     return true
   }
 
   /** Part of `PublishHandler`. */
-  isNewExchange(packetIdentifier: number, before: number): boolean {
+  isNewExchange({ digest, dup, packetIdentifier }: Received, before: number): boolean {
     const { awaitingPubrel } = this.session
-    return !awaitingPubrel.has(packetIdentifier) && awaitingPubrel.size + before < this.maxExchanges
+    const known = awaitingPubrel.digestOf(packetIdentifier)
+    return !this.isRepeat(packetIdentifier, known, digest, dup) && awaitingPubrel.open + before < this.maxExchanges
+  }
+
+  /** The digest is that of the message as the client has sent it, so other mappings of topics do not change it. */
+  private decode(reader: FrameReader): Message {
+    const decoded = this.decoder.decode(reader, this.version, this.origin, this.services.scheduler.now)
+    if (decoded.qos === 2) {
+      this.digest = messageDigest(decoded)
+      this.dup = this.decoder.dup
+    }
+    return decoded
   }
 
   private waiting(message: Message, packetIdentifier: number, tooFast: boolean): WaitingPublishes {
-    const first = { message, packetIdentifier, isPassedOver: false, tooFast, arrivedAt: this.arrivedAt }
+    const { arrivedAt, digest, dup } = this
+    const first = { message, packetIdentifier, digest, dup, isPassedOver: false, tooFast, arrivedAt }
     return new WaitingPublishes(this.services, this, this.owner, first)
   }
 
@@ -251,8 +281,12 @@ export class Incoming implements PublishHandler, RateOwner {
     const { awaitingPubrel } = this.session
     const known = awaitingPubrel.release(packetIdentifier)
     if (!known) this.services.counters.acknowledgementMissed(PacketType.Pubrel)
-    // [MQTT-4.3.3-2] [MQTT5-4.3.3-11] [MQTT5-4.3.3-12] [MQTT5-4.3.3-13] Every PUBREL gets a PUBCOMP with success. A
-    // client repeats PUBREL if PUBCOMP was lost. With the reason code 0x92 it would report the publish as failed.
+    // [MQTT-4.3.3-2] [MQTT5-4.3.3-11] [MQTT5-4.3.3-12] [MQTT5-4.3.3-13] Every PUBREL gets a PUBCOMP. A client repeats
+    // PUBREL if PUBCOMP was lost, and with the reason code 0x92 it would report the publish as failed. So only the
+    // PUBREL of a refused message gets 0x92: some clients ignore the reason code of PUBREC.
+    if (!known && awaitingPubrel.isRefused(packetIdentifier)) {
+      return this.confirm(PacketType.Pubcomp, packetIdentifier, 0, ReasonCode.PacketIdentifierNotFound)
+    }
     // From here on the client may use the identifier for a new message. The release has to be on disk before PUBCOMP
     // leaves: otherwise the new message would count as a duplicate after a crash.
     this.confirm(PacketType.Pubcomp, packetIdentifier, known ? awaitingPubrel.changedIn : 0)
@@ -275,22 +309,31 @@ export class Incoming implements PublishHandler, RateOwner {
   }
 
   /**
-   * A QoS 2 message is published at its first PUBLISH. Until PUBREL arrives, another PUBLISH with the same identifier
+   * A QoS 2 message is published at its first PUBLISH. Until PUBREL arrives, a repeat with the same identifier
    * is a duplicate: this function acknowledges it and returns false.
    */
   private beginsExchange(packetIdentifier: number): boolean {
     const { awaitingPubrel } = this.session
-    if (awaitingPubrel.has(packetIdentifier)) {
+    const { counters, scheduler, settings } = this.services
+    const bound = this.maxExchanges
+    const known = awaitingPubrel.digestOf(packetIdentifier)
+    if (this.isRepeat(packetIdentifier, known, this.digest, this.dup)) {
       // [MQTT-4.3.3-2] [MQTT5-4.3.3-10] A duplicate is acknowledged again, but not published again.
-      this.services.counters.messages_duplicate_total++
+      counters.messages_duplicate_total++
+      if (awaitingPubrel.open < bound && awaitingPubrel.isLeftover(packetIdentifier)) {
+        awaitingPubrel.resume(packetIdentifier, this.digest, scheduler.now)
+      }
       this.confirm(PacketType.Pubrec, packetIdentifier, this.duplicateBatch)
       return false
     }
-    const bound = this.maxExchanges
-    if (awaitingPubrel.size < bound) return true
-    const { counters, scheduler, settings } = this.services
+    if (known !== undefined) {
+      // The client has given the old exchange up, so its PUBREL will never come.
+      counters.packet_identifiers_reused_total++
+      awaitingPubrel.release(packetIdentifier)
+    }
+    if (awaitingPubrel.open < bound) return true
     counters.pubrel_timed_out_total += awaitingPubrel.expire(scheduler.now - settings.session.awaitPubrelTimeoutMillis)
-    if (awaitingPubrel.size < bound) return true
+    if (awaitingPubrel.open < bound) return true
     // [MQTT5-3.3.4-7] The client has too many unfinished QoS 2 exchanges.
     const setting = this.version === 5 ? "connection.receive_maximum" : "session.max_awaiting_pubrel"
     throw new ProtocolError(
@@ -300,14 +343,24 @@ export class Incoming implements PublishHandler, RateOwner {
     )
   }
 
+  /** `known` is the digest that waits with this identifier. */
+  private isRepeat(packetIdentifier: number, known: number | undefined, digest: number, dup: boolean): boolean {
+    if (known === undefined) return false
+    if (this.resumption !== null && this.session.awaitingPubrel.isLeftover(packetIdentifier)) {
+      return this.resumption.isRepeat(packetIdentifier, digest, dup, this.services.scheduler.now)
+    }
+    return known === unknownDigest ? dup : known === digest
+  }
+
   private acknowledgeQos2(packetIdentifier: number, result: PublishResult): void {
     const { awaitingPubrel } = this.session
     let { batch } = result
     // [MQTT5-4.3.3-8] [MQTT5-4.3.3-9] The identifier of a refused message is free again.
     if (result.reasonCode < 0x80) {
-      awaitingPubrel.add(packetIdentifier, this.services.scheduler.now)
+      awaitingPubrel.add(packetIdentifier, this.digest, this.services.scheduler.now)
       batch = Math.max(batch, awaitingPubrel.changedIn)
-    }
+    } else if (this.version === 5) awaitingPubrel.refuse(packetIdentifier)
+    this.resumption?.onNewMessage(this.digest)
     if (batch > this.duplicateBatch) this.duplicateBatch = batch
     this.acknowledge(PacketType.Pubrec, packetIdentifier, batch === result.batch ? result : { ...result, batch }, null)
   }
@@ -316,6 +369,7 @@ export class Incoming implements PublishHandler, RateOwner {
   private passOver(qos: number, packetIdentifier: number): void {
     this.count(qos)
     if (qos === 0) return
+    if (qos === 2) this.session.awaitingPubrel.forgetRefusal(packetIdentifier)
     this.confirm(qos === 1 ? PacketType.Puback : PacketType.Pubrec, packetIdentifier, this.journal.barrier())
   }
 
@@ -347,7 +401,11 @@ export class Incoming implements PublishHandler, RateOwner {
   private isAboveQuota(qos: number): boolean {
     const { ownerRates, scheduler } = this.services
     // A repeated QoS 2 message was counted before.
-    if (qos === 2 && this.session.awaitingPubrel.has(this.decoder.packetIdentifier)) return false
+    if (qos === 2) {
+      const { packetIdentifier } = this.decoder
+      const known = this.session.awaitingPubrel.digestOf(packetIdentifier)
+      if (this.isRepeat(packetIdentifier, known, this.digest, this.dup)) return false
+    }
     if (ownerRates.take(this.session.owner, this.origin.clientId, 1, scheduler.now) === 0) return false
     if (this.version === 5 || qos === 0) return true
     throw new ProtocolError(ReasonCode.QuotaExceeded, rateQuota, `publishes faster than ${rateQuota} allows`)
@@ -405,12 +463,25 @@ export class Incoming implements PublishHandler, RateOwner {
     if (this.awaitsRoom) this.awaitRoom()
     if (gate === null) return true
     if (this.journal.failing !== null && !this.refuseHeld(gate)) return false
+    this.sendReady(gate)
+    return true
+  }
+
+  /**
+   * The connection is about to close. Sends the acks that are safe by now, and returns true while others may still
+   * become so. A client repeats what has no ack, and without its session that would be delivered again.
+   */
+  drain(): boolean {
+    if (this.gate !== null) this.sendReady(this.gate)
+    return this.gate !== null && this.journal.failing === null && !this.awaitsLease
+  }
+
+  private sendReady(gate: AckGate): void {
     gate.release((type, packetIdentifier, reasonCode, arrivedAt) => {
       this.write(type, packetIdentifier, reasonCode)
       if (arrivedAt !== 0) this.times.onAck(arrivedAt)
     }, this.awaitsLease)
     if (gate.isEmpty) this.gate = null
-    return true
   }
 
   /**
@@ -429,7 +500,7 @@ export class Incoming implements PublishHandler, RateOwner {
     if (this.version !== 5 || this.isOfBridge) return !gate.waitsForStore
     for (const packetIdentifier of gate.refuse(ReasonCode.QuotaExceeded, this.isDurable)) {
       // [MQTT5-4.3.3-9] The identifier of a refused message is free again.
-      this.session.awaitingPubrel.release(packetIdentifier)
+      this.session.awaitingPubrel.refuse(packetIdentifier)
     }
     return true
   }
@@ -451,9 +522,13 @@ export class Incoming implements PublishHandler, RateOwner {
     if (result === unstorable && this.isStoreClosed && this.gate !== null) this.gate.lastRefusal = ack
   }
 
-  /** Sends an acknowledgement with success, at once or when the store has committed `batch`. */
-  private confirm(type: AckType, packetIdentifier: number, batch: number): void {
-    const reasonCode = ReasonCode.Success
+  /** Sends an acknowledgement, at once or when the store has committed `batch`. */
+  private confirm(
+    type: AckType,
+    packetIdentifier: number,
+    batch: number,
+    reasonCode: number = ReasonCode.Success
+  ): void {
     if (this.isFree(batch)) return this.write(type, packetIdentifier, reasonCode)
     this.hold({
       type,

@@ -16,6 +16,9 @@ import type { FrameSource } from "../takeFrames.ts"
 export interface Received {
   readonly message: Message
   readonly packetIdentifier: number
+  /** These two count only for QoS 2. */
+  readonly digest: number
+  readonly dup: boolean
   /** The translation of the connection has dropped the message, so it is only acknowledged. */
   readonly isPassedOver: boolean
   readonly tooFast: boolean
@@ -29,7 +32,7 @@ export interface PublishHandler extends Source {
   /** Throws ProtocolError. */
   read(reader: FrameReader): Received
   /** True if a QoS 2 message would be published, after `before` other new ones. */
-  isNewExchange(packetIdentifier: number, before: number): boolean
+  isNewExchange(received: Received, before: number): boolean
   /** Returns false if the message has to wait. Throws ProtocolError. */
   handleReceived(received: Received, hookResult: HookResult | undefined): boolean
 }
@@ -92,7 +95,7 @@ export class WaitingPublishes {
         break
       }
       if (message.qos === 2) {
-        if (exchanges.has(packetIdentifier) || !handler.isNewExchange(packetIdentifier, exchanges.size)) break
+        if (exchanges.has(packetIdentifier) || !handler.isNewExchange(next, exchanges.size)) break
         exchanges.add(packetIdentifier)
       }
       messages.push(message)

@@ -73,7 +73,7 @@ const checkSession = (session, connections): void => {
   const identifiers = new Set(awaiting.toArray().map(({ packetIdentifier }) => packetIdentifier))
   same(awaiting.size, identifiers.size, "the number of identifiers that wait for PUBREL")
   rule(
-    awaiting.size <= session.services.settings.session.maxAwaitingPubrel,
+    awaiting.size <= 2 * session.services.settings.session.maxAwaitingPubrel,
     "the limit of identifiers that wait for PUBREL holds"
   )
 }

@@ -1,0 +1,214 @@
+// What common client libraries do as publishers: they restart without their state, repeat without DUP, ignore Receive
+// Maximum and a refusing PUBREC, and keep topic aliases over a reconnect.
+import { Effect } from "effect"
+import { afterEach, describe, expect, it } from "vitest"
+import type { Settings } from "../../src/config/Settings.ts"
+import { noChanges, type OpenEngine } from "../../src/store/Engine.ts"
+import { openMemory } from "../../src/store/MemoryEngine.ts"
+import { session } from "../store/rows.ts"
+import { DurableBroker } from "../support/durableBroker.ts"
+import { engineWith } from "../support/engineWith.ts"
+import { eventually } from "../support/eventually.ts"
+import { publishBytes } from "../support/packets.ts"
+import { stopClock } from "../support/stopClock.ts"
+import type { TestClient } from "../support/TestClient.ts"
+
+let broker: DurableBroker
+afterEach(() => broker.stop())
+
+const start = async (connection: Partial<Settings["connection"]> = {}, engine?: OpenEngine) => {
+  const change = (all: Settings) => ({ ...all, connection: { ...all.connection, ...connection } })
+  broker = await new DurableBroker(change, engine).start()
+}
+
+const first = 0x34
+const withDup = 0x3c
+
+const numbers = (count: number, from = 1) => Array.from({ length: count }, (_, index) => from + index)
+
+const watch = async (): Promise<TestClient> => {
+  const watcher = await broker.connect(5, { clientId: "watcher" })
+  await watcher.subscribe("#", 0)
+  return watcher
+}
+
+const expectOnly = async (watcher: TestClient, payloads: ReadonlyArray<string>) => {
+  expect((await watcher.receivePublishes(payloads.length)).map(({ payload }) => String(payload))).toEqual(payloads)
+  await watcher.expectNothing()
+}
+
+/** Sends all messages at once, and waits for their PUBRECs. It sends no PUBREL. */
+const begin = async (
+  client: TestClient,
+  header: number,
+  identifiers: ReadonlyArray<number>,
+  text: (n: number) => string
+) => {
+  client.send(...identifiers.map((n) => publishBytes(client.version, header, "t", { messageId: n, payload: text(n) })))
+  for (const messageId of identifiers) await client.receive("pubrec", { messageId })
+}
+
+const old = (n: number) => `old ${n}`
+const fresh = (n: number) => `new ${n}`
+
+describe.each(["reconnect", "restart", "crash"] as const)("QoS 2 exchanges that wait for PUBREL over a %s", (way) => {
+  /** More than 256 exchanges are kept in another way. */
+  const leaveOpen = async (text = old) => {
+    await start()
+    const killed = await broker.durable(4, "service")
+    await begin(killed, first, numbers(300), text)
+    if (way === "reconnect") killed.drop()
+    else await broker[way]()
+    return { watcher: await watch(), client: await broker.durable(4, "service") }
+  }
+
+  it.each([first, withDup])("do not swallow the new messages of a restarted publisher (header %i)", async (header) => {
+    const { client, watcher } = await leaveOpen()
+    await begin(client, header, numbers(310), fresh)
+    await begin(client, withDup, numbers(310), fresh)
+    await expectOnly(watcher, numbers(310).map(fresh))
+    expect(broker.broker.counters.packet_identifiers_reused_total).toBe(300)
+  })
+
+  it.each([first, withDup])("[MQTT-4.3.3-2] keep their repeats from being delivered (header %i)", async (header) => {
+    const { client, watcher } = await leaveOpen()
+    const goOn = stopClock(broker.broker)
+    await begin(client, header, numbers(302), old)
+    goOn()
+    await expectOnly(watcher, [old(301), old(302)])
+  })
+})
+
+describe("the same payload with a waiting identifier", () => {
+  const restarted = async (identifiers: ReadonlyArray<number>, text: (n: number) => string) => {
+    await start()
+    await begin(await broker.durable(5, "sensor"), first, identifiers, text)
+    return { watcher: await watch(), client: await broker.durable(5, "sensor") }
+  }
+
+  it("is new without DUP if the sensor always sends it, and a repeat with DUP", async () => {
+    const { client, watcher } = await restarted([1, 2, 3], () => "pulse")
+    await begin(client, withDup, [3], () => "pulse")
+    await begin(client, first, [1, 2], () => "pulse")
+    await expectOnly(watcher, ["pulse", "pulse"])
+  })
+
+  it("is new without DUP if the message before it had this payload too", async () => {
+    const { client, watcher } = await restarted([2], () => "pulse")
+    await begin(client, first, [1, 2], () => "pulse")
+    await expectOnly(watcher, ["pulse", "pulse"])
+  })
+
+  it("is new without DUP after the client has shown that it has lost its state", async () => {
+    const { client, watcher } = await restarted([1, 7], old)
+    await begin(client, first, [1, 7], (n) => n === 1 ? fresh(n) : old(n))
+    await expectOnly(watcher, [fresh(1), old(7)])
+  })
+
+  it("is new without DUP after many other messages", async () => {
+    const { client, watcher } = await restarted([150], old)
+    for (const messageId of numbers(150)) {
+      await begin(client, first, [messageId], old)
+      client.send({ cmd: "pubrel", messageId })
+      await client.receive("pubcomp")
+    }
+    await expectOnly(watcher, numbers(150).map(old))
+  })
+
+  it("[MQTT5-4.3.3-10] is a repeat with a topic alias and a lower expiry, and new with other correlation data", async () => {
+    await start()
+    const watcher = await watch()
+    const client = await broker.durable(5, "service")
+    const send = async (topic: string, ...properties: Array<string>) => {
+      client.send(publishBytes(5, withDup, topic, { messageId: 1, properties, payload: "x" }))
+      await client.receive("pubrec")
+    }
+    await send("t", "23 0001", "02 00000064", "09 0001 61")
+    await send("t", "02 00000063", "09 0001 61")
+    await send("", "09 0001 61", "23 0001", "02 00000010")
+    await expectOnly(watcher, ["x"])
+    await send("t", "09 0001 62")
+    await send("u", "09 0001 62")
+    await expectOnly(watcher, ["x", "x"])
+  })
+})
+
+it("in a store without digests, DUP tells a repeat from a new message", async () => {
+  const awaitingPubrel = [1, 2].map((packetIdentifier) => ({ session: 1, packetIdentifier, since: Date.now() }))
+  const sessions = [{ ...session(1), clientId: "service", expiryMillis: Infinity, expiresAt: Infinity }]
+  await start(
+    {},
+    Effect.tap(
+      openMemory,
+      (engine) => Effect.orDie(engine.commit({ ...noChanges, sessions, awaitingPubrel }, Date.now()))
+    )
+  )
+  const watcher = await watch()
+  const client = await broker.durable(4, "service")
+  await begin(client, withDup, [1], old)
+  await begin(client, first, [2], fresh)
+  await expectOnly(watcher, [fresh(2)])
+})
+
+describe("Receive Maximum", () => {
+  it("[MQTT5-4.9.0-1] starts afresh with each connection, and an explicit one holds", async () => {
+    await start({ receiveMaximum: 3 })
+    await begin(await broker.durable(5, "service"), first, [11, 12, 13], old)
+    const client = await broker.durable(5, "service")
+    await begin(client, first, [1, 2, 3], fresh)
+    client.send(publishBytes(5, first, "t", { messageId: 4 }))
+    await client.expectRefused(0x93)
+  })
+})
+
+describe("before the broker closes a connection", () => {
+  let commits = Promise.withResolvers<void>()
+  const slowStore = Effect.map(openMemory, (engine) =>
+    engineWith(engine, {
+      commit: (changes, now) => Effect.andThen(Effect.promise(() => commits.promise), engine.commit(changes, now))
+    }))
+
+  const exceedWhileStoreWaits = async () => {
+    commits.resolve()
+    await start({ receiveMaximum: 3 }, slowStore)
+    const client = await broker.durable(5, "service")
+    commits = Promise.withResolvers()
+    const goOn = stopClock(broker.broker)
+    client.send(...numbers(4).map((messageId) => publishBytes(5, first, "t", { messageId })))
+    await eventually("the end", () => broker.broker.counters.clients_disconnected_total === 1)
+    return { client, goOn }
+  }
+
+  it("it acknowledges the messages that it has passed on, after their commit", async () => {
+    const { client, goOn } = await exceedWhileStoreWaits()
+    commits.resolve()
+    for (const messageId of numbers(3)) await client.receive("pubrec", { messageId })
+    await client.expectRefused(0x93)
+    goOn()
+  })
+
+  it("it acknowledges nothing if the commit does not come in time", async () => {
+    const { client, goOn } = await exceedWhileStoreWaits()
+    goOn()
+    await client.expectRefused(0x93)
+    commits.resolve()
+  })
+})
+
+it("[MQTT5-3.7.2-1] the PUBREL of a refused message gets 0x92, also after a reconnect, and a repeated one does not", async () => {
+  await start()
+  const refused = publishBytes(5, first, "$SYS/forbidden", { messageId: 1 })
+  const release = async (client: TestClient, reasonCode: number) => {
+    client.send({ cmd: "pubrel", messageId: 1 })
+    await client.receive("pubcomp", { messageId: 1, reasonCode })
+  }
+  const client = await broker.durable(5, "service")
+  client.send(refused)
+  await client.receive("pubrec", { reasonCode: 0x87 })
+  await release(client, 0x92)
+  const again = await broker.durable(5, "service")
+  await release(again, 0x92)
+  await begin(again, first, [1], fresh)
+  await release(again, 0)
+  await release(await broker.durable(5, "service"), 0)
+})
