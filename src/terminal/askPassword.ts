@@ -49,9 +49,11 @@ const readLine = (prompt: string, isTerminal: boolean): Effect.Effect<string, Pa
     stdin.resume()
   })
 
-export const askPassword = Effect.fnUntraced(function* (user: string) {
+/** With `mayBeEmpty`, an empty answer is not asked for a second time. */
+export const askPassword = Effect.fnUntraced(function* (user: string, mayBeEmpty = false) {
   if (process.stdin.isTTY !== true) return yield* readLine("", false)
   const first = yield* readLine(`Password for ${user}: `, true)
+  if (mayBeEmpty && first === "") return first
   const second = yield* readLine("Repeat the password: ", true)
   if (first !== second) {
     return yield* new PasswordNotGiven({ message: "the two passwords differ. Nothing was changed." })

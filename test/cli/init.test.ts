@@ -167,3 +167,15 @@ describe("emqttd init", () => {
     assert.isFalse(fs.existsSync(path.join(cwd, "emqttd.toml")))
   })
 })
+
+it("emqttd init --generate prints a password with which the first user logs in", async (context) => {
+  const [cwd, port] = [newFolder(), await freePort()]
+  const listeners = ["--host", "127.0.0.1", "--port", `${port}`, "--set=listeners.ws.enabled=false"]
+  const { stdout } = await init(cwd, "--generate", "--no-tls", "--set=http.enabled=false", ...listeners)
+  const broker = new EmqttdProcess([], { cwd })
+  context.onTestFinished(() => broker.kill())
+  await broker.told(/is ready/)
+  const generated = /^password +(\w{26}) /m.exec(stdout)?.[1] ?? ""
+  const options = { username: "ann", password: generated, reconnectPeriod: 0 }
+  await (await mqtt.connectAsync(`mqtt://127.0.0.1:${port}`, options, false)).endAsync()
+})

@@ -55,6 +55,28 @@ describe("emqttd passwd", () => {
     assert.deepStrictEqual([...usersOf("two").keys()], ["bob"])
   })
 
+  it("generates passwords with a fast hash, for one user or for each line of standard input", async () => {
+    const one = await passwd(["--generate", "--algorithm", "mosquitto", "fleet", "ann"])
+    assert.isTrue(await fits("fleet", "ann", one.stdout.trim().slice("ann:".length)))
+    assert.match(fs.readFileSync(at("fleet"), "utf8"), /^ann:\$7\$1\$/)
+    const { stderr, stdout } = await passwd(["--generate", "fleet", "-"], "bob\nann\ncyd\n")
+    assert.include(stderr, "added 2 of 3 users to fleet, and changed the password of 1 of 3 users")
+    assert.deepStrictEqual([...usersOf("fleet").keys()], ["ann", "bob", "cyd"])
+    for (const [user = "", password = ""] of stdout.trim().split("\n").map((line) => line.split(":"))) {
+      assert.isTrue(await fits("fleet", user, password))
+      assert.notInclude(fs.readFileSync(at("fleet"), "utf8") + stderr, password)
+    }
+  })
+
+  it("gives no fast hash to a chosen password", async () => {
+    const refused = await Promise.all([
+      passwd(["--generate", "-b", "never", "ann", "chosen"]),
+      passwd(["--iterations", "1", "-b", "never", "ann", "chosen"]),
+      passwd(["--generate", "never", "-"], "ann:chosen\n")
+    ])
+    assert.deepStrictEqual([refused.map(({ code }) => code), fs.existsSync(at("never"))], [[2, 2, 2], false])
+  })
+
   it("loses no user when several commands change the file at the same time", async () => {
     const names = ["ann", "bob", "cyd"]
     const ended = await Promise.all(names.map((name) => passwd(["--iterations", "600000", "-b", "busy", name, "1"])))

@@ -13,6 +13,7 @@ it("the page limits a user, changes access rules, and undoes each change", patie
   const row = (text: string) => card.getByRole("row").filter({ hasText: text })
   await ui.open("Access")
   await ui.press("Add user")
+  await ui.press("Type my own", dialog)
   await dialog.getByLabel("Own topics only").check()
   await ui.fill(dialog, { Name: "ann", Password: "pw" }, "Add user")
   await ui.sees("Apply these access rules?", dialog)

@@ -66,6 +66,7 @@ const doJobs = async (node: FreshNode, table: string, { isAfterInit = false } = 
   }
 
   await ui.press("Add user")
+  await ui.press("Type my own")
   await ui.fill(ui.page.getByRole("dialog"), { Name: user.username, Password: user.password }, "Add user")
   if (!isAfterInit) await ui.press("Turn on")
   await ui.page.locator("dialog").waitFor({ state: "detached" })

@@ -6,6 +6,7 @@ import * as path from "node:path"
 import { makeUser } from "../../src/access/users/makeUser.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { awaitBatch } from "../../src/store/whenCommitted.ts"
+import { run } from "../cli/EmqttdProcess.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { frame, text } from "../support/bytes.ts"
 import { heldAck } from "../support/heldAck.ts"
@@ -52,10 +53,10 @@ const scramIn = async (inner: InnerBroker, name: string, password: string): Prom
   return reasonCode ?? -1
 }
 
-const broker = async (chosen: Chosen, run: (inner: InnerBroker) => Promise<void>) => {
+const broker = async (chosen: Chosen, test: (inner: InnerBroker) => Promise<void>) => {
   const inner = await startInnerBroker(withUsers(chosen))
   try {
-    await run(inner)
+    await test(inner)
   } finally {
     await inner.stop()
   }
@@ -271,5 +272,54 @@ describe("built-in users", () => {
       const rows = database.prepare("SELECT body FROM record WHERE key = 'b'").all()
       database.close()
       assert.lengthOf(rows, 1)
+    }))
+})
+
+describe("users with generated passwords", () => {
+  const generate = (inner: InnerBroker, body: object) => adminCall(inner, "POST", "/api/v1/users/generate", body)
+  const ctl = (inner: InnerBroker, args: ReadonlyArray<string>, input = "") =>
+    run(["ctl", "users", ...args, "--data", inner.broker.services.settings.node.dataDir], { input })
+
+  it("log in, also with SCRAM, and no log has their passwords", () =>
+    broker({}, async (inner) => {
+      const { users } = (await generate(inner, { names: ["a", "b"] })).body
+      const [{ password: a }, { password: b }] = users
+      assert.deepStrictEqual([await knock(inner, "a", a), await knock(inner, "b", a)], [0, 0x86])
+      assert.strictEqual(await scramIn(inner, "b", b), 0)
+
+      const client = await inner.connect(5, { clientId: "a", username: "a", password: Buffer.from(a) })
+      const { code, stdout } = await ctl(inner, ["password", "a", "--generate", "--kick"])
+      const next = stdout.trim().slice("a:".length)
+      await client.receive("disconnect")
+      assert.deepStrictEqual([code, await knock(inner, "a", a), await knock(inner, "a", next)], [0, 0x86, 0])
+
+      const logs = JSON.stringify([inner.lines, (await adminCall(inner, "GET", "/api/v1/log/audit")).body])
+      assert.include(logs, `"user has a new password"`)
+      for (const password of [a, b, next]) assert.notInclude(logs, password)
+      assert.strictEqual((await adminCall(inner, "POST", "/api/v1/users/nobody/password/generate")).status, 404)
+    }))
+
+  it("are added all together, or not at all", () =>
+    broker({ maxUsers: 3 }, async (inner) => {
+      await generate(inner, { names: ["a"] })
+      const tooMany = Array.from({ length: 1_001 }, (_, index) => `${index}`)
+      for (const names of [[], ["b", "a"], ["b", "b"], ["b", ""], ["b", "c", "d"], tooMany]) {
+        assert.strictEqual((await generate(inner, { names })).status, 409, names.join())
+      }
+      assert.strictEqual((await generate(inner, { names: ["b", "c"], own_topics: true })).status, 409)
+      assert.strictEqual(inner.broker.builtIn.users.size, 1)
+    }))
+
+  it("come from standard input, and ctl prints the password of each added user even if it fails later", () =>
+    broker({ maxUsers: 2_100, mechanisms: [] }, async (inner) => {
+      const repeated = await ctl(inner, ["add", "-", "--generate"], "a\n\na\n")
+      assert.deepInclude(repeated, { code: 2, stderr: "emqttd: standard input:3: this name is repeated\n" })
+      const names = Array.from({ length: 2_500 }, (_, index) => `meter-${index}`)
+      const { code, stderr, stdout } = await ctl(inner, ["add", "-", "--generate"], names.join("\r\n"))
+      const printed = stdout.trim().split("\n").map((line) => line.split(":"))
+      assert.deepStrictEqual([code, inner.broker.builtIn.users.size], [1, 2_000])
+      assert.include(stderr, "auth_users.max_users")
+      assert.deepStrictEqual(printed.map(([name]) => name), names.slice(0, 2_000))
+      assert.strictEqual(await knock(inner, "meter-1999", printed[1_999]?.[1] ?? ""), 0)
     }))
 })

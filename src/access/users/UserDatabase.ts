@@ -2,17 +2,30 @@
 // start, and the management API changes them.
 import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { isGenerated } from "../authentication/passwords/PasswordHash.ts"
 import { storedUser, type User, userKind, userOf } from "./User.ts"
+
+const hasChosenPassword = (user: User | undefined): boolean => user !== undefined && !isGenerated(user.passwordHash)
 
 export class UserDatabase extends ReplicatedRecords<User> {
   /** Called after each change, wherever it came from. Cached results may be wrong after a change. */
   onChange: () => void = () => {}
   /** The names in order. Made when they are needed, and again after a change. */
   private names: ReadonlyArray<string> | undefined
+  private chosenPasswords = 0
 
   /** `maximum` returns the limit of the settings in force. */
   constructor(journal: Journal, maximum: () => number) {
     super(journal, { kind: userKind, decode: userOf, encode: storedUser, limit: maximum })
+  }
+
+  /** False if the passwords of all users are generated, so that no check needs a slow hash. */
+  get hasChosenPasswords(): boolean {
+    return this.chosenPasswords > 0
+  }
+
+  hasRoomForMore(count: number): boolean {
+    return this.size + count <= this.limit
   }
 
   find(name: string): User | undefined {
@@ -40,7 +53,17 @@ export class UserDatabase extends ReplicatedRecords<User> {
     return this.entries.has(name) ? { batch: this.erase(name) } : undefined
   }
 
+  private countChange(name: string, user: User | undefined): void {
+    this.chosenPasswords += Number(hasChosenPassword(user)) - Number(hasChosenPassword(this.entries.get(name)))
+  }
+
+  protected override restore(name: string, user: User): void {
+    this.countChange(name, user)
+    super.restore(name, user)
+  }
+
   protected override write(name: string, user: User): number {
+    this.countChange(name, user)
     if (!this.entries.has(name)) this.names = undefined
     const batch = super.write(name, user)
     this.onChange()
@@ -48,6 +71,7 @@ export class UserDatabase extends ReplicatedRecords<User> {
   }
 
   protected override erase(name: string): number {
+    this.countChange(name, undefined)
     this.names = undefined
     const batch = super.erase(name)
     this.onChange()

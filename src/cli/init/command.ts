@@ -10,6 +10,7 @@ import type { SharedFlags } from "./newFiles.ts"
 export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) =>
   Command.make("init", {
     user: textFlag("user", "NAME", "Name the first user, and ask for nothing but its password"),
+    generate: switchFlag("generate", "Make a random password for the first user, and print it once"),
     account: textFlag("account", "NAME", "Make an administrator's account for the dashboard"),
     accountPasswordFile: textFlag(
       "account-password-file",
@@ -40,12 +41,13 @@ export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) 
     })).pipe(
       Command.withDescription(
         "Set up a broker with a first user, an account for the dashboard and TLS. The command writes a short settings file and the certificate that clients have to trust, and stores the rest, also --port and --set. " +
-          "It overwrites nothing. It asks for the password, or reads the first line of standard input."
+          "It overwrites nothing. Without --generate, it asks for the password, or reads the first line of standard input."
       ),
       Command.withShortDescription("Set up a broker with a first user and TLS"),
       Command.withExamples([
         { command: "emqttd init", description: "Answer a few questions" },
-        { command: "emqttd init --user ann --hosts broker.example.com < password.txt", description: "Ask nothing" },
+        { command: "emqttd init --user ann --generate --hosts broker.example.com", description: "Ask nothing" },
+        { command: "emqttd init --user ann < password.txt", description: "Choose the password in a script" },
         { command: "emqttd init --acme broker.example.com", description: "Use Let's Encrypt" }
       ])
     )

@@ -3,6 +3,7 @@
 import { Clock, Console, Effect, Record, Result } from "effect"
 import * as path from "node:path"
 import { accountKind, storedAccount } from "../../access/accounts/Account.ts"
+import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import { type Upload, uploadRecord } from "../../access/uploads/Upload.ts"
 import { makeUser, userError } from "../../access/users/makeUser.ts"
 import { storedUser, userKind } from "../../access/users/User.ts"
@@ -91,6 +92,7 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
     isNewFile: isNew,
     settings,
     user,
+    generated: typeof password === "string" ? undefined : password.password,
     account: account?.name,
     certificate: tls,
     isAcme: acme !== undefined,
@@ -116,6 +118,7 @@ export const init = (flags: InitFlags, shared: SharedFlags) =>
 
 interface InitFlags extends AccountFlags, AcmeFlags {
   readonly user: string | undefined
+  readonly generate: boolean
   readonly hosts: string | undefined
   readonly noTls: boolean
 }
@@ -157,11 +160,19 @@ const askHosts = Effect.gen(function* () {
   }
 })
 
+const firstPassword = Effect.fnUntraced(function* (user: string, flags: InitFlags) {
+  if (flags.generate) return generatePassword()
+  const isOffered = flags.user === undefined
+  if (isOffered) printNotice("Leave the password empty to get a generated one.")
+  const password = yield* Effect.catch(askPassword(plain(user), isOffered), ({ message }) => badUsage(message))
+  return isOffered && password === "" ? generatePassword() : password
+})
+
 /** Takes the answers from flags or from questions in a terminal. `hosts` is empty if no certificate is wanted. */
 const getAnswers = Effect.fnUntraced(function* (flags: InitFlags) {
   const user = flags.user ?? ((yield* askOrEnd("Name of the first user [mqtt]: ")) || "mqtt")
-  const password = yield* Effect.catch(askPassword(plain(user)), ({ message }) => badUsage(message))
-  const error = userError(user, password)
+  const password = yield* firstPassword(user, flags)
+  const error = userError(user, typeof password === "string" ? password : password.password)
   if (error !== undefined) return yield* badUsage(`the user is not valid: ${error}`)
   if (flags.noTls) return { user, password, hosts: [] }
   if (flags.hosts !== undefined) return { user, password, hosts: yield* hostsOfFlag(flags.hosts) }
@@ -173,6 +184,8 @@ interface Outcome {
   readonly isNewFile: boolean
   readonly settings: Settings
   readonly user: string
+  /** The password of the user, if it was generated. */
+  readonly generated: string | undefined
   readonly account: string | undefined
   readonly certificate: Effect.Success<ReturnType<typeof prepareTls>> | undefined
   readonly isAcme: boolean
@@ -199,6 +212,7 @@ const reportOf = (outcome: Outcome): string => {
       ["settings", isNewFile ? file : `${file} (it existed, and stays as it is)`],
       ["data", path.resolve(node.dataDir)],
       ["user", user],
+      ...outcome.generated === undefined ? [] : [["password", `${outcome.generated} (copy it now: it is shown once)`]],
       ...outcome.account === undefined ? [] : [["account", `${outcome.account} (logs in to the dashboard)`]],
       ...outcome.isAcme ? [acmeRow(outcome.settings)] : certificateRows(outcome),
       ["listeners", ports.join(", ")]

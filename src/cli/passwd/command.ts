@@ -4,9 +4,10 @@
 import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { algorithms } from "../../access/authentication/passwords/PasswordHash.ts"
-import { optionalArgument, switchFlag } from "../../terminal/flags.ts"
+import { numberFlag, optionalArgument, switchFlag } from "../../terminal/flags.ts"
 
 export const passwdCommand = Command.make("passwd", {
+  generate: switchFlag("generate", "Make a random password and print it once. Devices log in much faster with it"),
   remove: switchFlag("delete", "Delete the user from the file").pipe(Flag.withAlias("D")),
   batch: switchFlag("batch", "Take the password from the command line. Other users of this machine can see it there.")
     .pipe(Flag.withAlias("b")),
@@ -18,10 +19,10 @@ export const passwdCommand = Command.make("passwd", {
     ),
     Flag.withDefault("pbkdf2-sha256" as const)
   ),
-  iterations: Flag.Int("iterations").pipe(
-    Flag.withMetavar("N"),
-    Flag.withDescription("Set the number of PBKDF2 iterations, from 1,000 to 10,000,000 (default 100,000)"),
-    Flag.withDefault(100_000)
+  iterations: numberFlag(
+    "iterations",
+    "N",
+    "Set the number of PBKDF2 iterations, from 1,000 to 10,000,000 (default 100,000)"
   ),
   file: Argument.String("file").pipe(
     Argument.withDescription("The password file. It is created if it does not exist.")
@@ -34,11 +35,15 @@ export const passwdCommand = Command.make("passwd", {
     yield* passwd(asked)
   })).pipe(
     Command.withDescription(
-      "Set the password of a user in a password file, or delete the user. The command asks for the password, or reads it from standard input. " +
+      "Set the password of a user in a password file, or delete the user. " +
+        '--generate prints USER:PASSWORD, and with the user "-" it does so for each line of standard input. ' +
+        "Without --generate, the command asks for the password, or reads it from standard input. " +
         "Send SIGHUP to a running broker to make it read the file again."
     ),
     Command.withShortDescription("Set the password of a user in a password file, or delete the user"),
     Command.withExamples([
+      { command: "emqttd passwd --generate passwords meter-17", description: "Generate the password" },
+      { command: "emqttd passwd --generate passwords - < names.txt > secrets.txt", description: "Add many users" },
       { command: "emqttd passwd /etc/emqttd/passwords ann", description: "Ask for the password twice" },
       { command: "emqttd passwd passwords ann < secret", description: "Read the password from a file" },
       { command: "emqttd passwd -D passwords ann", description: "Delete the user ann" }

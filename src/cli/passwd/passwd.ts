@@ -1,15 +1,17 @@
-// `emqttd passwd`: sets the password of one user in a password file, or deletes the user. A reader always finds a
-// complete file, the old one or the new one. All other lines keep their text. The password itself is neither printed
-// nor stored, only its hash.
+// `emqttd passwd`: sets the passwords of users in a password file, or deletes a user. A reader always finds a
+// complete file, the old one or the new one. All other lines keep their text. Only the hash of a password is stored.
+// A generated password is printed when the file has its hash.
 import { Console, Data, Effect, Result } from "effect"
 import { type FileHandle, open, realpath, rename, rm, stat } from "node:fs/promises"
 import { dirname } from "node:path"
 import { userNameError, userOnLine } from "../../access/authentication/authenticators/passwordFileParser.ts"
+import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import {
   type Algorithm,
   formatPasswordHash,
   maxIterations,
-  parsePasswordHash
+  parsePasswordHash,
+  type PasswordHash
 } from "../../access/authentication/passwords/PasswordHash.ts"
 import { hasArgon2id, hashPassword } from "../../access/authentication/passwords/verifyPassword.ts"
 import { readTextFile } from "../../config/readTextFile.ts"
@@ -17,30 +19,37 @@ import { errorCode } from "../../std/errors.ts"
 import { askPassword } from "../../terminal/askPassword.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { printNotice } from "../../terminal/printNotice.ts"
+import { readNames } from "../../terminal/readNames.ts"
 
 export interface PasswdAsked {
+  readonly generate: boolean
   readonly remove: boolean
   readonly batch: boolean
   readonly superuser: boolean
   readonly algorithm: Algorithm
-  readonly iterations: number
+  readonly iterations: number | undefined
   readonly file: string
   readonly user: string
   readonly password: string | undefined
 }
 
 const minIterations = 1_000
+const defaultIterations = 100_000
 
-const usageError = ({ algorithm, batch, iterations, password, remove, superuser, user }: PasswdAsked) => {
+const usageError = ({ algorithm, batch, generate, iterations, password, remove, superuser, user }: PasswdAsked) => {
   const named = userNameError(user)
   if (named !== undefined) return named
-  if (remove && (batch || superuser)) return "-D deletes a user. It takes only a file and a user."
+  if (remove && (batch || generate || superuser)) return "-D deletes a user. It takes only a file and a user."
+  if (generate && (batch || password !== undefined || iterations !== undefined)) {
+    return "--generate takes no password and no --iterations"
+  }
   if (batch !== (password !== undefined)) {
     return batch
       ? "-b needs a password after the user"
       : "a password on the command line needs -b. Other users of this machine can see it there."
   }
-  if (iterations < minIterations || iterations > maxIterations) {
+  if (iterations !== undefined && (iterations < minIterations || iterations > maxIterations)) {
     return "--iterations: expected a number from 1,000 to 10,000,000"
   }
   if (algorithm === "argon2id" && !hasArgon2id) {
@@ -98,25 +107,53 @@ const withoutUser = Effect.fnUntraced(function* ({ file, user }: PasswdAsked) {
   return { text: textOf(others), report: `deleted ${user} from ${file}` }
 })
 
-const withLine = Effect.fnUntraced(function* ({ file, user }: PasswdAsked, line: string) {
-  const lines = yield* readLines(file)
-  if (lines === undefined) return { text: textOf([line]), report: `added ${user} to the new file ${file}` }
-  const at = lines.findIndex((other) => userOnLine(other) === user)
-  return at === -1
-    ? { text: textOf([...lines, line]), report: `added ${user} to ${file}` }
-    : { text: textOf(lines.with(at, line)), report: `changed the password of ${user} in ${file}` }
+const withHashes = Effect.fnUntraced(function* (asked: PasswdAsked, hashes: ReadonlyMap<string, PasswordHash>) {
+  const { file, superuser } = asked
+  const lineOf = (user: string, hash: PasswordHash) =>
+    `${user}:${formatPasswordHash(hash)}${superuser ? ":superuser" : ""}`
+  const former = yield* readLines(file)
+  const added = new Map(hashes)
+  const kept = (former ?? []).map((line) => {
+    const user = userOnLine(line) ?? ""
+    const hash = added.get(user)
+    added.delete(user)
+    return hash === undefined ? line : lineOf(user, hash)
+  })
+  const users = (count: number) => hashes.size === 1 ? [...hashes.keys()].join() : `${count} of ${hashes.size} users`
+  const report = [
+    ...added.size > 0 ? [`added ${users(added.size)} to ${former === undefined ? "the new file " : ""}${file}`] : [],
+    ...added.size < hashes.size ? [`changed the password of ${users(hashes.size - added.size)} in ${file}`] : []
+  ].join(", and ")
+  return { text: textOf([...kept, ...[...added].map(([user, hash]) => lineOf(user, hash))]), report }
 })
 
-const makeLine = Effect.fnUntraced(function* (asked: PasswdAsked) {
-  const { algorithm, iterations, superuser, user } = asked
+const chosenHash = Effect.fnUntraced(function* (asked: PasswdAsked) {
+  const { algorithm, iterations = defaultIterations, user } = asked
   const password = asked.password ?? (yield* askPassword(user).pipe(
     Effect.catch(({ message }) => exitWith(ExitCode.Usage, [said(message)]))
   ))
   if (password === "") return yield* exitWith(ExitCode.Usage, [said("the password is empty")])
-  const hash = yield* hashPassword(algorithm, new TextEncoder().encode(password), iterations).pipe(
+  return yield* hashPassword(algorithm, new TextEncoder().encode(password), iterations).pipe(
     Effect.catch(({ message }) => exitWith(ExitCode.Crash, [said(message)]))
   )
-  return `${user}:${formatPasswordHash(hash)}${superuser ? ":superuser" : ""}`
+})
+
+/** Returns the report of the change. */
+const apply = (file: string, change: ReturnType<typeof withoutUser>) =>
+  replaceFile(file, change).pipe(
+    Effect.map(({ report }) => report),
+    Effect.catchTag("FileNotReplaced", ({ message }) => exitWith(ExitCode.InputOutput, [said(message)]))
+  )
+
+const generate = Effect.fnUntraced(function* (asked: PasswdAsked) {
+  const { algorithm, file, user } = asked
+  if (algorithm === "scrypt" || algorithm === "argon2id") {
+    return yield* exitWith(ExitCode.Usage, [said(`--generate makes a fast hash, and ${algorithm} is always slow`)])
+  }
+  const users = (yield* readNames(user, userNameError)).map((name) => ({ name, ...generatePassword(algorithm) }))
+  const report = yield* apply(file, withHashes(asked, new Map(users.map(({ hash, name }) => [name, hash]))))
+  yield* Console.log(users.map(({ name, password }) => `${name}:${password}`).join("\n"))
+  printNotice(`${report}. Copy the password${users.length === 1 ? "" : "s"} now. The file has only a hash.`)
 })
 
 export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
@@ -124,11 +161,11 @@ export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
   if (bad !== undefined) return yield* exitWith(ExitCode.Usage, [said(bad)])
   // Reports an invalid file before the password prompt. The file may change meanwhile, so `change` reads it again.
   yield* readLines(asked.file)
-  const change = asked.remove ? withoutUser(asked) : withLine(asked, yield* makeLine(asked))
-  const { report } = yield* replaceFile(asked.file, change).pipe(
-    Effect.catchTag("FileNotReplaced", ({ message }) => exitWith(ExitCode.InputOutput, [said(message)]))
-  )
-  yield* Console.log(report)
+  if (asked.generate) return yield* generate(asked)
+  const change = asked.remove
+    ? withoutUser(asked)
+    : withHashes(asked, new Map([[asked.user, yield* chosenHash(asked)]]))
+  yield* Console.log(yield* apply(asked.file, change))
 })
 
 class FileNotReplaced extends Data.TaggedError("FileNotReplaced")<{ readonly message: string }> {}

@@ -1,12 +1,14 @@
 // The MQTT users in the store of the broker.
-import type { UsersPage } from "../../manage/users/api.ts"
-import { inPath, removalPath, withQuery } from "../state/api.ts"
+import { useState } from "preact/hooks"
+import type { UsersPage, UserWithPassword } from "../../manage/users/api.ts"
+import { inPath, messageOf, removalPath, withQuery } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { ctl } from "../widgets/Copy.tsx"
-import { Action } from "../widgets/Dialog.tsx"
-import { Check, Field, type Fields } from "../widgets/Form.tsx"
+import { Command, ctl } from "../widgets/Copy.tsx"
+import { Action, question } from "../widgets/Dialog.tsx"
+import { Check, Field, type Fields, Switch } from "../widgets/Form.tsx"
+import { Alert } from "../widgets/notices.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { Name } from "../widgets/Text.tsx"
 import { InactiveNote, offerActivation, withAccessRules } from "./Activation.tsx"
@@ -15,16 +17,53 @@ const t = texts.users
 const c = texts.columns
 const perPage = 20
 
-const Password = () => (
-  <Field label={c.password} name="password" type="password" autocomplete="new-password" required wide />
-)
+/** The field "password" is empty if the broker has to generate one. */
+const Password = () => {
+  const [isChosen, setChosen] = useState(false)
+  return (
+    <>
+      <Switch options={[[false, t.generate], [true, t.choose]]} chosen={isChosen} choose={setChosen} />
+      {isChosen
+        ? <Field label={c.password} name="password" type="password" autocomplete="new-password" required wide />
+        : <p class="wide">{t.whyGenerate}</p>}
+    </>
+  )
+}
+
+const showPassword = ({ name, password }: UserWithPassword, next?: () => Promise<void>, error?: string): void =>
+  question.set({
+    words: t.generated,
+    subject: name,
+    manual: "users",
+    isQuiet: true,
+    run: () => next?.(),
+    children: (
+      <div class="wide">
+        <Command text={password} />
+        <Alert of={error} />
+      </div>
+    )
+  })
 
 const add = (field: Fields) => {
-  const [superuser, own_topics] = [field("superuser") !== "", field("own_topics") !== ""]
-  const run = () =>
-    change("POST", "users", { name: field("name"), password: field("password"), superuser, own_topics })
-      .then(() => offerActivation("users"))
-  return own_topics && !superuser ? withAccessRules(run) : run()
+  const [name, password] = [field("name"), field("password")]
+  const options = { superuser: field("superuser") !== "", own_topics: field("own_topics") !== "" }
+  const next = () => offerActivation("users")
+  const run = async () => {
+    if (password !== "") return change("POST", "users", { name, password, ...options }).then(next)
+    const { users } = await (await change("POST", "users/generate", { names: [name], ...options })).json()
+    showPassword(users[0], next)
+  }
+  return options.own_topics && !options.superuser ? withAccessRules(run) : run()
+}
+
+const setPassword = async (name: string, field: Fields): Promise<unknown> => {
+  const [path, password, kick] = [`users/${inPath(name)}`, field("password"), field("kick") !== ""]
+  if (password !== "") return change("PUT", `${path}/password`, { password, kick })
+  const user = await (await change("POST", `${path}/password/generate`)).json()
+  // The page has to show the password even if a node does not respond.
+  const error = kick ? await change("POST", `${path}/kick`).then(() => undefined, messageOf) : undefined
+  return showPassword(user, undefined, error && t.notKicked(error))
 }
 
 export const AddUser = () => (
@@ -72,8 +111,7 @@ const Actions = ({ name }: { readonly name: string }) => (
       words={t.password}
       manual="users"
       subject={name}
-      run={(field) =>
-        change("PUT", `users/${inPath(name)}/password`, { password: field("password"), kick: field("kick") !== "" })}
+      run={(field) => setPassword(name, field)}
     >
       <Password />
       <Check label={t.kick} name="kick" />

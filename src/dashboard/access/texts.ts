@@ -9,6 +9,16 @@ export const accessTexts = {
     allowAll: "Superuser: access rules do not apply",
     ownTopics: "Own topics only: NAME/#",
     kick: "Disconnect the clients of this user",
+    generate: "Generate a password",
+    choose: "Type my own",
+    whyGenerate: "The password is random, and shown once. Devices log in much faster with it.",
+    generated: {
+      verb: "Continue",
+      cancelVerb: "Close",
+      title: "Copy the password of this user",
+      effect: "The broker keeps only a hash, and cannot show the password again."
+    },
+    notKicked: (error: string) => `The password has changed, but clients may still be connected. ${error}`,
     add: { verb: "Add user", title: "Add a user" },
     password: { verb: "Set password", title: "Set the password of this user" },
     remove: { verb: "Delete", title: "Delete this user?", effect: "Access rules for this name stay." }

@@ -137,6 +137,7 @@ export const Switch = <Key extends boolean | string>({ choose, chosen, options }
     {options.map(([key, label]) => (
       <button
         key={label}
+        type="button"
         aria-pressed={key === chosen}
         onClick={() => choose(key)}
       >

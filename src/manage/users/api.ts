@@ -1,11 +1,11 @@
 // The endpoints for the users in the node's store. All nodes of a cluster have the same users, but each of them has to
 // disconnect its own clients of a user.
-// No response contains a password or its hash.
+// No response contains a hash. Only the response that generates a password contains it.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
-import { alone, anyone } from "../combining.ts"
+import { alone, anyone, everyone } from "../combining.ts"
 import { changeByName, changeOfOne, endpoint, group } from "../endpoint.ts"
-import { Refused } from "../errors.ts"
+import { NotFound, Refused } from "../errors.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,
@@ -21,7 +21,15 @@ export const NewUser = Schema.Struct({
   /** Adds two access rules that limit the user to the topics below its name. */
   own_topics: Schema.optional(Schema.Boolean)
 })
+export const UsersToGenerate = Schema.Struct({
+  names: Schema.Array(Schema.String),
+  superuser: NewUser.fields.superuser,
+  own_topics: NewUser.fields.own_topics
+})
+export const UserWithPassword = Schema.Struct({ name: Schema.String, password: Schema.String })
 
+export type UsersToGenerate = typeof UsersToGenerate.Type
+export type UserWithPassword = typeof UserWithPassword.Type
 export type KeptUser = typeof KeptUser.Type
 export type UsersPage = typeof UsersPage.Type
 export type NewUser = typeof NewUser.Type
@@ -49,6 +57,19 @@ export const UsersApi = group("users", {
       combining: alone
     }
   ),
+  endpoint(
+    HttpApiEndpoint.post("generate", "/generate", {
+      payload: UsersToGenerate,
+      success: Schema.Struct({ users: Schema.Array(UserWithPassword) }),
+      error: Refused
+    }),
+    {
+      summary: "Add users with generated passwords",
+      description:
+        "Only this response shows the passwords. They are random and have a fast hash, so thousands of devices can log in at once. A request adds all of its 1 to 1,000 names, or none. own_topics needs a single name.",
+      combining: alone
+    }
+  ),
   endpoint(HttpApiEndpoint.post("add", "/", { payload: NewUser, success: HttpApiSchema.NoContent, error: Refused }), {
     summary: "Add a user",
     description:
@@ -64,6 +85,26 @@ export const UsersApi = group("users", {
       summary: "Change the password of a user",
       description: "Clients that are connected stay connected, unless kick is true.",
       combining: anyone(({ body }) => kicks(body()))
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("generatePassword", "/:name/password/generate", {
+      params: changeByName.params,
+      success: UserWithPassword,
+      error: [NotFound, Refused]
+    }),
+    {
+      summary: "Generate a new password for a user",
+      description: "Only this response shows the password. Clients that are connected stay connected.",
+      combining: alone
+    }
+  ),
+  endpoint(
+    HttpApiEndpoint.post("kick", "/:name/kick", { params: changeByName.params, success: changeByName.success }),
+    {
+      summary: "Disconnect the clients of a user",
+      description: "They can connect again if they have the present password.",
+      combining: everyone("members")
     }
   ),
   endpoint(HttpApiEndpoint.delete("remove", "/:name", { query: { kick }, ...changeByName }), {

@@ -1,17 +1,22 @@
 // `emqttd ctl users`: the users in the node's store.
-// A password is never printed.
-import { Effect } from "effect"
+// Only a generated password is printed, once.
+import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
+import { nameError } from "../../access/users/nameError.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { printNotice } from "../../terminal/printNotice.ts"
+import { readNames } from "../../terminal/readNames.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
-import { ask, askAndPrint, askSecret, print } from "../ctl/subcommand.ts"
-import type { UsersPage } from "./api.ts"
+import { ask, askAndPrint, askSecret, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
+import type { UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
+import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 
 const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
 const kick = switchFlag("kick", "Also disconnect the clients of this user")
+const generate = switchFlag("generate", "Make a random password and print it once. Devices log in much faster with it")
 
 /** A table would hide spaces at the ends of a name. */
 const listedName = (name: string): string => plain(name).replace(/^ | $/g, "\\u0020")
@@ -31,7 +36,8 @@ const list = Command.make("list", {
   Command.withDescription("List the users in the node's store by name")
 )
 
-const passwordSource = "The command asks for the password, or reads the first line of standard input"
+const passwordSource =
+  "Without --generate, the command asks for the password, or reads the first line of standard input"
 
 /** A node of an earlier release ignores `own_topics`. The user must not stay without its limit. */
 const confirmOwnTopics = Effect.fnUntraced(function* (name: string) {
@@ -43,13 +49,38 @@ const confirmOwnTopics = Effect.fnUntraced(function* (name: string) {
   ])
 })
 
+const printPasswords = Effect.fnUntraced(function* (response: object, users: ReadonlyArray<UserWithPassword>) {
+  yield* print(response, () => users.map(({ name, password }) => `${plain(name)}:${password}`))
+  printNotice(`Copy the password${users.length === 1 ? "" : "s"} now. The broker keeps only a hash.`)
+})
+
+/** If a request fails, the users of the earlier ones exist. So their passwords are printed in any case. */
+const addGenerated = ({ names, ...options }: UsersToGenerate) => {
+  const users: Array<UserWithPassword> = []
+  return Effect.forEach(Array.chunksOf(names, maxGeneratedUsers), (names) =>
+    Effect.map(
+      ask((api) => api.users.generate({ payload: { names, ...options } })),
+      (added) => users.push(...added.users)
+    )).pipe(Effect.ensuring(Effect.suspend(() => users.length === 0 ? Effect.void : printPasswords({ users }, users))))
+}
+
 const add = Command.make("add", {
   name,
+  generate,
   superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
   ownTopics: switchFlag("own-topics", "Limit this user to the topics NAME/#, with two access rules"),
   enable: enableFlag
-}, ({ enable, name, ownTopics, superuser }) =>
+}, ({ enable, generate, name, ownTopics, superuser }) =>
   Effect.gen(function* () {
+    if (generate) {
+      if (ownTopics && name === "-") {
+        return yield* wrongUsage(`--own-topics takes one name. For many users, add one access rule that allows "%u/#".`)
+      }
+      const names = yield* Effect.andThen(nodeClient, readNames(name, nameError))
+      if (ownTopics) yield* offerActivation("rules", enable)
+      yield* addGenerated({ names, superuser, own_topics: ownTopics })
+      return yield* offerActivation("users", enable)
+    }
     const password = yield* askSecret(name)
     if (ownTopics) yield* offerActivation("rules", enable)
     yield* ask((api) => api.users.add({ payload: { name, password, superuser, own_topics: ownTopics } }))
@@ -57,23 +88,39 @@ const add = Command.make("add", {
     yield* print({ added: name }, () => [`added: ${plain(name)}`])
     yield* offerActivation("users", enable)
   })).pipe(
-    Command.withDescription(`Add a user. ${passwordSource}.`),
+    Command.withDescription(
+      `Add a user. --generate prints NAME:PASSWORD, and with the name "-" it adds a user for each line of standard input. ${passwordSource}.`
+    ),
     Command.withShortDescription("Add a user"),
     Command.withExamples([
-      { command: "emqttd ctl users add bob" },
-      { command: "emqttd ctl users add meter-17 --enable < password.txt", description: "Add a user in a script" }
+      { command: "emqttd ctl users add bob --generate" },
+      { command: "emqttd ctl users add - --generate < names.txt > passwords.txt", description: "Add many users" },
+      {
+        command: "emqttd ctl users add meter-17 --enable < password.txt",
+        description: "Choose the password in a script"
+      }
     ])
   )
 
-const password = Command.make("password", { name, kick }, ({ kick, name }) =>
-  Effect.gen(function* () {
-    const password = yield* askSecret(name)
-    yield* ask((api) => api.users.password({ params: { name }, payload: { password, kick } }))
-    yield* print({ changed: name }, () => [`password changed: ${plain(name)}`])
-  })).pipe(
-    Command.withDescription(`Change the password of a user. ${passwordSource}.`),
-    Command.withShortDescription("Change the password of a user")
-  )
+const password = Command.make(
+  "password",
+  { name, generate, kick },
+  ({ generate, kick, name }) =>
+    Effect.gen(function* () {
+      if (generate) {
+        const user = yield* ask((api) => api.users.generatePassword({ params: { name } }))
+        yield* printPasswords(user, [user])
+        if (kick) yield* ask((api) => api.users.kick({ params: { name } }))
+        return
+      }
+      const password = yield* askSecret(name)
+      yield* ask((api) => api.users.password({ params: { name }, payload: { password, kick } }))
+      yield* print({ changed: name }, () => [`password changed: ${plain(name)}`])
+    })
+).pipe(
+  Command.withDescription(`Change the password of a user. ${passwordSource}.`),
+  Command.withShortDescription("Change the password of a user")
+)
 
 const remove = Command.make("delete", { name, kick }, ({ kick, name }) =>
   Effect.gen(function* () {

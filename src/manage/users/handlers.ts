@@ -1,22 +1,41 @@
 // Lists, adds, changes and removes the built-in users, which the node keeps itself.
 import { Effect, Semaphore } from "effect"
-import { makeUser, userError } from "../../access/users/makeUser.ts"
+import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
+import { makeUser, type NewPassword, userError } from "../../access/users/makeUser.ts"
+import { nameError } from "../../access/users/nameError.ts"
 import type { User } from "../../access/users/User.ts"
 import { InputError } from "../../std/InputError.ts"
 import { logRule } from "../accessRules/handlers.ts"
 import { disconnectClients } from "../clients/handlers.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
-import { changedOrNotFound, commitChange, type Handlers, requireWritable } from "../server/Handlers.ts"
+import {
+  auditInBulk,
+  awaitDisk,
+  changedOrNotFound,
+  commitChange,
+  type Handlers,
+  logChange,
+  requireWritable
+} from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
-import type { KeptUser, NewUser, UsersApi, UsersPage } from "./api.ts"
+import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
+import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 import { limitToOwnTopics } from "./limitToOwnTopics.ts"
 
 export const handlers: Handlers<typeof UsersApi> = (node) => ({
   list: ({ query }) => Effect.succeed(listUsers(node, query.after ?? "", withinLimit(query.limit))),
+  generate: ({ payload }) => auditInBulk(node, generateUsers(node, payload)),
   add: ({ payload }) => addUser(node, payload),
   password: ({ params: { name }, payload: { kick, password } }) =>
     changedOrNotFound(changeUser(node, name, { password }, kick), noUser(name)),
+  generatePassword: ({ params: { name } }) => {
+    const generated = generatePassword()
+    const change = changedOrNotFound(changeUser(node, name, { password: generated }), noUser(name))
+    return Effect.as(change, { name, password: generated.password })
+  },
+  kick: ({ params: { name } }) =>
+    logChange(node, "clients of a user kicked", { user_name: name, sent_away: disconnectUser(node, name) }),
   remove: ({ params: { name }, query }) =>
     changedOrNotFound(removeUser(node, name, query.kick === "true"), noUser(name)),
   removeByQuery: ({ query: { kick, name } }) => changedOrNotFound(removeUser(node, name, kick === "true"), noUser(name))
@@ -45,26 +64,55 @@ export const findUser = ({ builtIn }: ManagedNode, name: string): KeptUser | und
 export const addUser = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewUser) {
   const { name, own_topics: ownTopics = false, password, superuser = false } = wanted
   yield* requireWritable(node)
-  const { users } = node.builtIn
   const error = userError(name, password)
   if (error !== undefined) return yield* refuse(error)
-  if (ownTopics && superuser) return yield* refuse("a superuser cannot be limited to its own topics")
-  const user = yield* hashed(node, name, password, superuser)
-  if (users.find(name) !== undefined) {
-    return yield* new Refused({ message: `there is a user ${name} already`, code: "already_exists" })
+  yield* storeNewUsers(node, [yield* hashed(node, name, password, superuser)], ownTopics)
+})
+
+const generateUsers = Effect.fnUntraced(function* (node: ManagedNode, wanted: UsersToGenerate) {
+  const { names, own_topics: ownTopics = false, superuser = false } = wanted
+  yield* requireWritable(node)
+  if (names.length === 0 || names.length > maxGeneratedUsers) return yield* refuse("a request takes 1 to 1,000 names")
+  if (new Set(names).size < names.length) return yield* refuse("a name is repeated")
+  const error = names.map(nameError).find((one) => one !== undefined)
+  if (error !== undefined) return yield* refuse(error)
+  const made: Array<User> = []
+  const users: Array<UserWithPassword> = []
+  for (const name of names) {
+    const generated = generatePassword()
+    made.push(yield* hashed(node, name, generated, superuser))
+    users.push({ name, password: generated.password })
+  }
+  yield* storeNewUsers(node, made, ownTopics)
+  return { users }
+})
+
+/** Adds all users, or none. */
+const storeNewUsers = Effect.fnUntraced(function* (node: ManagedNode, made: ReadonlyArray<User>, ownTopics: boolean) {
+  const { users } = node.builtIn
+  const limited = ownTopics ? made[0] : undefined
+  if (limited?.superuser) return yield* refuse("a superuser cannot be limited to its own topics")
+  if (ownTopics && made.length > 1) {
+    return yield* refuse(`own topics are for one user at a time. For many, add one access rule that allows "%u/#".`)
+  }
+  const taken = made.find(({ name }) => users.find(name) !== undefined)
+  if (taken !== undefined) {
+    return yield* new Refused({ message: `there is a user ${taken.name} already`, code: "already_exists" })
   }
   if (users.isFull) return yield* refuse("there are auth_users.max_users users already")
+  if (!users.hasRoomForMore(made.length)) return yield* refuse("there would be more users than auth_users.max_users")
   // The access rules come first, so the user never exists without them.
-  const rules = ownTopics ? limitToOwnTopics(node, name) : []
+  const rules = limited === undefined ? [] : limitToOwnTopics(node, limited.name)
   if (rules instanceof InputError) return yield* refuse(rules.reason)
-  const { batch } = users.put(user)
+  const batch = made.map((user) => users.put(user).batch).at(-1)
   for (const number of rules) yield* logRule(node, "added", number)
-  yield* commitChange(node, "user added", { user_name: name, superuser }, batch)
+  for (const { name, superuser } of made) yield* logChange(node, "user added", { user_name: name, superuser })
+  yield* awaitDisk(node, batch)
 })
 
 /** A missing field keeps its value. */
 interface UserChange {
-  readonly password?: string | undefined
+  readonly password?: NewPassword | undefined
   readonly superuser?: boolean | undefined
 }
 
@@ -74,7 +122,7 @@ export const changeUser = Effect.fnUntraced(
     yield* requireWritable(node)
     const { password, superuser } = change
     const { users } = node.builtIn
-    const error = password === undefined ? undefined : userError(name, password)
+    const error = typeof password === "string" ? userError(name, password) : undefined
     if (error !== undefined) return yield* refuse(error)
     if (users.find(name) === undefined) return false
     const fresh = password === undefined ? undefined : yield* hashed(node, name, password, false)
@@ -101,13 +149,18 @@ export const removeUser = Effect.fnUntraced(function* (node: ManagedNode, name: 
   return true
 })
 
-/** Hashing a password takes CPU time, so requests wait for each other. */
+/** Hashing a chosen password takes CPU time, so requests wait for each other. */
 const hashingOf = oncePerNode(() => Semaphore.makeUnsafe(1))
 
-const hashed = (node: ManagedNode, name: string, password: string, superuser: boolean): Effect.Effect<User, Refused> =>
+const hashed = (
+  node: ManagedNode,
+  name: string,
+  password: NewPassword,
+  superuser: boolean
+): Effect.Effect<User, Refused> =>
   makeUser(name, password, superuser, node.builtIn.scram.settings).pipe(
     Effect.mapError(asRefused),
-    hashingOf(node).withPermits(1)
+    (making) => typeof password === "string" ? hashingOf(node).withPermit(making) : making
   )
 
 /** Returns how many clients were disconnected. */

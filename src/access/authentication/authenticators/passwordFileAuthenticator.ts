@@ -7,8 +7,8 @@ import { type Authenticator, noPassword, noUserName, unknownUser, wrongPassword 
 import { AuthenticationInvalid } from "../AuthenticatorFactory.ts"
 import { type PasswordEntry, passwordFileParser } from "./passwordFileParser.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
-import { decoyOf, type PasswordHash } from "../passwords/PasswordHash.ts"
-import { unsupported } from "../passwords/verifyPassword.ts"
+import { decoyOf, isGenerated, type PasswordHash } from "../passwords/PasswordHash.ts"
+import { hashToCheck, unsupported } from "../passwords/verifyPassword.ts"
 import { isReadableByAll, readLineFile } from "./readLineFile.ts"
 
 type Users = ReadonlyMap<string, Omit<PasswordEntry, "line">>
@@ -16,18 +16,20 @@ type Users = ReadonlyMap<string, Omit<PasswordEntry, "line">>
 /** How many users are read to find the most frequent cost. */
 const lookedAt = 1_000
 
-/** Returns the hash for unknown users. Checking it takes as long as for most users of the file. */
+/** Returns the hash for unknown users. Checking it takes as long as for most users with a chosen password. */
 const usual = (users: Users): PasswordHash => {
   const kinds = new Map<string, { count: number; readonly hash: PasswordHash }>()
   let seen = 0
   for (const { hash } of users.values()) {
+    if (isGenerated(hash)) continue
     if (++seen > lookedAt) break
     const cost = Object.entries(hash).filter(([name]) => name !== "salt" && name !== "hash" && name !== "text")
     const key = hash._tag === "Bcrypt" ? hash.text.slice(0, 7) : JSON.stringify(cost)
     getOrInsert(kinds, key, () => ({ count: 0, hash })).count++
   }
   const [first] = [...kinds.values()].toSorted((a, b) => b.count - a.count)
-  return decoyOf(first?.hash ?? { _tag: "Sha512", salt: new Uint8Array(12), hash: new Uint8Array(64) })
+  const [anybody] = users.values()
+  return decoyOf((first ?? anybody)?.hash ?? { _tag: "Sha512", salt: new Uint8Array(12), hash: new Uint8Array(64) })
 }
 
 export const passwordFileAuthenticator = (
@@ -43,7 +45,7 @@ export const passwordFileAuthenticator = (
       if (userName === undefined) return noUserName
       const entry = users.get(userName)
       if (password === undefined) return entry === undefined ? unknownUser : noPassword
-      return passwords.authenticate(entry?.hash ?? decoy, password, address, (right) => {
+      return passwords.authenticate(hashToCheck(entry?.hash, decoy, password), password, address, (right) => {
         if (entry === undefined) return unknownUser
         return right ? { _tag: "Allow", superuser: entry.superuser, userName } : wrongPassword
       })

@@ -12,14 +12,17 @@ import {
   wrongPassword
 } from "../Authenticator.ts"
 import type { PasswordChecks } from "../passwords/PasswordChecks.ts"
-import { templateFor } from "../passwords/PasswordHash.ts"
+import { generatedIterations, pbkdf2Template } from "../passwords/PasswordHash.ts"
+import { hashToCheck } from "../passwords/verifyPassword.ts"
+
+const decoyWith = (count: number) => ({ ...pbkdf2Template("pbkdf2-sha256", count), hash: new Uint8Array(32) })
 
 export const usersAuthenticator = (
   { key }: AuthUsersSettings,
-  users: Pick<UserDatabase, "find">,
+  users: Pick<UserDatabase, "find"> & Partial<Pick<UserDatabase, "hasChosenPasswords">>,
   passwords: PasswordChecks
 ): Authenticator => {
-  const decoy = { ...templateFor("pbkdf2-sha256", iterations), hash: new Uint8Array(32) }
+  const [slowDecoy, fastDecoy] = [decoyWith(iterations), decoyWith(generatedIterations)]
   const unknown = key === "client_id" ? unknownClientId : unknownUser
   return {
     name: "users",
@@ -30,7 +33,8 @@ export const usersAuthenticator = (
       if (name === undefined) return noUserName
       const user = users.find(name)
       if (password === undefined) return user === undefined ? unknown : noPassword
-      return passwords.authenticate(user?.passwordHash ?? decoy, password, address, (right) => {
+      const hash = hashToCheck(user?.passwordHash, users.hasChosenPasswords === false ? fastDecoy : slowDecoy, password)
+      return passwords.authenticate(hash, password, address, (right) => {
         if (user === undefined) return unknown
         // The user was changed or removed during the check.
         if (users.find(name) !== user) return wrongPassword

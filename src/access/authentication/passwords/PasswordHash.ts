@@ -155,10 +155,29 @@ export const decoyOf = (hash: PasswordHash): PasswordHash => {
 
 export const algorithms = ["pbkdf2-sha256", "pbkdf2-sha512", "scrypt", "argon2id", "mosquitto"] as const
 export type Algorithm = typeof algorithms[number]
+export type Pbkdf2Algorithm = Exclude<Algorithm, "scrypt" | "argon2id">
+
+/** The PBKDF2 iterations of a generated password. The broker gives a chosen password at least 1,000. */
+export const generatedIterations = 1
+
+export const isGenerated = (hash: PasswordHash): boolean =>
+  hash._tag === "Pbkdf2" && hash.iterations === generatedIterations
 
 /** Mosquitto 2.0 accepts exactly 12 bytes. */
 const newSalt = (algorithm: Algorithm) => randomBytes(algorithm === "mosquitto" ? 12 : 16)
 const nothing = new Uint8Array(0)
+
+export const pbkdf2Template = (
+  algorithm: Pbkdf2Algorithm,
+  iterations: number
+): Extract<PasswordHash, { readonly _tag: "Pbkdf2" }> => ({
+  _tag: "Pbkdf2",
+  digest: algorithm === "pbkdf2-sha256" ? "sha256" : "sha512",
+  iterations,
+  mosquitto: algorithm === "mosquitto",
+  salt: newSalt(algorithm),
+  hash: nothing
+})
 
 /**
  * Returns the parameters of a new hash, without its bytes. PBKDF2 takes some 10 to 40 ms here. scrypt (16 MiB) and
@@ -168,11 +187,9 @@ export const templateFor = (algorithm: Algorithm, iterations: number): PasswordH
   const blank = { salt: newSalt(algorithm), hash: nothing }
   switch (algorithm) {
     case "pbkdf2-sha256":
-      return { _tag: "Pbkdf2", digest: "sha256", iterations, mosquitto: false, ...blank }
     case "pbkdf2-sha512":
-      return { _tag: "Pbkdf2", digest: "sha512", iterations, mosquitto: false, ...blank }
     case "mosquitto":
-      return { _tag: "Pbkdf2", digest: "sha512", iterations, mosquitto: true, ...blank }
+      return pbkdf2Template(algorithm, iterations)
     case "scrypt":
       return { _tag: "Scrypt", logN: 14, blockSize: 8, parallelism: 1, ...blank }
     case "argon2id":

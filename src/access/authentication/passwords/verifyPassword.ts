@@ -4,7 +4,7 @@ import * as crypto from "node:crypto"
 import { Effect } from "effect"
 import { type AuthenticatorFailure, authenticatorFailure } from "../Authenticator.ts"
 import { bcryptThread } from "./askBcrypt.ts"
-import { type Algorithm, type PasswordHash, templateFor } from "./PasswordHash.ts"
+import { type Algorithm, isGenerated, type PasswordHash, templateFor } from "./PasswordHash.ts"
 
 type Done = (error: Error | null, derived: Uint8Array) => void
 
@@ -51,6 +51,13 @@ export const verifyAtOnce = (hash: PasswordHash, password: Uint8Array): boolean 
     : crypto.pbkdf2Sync(password, hash.salt, hash.iterations, hash.hash.length, hash.digest)
   return isEqual(bytes, hash.hash)
 }
+
+/**
+ * Returns the hash to check for a user, or for an unknown one. A wrong password for a generated hash is checked against
+ * the decoy too. Otherwise the fast refusal would reveal that the user exists. The right password is never delayed.
+ */
+export const hashToCheck = (own: PasswordHash | undefined, decoy: PasswordHash, password: Uint8Array): PasswordHash =>
+  own === undefined || (isGenerated(own) && !isGenerated(decoy) && verifyAtOnce(own, password) === false) ? decoy : own
 
 const derive = (start: (done: Done) => void): Effect.Effect<Uint8Array, AuthenticatorFailure> =>
   Effect.callback((resume) =>
