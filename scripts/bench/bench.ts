@@ -1,5 +1,5 @@
 // `make bench`: measures emqttd and other brokers with the headline scenarios of scenarios.ts, and writes their table
-// and chart into docs/. With the argument `more`, it measures further scenarios for a table of their own.
+// and chart into docs/. With the argument `more` or `fleet`, it measures further scenarios for a table of their own.
 // "Measuring speed" in docs/internals/testing.md lists the settings.
 // Invariant: only a complete run changes docs/, and its raw results are enough to write the same again.
 import { spawnSync } from "node:child_process"
@@ -9,11 +9,13 @@ import * as path from "node:path"
 import { type Broker, chosenBrokers, projectRoot } from "./brokers.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
 import { chart, errorsOf, type Frame, pageSection, type Row, terminalReport } from "./report.ts"
-import { headline, moreRows, type Scenario, scenarioNamed } from "./scenarios.ts"
+import { asHeadline, fleetRows, headline, moreRows, type Scenario, scenarioNamed } from "./scenarios.ts"
 import { runClusterProbe } from "./clusterProbe.ts"
+import { measureFleet } from "./measureFleet.ts"
 import { runRecoveryProbe } from "./recoveryProbe.ts"
 import { runSubscribeProbe } from "./subscribeProbe.ts"
-import { writeSection } from "./writtenSection.ts"
+import { withFleetRow } from "./withFleetRow.ts"
+import { readSection, writeSection } from "./writtenSection.ts"
 
 const numberFrom = (name: string, otherwise: number): number => {
   const given = process.env[name]
@@ -27,8 +29,9 @@ const quick = (process.env["QUICK"] ?? "") !== ""
 const runs = numberFrom("RUNS", quick ? 1 : 3)
 const seconds = numberFrom("SECS", quick ? 1 : 3)
 const warmup = numberFrom("WARMUP", 1.5)
-const isMore = process.argv[2] === "more"
-const target = isMore ? "bench WHAT=more" : "bench"
+const part = process.argv[2]
+const target = part === "more" || part === "fleet" ? `bench WHAT=${part}` as const : "bench"
+const rowsOf = { "bench": headline, "bench WHAT=more": moreRows, "bench WHAT=fleet": fleetRows }
 
 /** The first line of the raw results. Each further line is a `Row`. */
 interface Header extends Pick<Frame, "brokers" | "setup"> {
@@ -53,6 +56,7 @@ const measure = async (scenario: Scenario, broker: Broker): Promise<Result> => {
   ]
   try {
     if (load === "recovery") return await runRecoveryProbe()
+    if (load === "restart") return await measureFleet(scenario, broker)
     if (scenario.nodes === 2) return await runClusterProbe(args)
     const running = await broker.start({ ...scenario, seconds: runSeconds })
     try {
@@ -67,11 +71,15 @@ const measure = async (scenario: Scenario, broker: Broker): Promise<Result> => {
   }
 }
 
-const takesPart = (scenario: Scenario, broker: Broker): boolean =>
-  scenario.load === "recovery" || scenario.nodes === 2 ? broker.id === "emqttd" : broker.takesPart(scenario)
+const takesPart = (scenario: Scenario, broker: Broker): boolean => {
+  if (scenario.load === "recovery" || scenario.nodes === 2) return broker.id === "emqttd"
+  // The other brokers have the same hash for all passwords, so `fleet` has their figures.
+  if (scenario.load === "restart" && scenario.users === "costly") return broker.id === "emqttd" || broker.id === "base"
+  return broker.takesPart(scenario)
+}
 
 const environmentGiven = (): string =>
-  ["RUNS", "SECS", "WARMUP", "QUICK", "ONLY", "BROKERS", "EMQTTD", "STORE_URL"]
+  ["RUNS", "SECS", "WARMUP", "QUICK", "ONLY", "DEVICES", "SPREAD", "BROKERS", "EMQTTD", "STORE_URL"]
     .flatMap((name) => process.env[name] === undefined ? [] : [`${name}=${JSON.stringify(process.env[name])} `]).join(
       ""
     )
@@ -101,11 +109,15 @@ const setup = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["setup"] =
     ["command", `\`${programsGiven()}${environmentGiven()}make ${target}\``],
     [
       "method",
-      `medians of ${runs} run${
-        runs === 1 ? "" : "s"
-      } of ${seconds} s after ${warmup} s of warm-up, brokers in turn, a fresh process each time; ` +
-      "64-byte payloads, MQTT 3.1.1. With workers or durable sessions, emqttd and RabbitMQ warm up for at least 10 s. " +
-      "A run of `churn` takes at least 20 s. Beside four workers, FlashMQ has four threads"
+      target === "bench WHAT=fleet"
+        ? `medians of ${runs} run${
+          runs === 1 ? "" : "s"
+        }, and one run with chosen passwords; brokers in turn, MQTT 3.1.1`
+        : `medians of ${runs} run${
+          runs === 1 ? "" : "s"
+        } of ${seconds} s after ${warmup} s of warm-up, brokers in turn, a fresh process each time; ` +
+          "64-byte payloads, MQTT 3.1.1. With workers or durable sessions, emqttd and RabbitMQ warm up for at least 10 s. " +
+          "A run of `churn` takes at least 20 s. Beside four workers, FlashMQ has four threads"
     ]
   ]
 }
@@ -118,8 +130,10 @@ const progress = (scenario: Scenario, result: Result): string =>
 /** Returns the file with the raw results. */
 const measureAll = async (): Promise<string> => {
   const only = (process.env["ONLY"] ?? "").split(",").filter((id) => id !== "")
-  const ids = only.length > 0 ? only : isMore ? moreRows : headline
-  const chosen = chosenBrokers()
+  const ids = only.length > 0 ? only : rowsOf[target]
+  const chosen = chosenBrokers().filter((broker) =>
+    target !== "bench WHAT=fleet" || takesPart(scenarioNamed("fleet"), broker)
+  )
   buildLoadGenerator()
   const startedAt = new Date()
   const load = os.loadavg()[0] ?? 0
@@ -129,13 +143,14 @@ const measureAll = async (): Promise<string> => {
   fs.mkdirSync(folder, { recursive: true })
   const rawFile = path.join(folder, `results-${startedAt.toISOString().replace(/[:.]/g, "-")}.jsonl`)
   const plan = Array.from({ length: runs }, (_, index) => index + 1).flatMap((run) =>
-    ids.map(scenarioNamed).flatMap((scenario) =>
+    ids.map(scenarioNamed).filter((scenario) => run <= (scenario.runs ?? run)).flatMap((scenario) =>
       (run % 2 ? chosen : chosen.toReversed()).filter((broker) => takesPart(scenario, broker))
         .map((broker) => ({ run, scenario, broker }))
     )
   )
-  const { BROKERS, EMQTTD = "dist/emqttd", STORE_URL } = process.env
-  const isWhole = !quick && only.length === 0 && (BROKERS ?? STORE_URL) === undefined && EMQTTD === "dist/emqttd"
+  const { BROKERS, DEVICES, EMQTTD = "dist/emqttd", SPREAD, STORE_URL } = process.env
+  const isWhole = !quick && only.length === 0 && (BROKERS ?? STORE_URL ?? DEVICES ?? SPREAD) === undefined &&
+    EMQTTD === "dist/emqttd"
   const save = (line: Header | Row) => fs.appendFileSync(rawFile, JSON.stringify({ ...line, at: new Date() }) + "\n")
   save({
     brokers: chosen,
@@ -152,6 +167,13 @@ const measureAll = async (): Promise<string> => {
   return rawFile
 }
 
+const page = "reference/benchmarks.md"
+
+const writeHeadline = (frame: Frame): void => {
+  writeSection(page, "bench", pageSection(frame))
+  fs.writeFileSync(path.join(projectRoot, "docs/pictures/benchmarks.svg"), chart(frame))
+}
+
 /** Returns the exit code. */
 const report = (rawFile: string): number => {
   const lines = fs.readFileSync(rawFile, "utf8").trim().split("\n")
@@ -162,10 +184,9 @@ const report = (rawFile: string): number => {
   const frame: Frame = { ...header, scenarios: header.scenarios.map(scenarioNamed), rows }
   console.log(`\n${terminalReport(frame)}\n\nRaw results: ${path.relative(projectRoot, rawFile)}`)
   if (header.section !== undefined && rows.length >= header.measurements) {
-    writeSection("reference/benchmarks.md", header.section, pageSection(frame))
-    if (header.section === "bench") {
-      fs.writeFileSync(path.join(projectRoot, "docs/pictures/benchmarks.svg"), chart(frame))
-    }
+    if (header.section === "bench") writeHeadline({ ...frame, scenarios: frame.scenarios.map(asHeadline) })
+    else writeSection(page, header.section, pageSection(frame))
+    if (header.section === "bench WHAT=fleet") writeHeadline(withFleetRow(readSection(page, "bench"), frame))
     console.log("wrote docs/reference/benchmarks.md")
   }
   return rows.some(({ result }) => errorsOf(result).length > 0) ? 1 : 0

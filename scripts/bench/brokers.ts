@@ -15,11 +15,19 @@ export const projectRoot = path.resolve(import.meta.dirname, "../..")
 export interface RunningBroker {
   readonly pid: number
   readonly port: number
+  /** The time from the start of the process until it listened. */
+  readonly startMillis?: number
   /** Stops the broker. Returns the figures of loopDelay.ts, if it was loaded. */
   readonly stop: (signal?: "SIGTERM" | "SIGKILL") => Promise<Readonly<Record<string, number>>>
 }
 
-type Setup = Pick<Scenario, "transport" | "keeping" | "users" | "workers" | "seconds">
+/** The data directory and the password file of a broker that restarts. */
+interface FleetFiles {
+  readonly data: string
+  readonly passwords: string
+}
+
+type Setup = Pick<Scenario, "transport" | "keeping" | "users" | "workers" | "seconds"> & { readonly fleet?: FleetFiles }
 
 export interface Broker {
   /** "base" is another build of emqttd. */
@@ -76,6 +84,7 @@ export const startProcess = async (
   const [program = "", ...args] = command
   const said = path.join(folder, "loop.json")
   const env = { ...process.env, LOOP_DELAY_FILE: said, LOOP_DELAY_SECONDS: String(seconds) }
+  const startedAt = performance.now()
   const child = spawn(program, args, { cwd: projectRoot, stdio: ["ignore", "pipe", "pipe"], env })
   let printed = ""
   let failure: string | undefined
@@ -109,7 +118,7 @@ export const startProcess = async (
     fs.rmSync(folder, { recursive: true, force: true })
     return JSON.parse(text) as Record<string, number>
   }
-  return { pid: child.pid ?? 0, port, stop }
+  return { pid: child.pid ?? 0, port, startMillis: performance.now() - startedAt, stop }
 }
 
 export const scratchFolder = (): string => fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-bench-"))
@@ -130,6 +139,10 @@ const passwordFile = (folder: string, users: Users): string => {
   fs.chmodSync(file, 0o644)
   return file
 }
+
+/** Returns undefined for anonymous clients. */
+const passwordsOf = (folder: string, { fleet, users = "none" }: Setup): string | undefined =>
+  fleet?.passwords ?? (users === "none" ? undefined : passwordFile(folder, users))
 
 /**
  * Makes a certificate for the brokers with scripts/test-ca.sh. Mosquitto drops root privileges, so every user can read
@@ -160,16 +173,20 @@ export const mosquitto = (): Broker => {
       // Before 2.1, WebSocket depends on the build.
       takesPart: ({ transport, workers }) =>
         workers === undefined && !(transport === "ws" && /^(?:1|2\.0)\./.test(version)),
-      start: async ({ transport, users = "none" }) => {
+      start: async (setup) => {
+        const { fleet, transport } = setup
         const port = await freePort()
         const folder = scratchFolder()
+        const passwords = passwordsOf(folder, setup)
         const tls = transport === "tls" ? testCertificate(folder) : undefined
         const file = written(folder, "mosquitto.conf", [
           `listener ${port} 127.0.0.1`,
           ...(transport === "ws" ? ["protocol websockets"] : []),
           ...(tls === undefined ? [] : [`certfile ${tls.certificate}`, `keyfile ${tls.key}`]),
-          ...(users === "none" ? ["allow_anonymous true"] : [`password_file ${passwordFile(folder, users)}`]),
-          "persistence false",
+          passwords === undefined ? "allow_anonymous true" : `password_file ${passwords}`,
+          ...(fleet === undefined
+            ? ["persistence false"]
+            : ["persistence true", `persistence_location ${fleet.data}/`]),
           "log_dest none",
           // With the default of 1,000, Mosquitto would drop messages of the load generator.
           "max_queued_messages 1000000"
@@ -222,6 +239,7 @@ export const startEmqttd = async (options: EmqttdProgram & {
   readonly workers?: number
   /** A data directory that stays after the run. Without it, the broker gets a temporary one. */
   readonly data?: string
+  readonly fleet?: FleetFiles
   /** Additional lines at the end of the settings file. */
   readonly more?: ReadonlyArray<string>
 } = {}): Promise<RunningBroker> => {
@@ -230,9 +248,10 @@ export const startEmqttd = async (options: EmqttdProgram & {
   const port = await freePort()
   const folder = scratchFolder()
   const tls = transport === "tls" ? testCertificate(folder) : undefined
+  const passwords = passwordsOf(folder, options)
   const file = written(folder, "emqttd.toml", [
     "[node]",
-    `data_dir = ${JSON.stringify(options.data ?? path.join(folder, "data"))}`,
+    `data_dir = ${JSON.stringify(options.data ?? options.fleet?.data ?? path.join(folder, "data"))}`,
     `workers = ${workers}`,
     ...storeLines(keeping),
     "[log]",
@@ -242,13 +261,14 @@ export const startEmqttd = async (options: EmqttdProgram & {
     ...(tls === undefined ? [] : [`certificate = "${tls.certificate}"`, `key = "${tls.key}"`]),
     'address = "127.0.0.1"',
     `port = ${port}`,
-    ...(users === "none" ? [] : [
+    ...(passwords === undefined ? [] : [
       "[authentication]",
       'links = ["password_file"]',
-      `cache_ttl = "${users === "remembered" ? "10m" : "0s"}"`,
+      ...(options.fleet === undefined ? [`cache_ttl = "${users === "remembered" ? "10m" : "0s"}"`] : []),
       "[auth_password_file]",
-      `path = "${passwordFile(folder, users)}"`
+      `path = "${passwords}"`
     ]),
+    ...(options.fleet === undefined ? [] : ["[http]", "enabled = false", "[listeners.ws]", "enabled = false"]),
     "[queue]",
     "capacity = 1000000",
     ...options.more ?? []
@@ -270,7 +290,7 @@ const linked = async (command: ReadonlyArray<string>, workers: number): Promise<
   }
 }
 
-const emqttd = (): Broker => {
+export const emqttd = (): Broker => {
   const { version } = JSON.parse(fs.readFileSync(path.join(projectRoot, "package.json"), "utf8")) as { version: string }
   return {
     id: "emqttd",
@@ -300,9 +320,11 @@ export const flashmq = (program: string): Broker => {
     id: "flashmq",
     title: `FlashMQ ${version}`,
     takesPart: () => true,
-    start: async ({ transport, users = "none", workers }) => {
+    start: async (setup) => {
+      const { fleet, transport, workers } = setup
       const port = await freePort()
       const folder = scratchFolder()
+      const passwords = passwordsOf(folder, setup)
       const tls = transport === "tls" ? testCertificate(folder) : undefined
       const file = written(folder, "flashmq.conf", [
         "listen {",
@@ -312,7 +334,8 @@ export const flashmq = (program: string): Broker => {
         "  inet_protocol ip4",
         "  inet4_bind_address 127.0.0.1",
         "}",
-        users === "none" ? "allow_anonymous true" : `mosquitto_password_file ${passwordFile(folder, users)}`,
+        passwords === undefined ? "allow_anonymous true" : `mosquitto_password_file ${passwords}`,
+        ...(fleet === undefined ? [] : [`storage_dir ${fleet.data}`]),
         ...(workers === undefined ? [] : [`thread_count ${workers}`]),
         "quiet true",
         `log_file ${path.join(folder, "flashmq.log")}`
@@ -351,7 +374,7 @@ const floor: Broker = {
   id: "floor",
   title: "floor on Bun",
   takesPart: ({ keeping, load, transport, users, workers }) =>
-    (keeping ?? users ?? transport) === undefined &&
+    (keeping ?? users ?? transport) === undefined && load !== "restart" &&
     (workers === undefined ? load[0] !== "retain" : load[0] === "pubsub"),
   start: async ({ workers = 1 }) => {
     const [port, folder] = [await freePort(), scratchFolder()]

@@ -3,9 +3,10 @@
 // opens in Chrome's DevTools, VS Code and speedscope.
 import * as fs from "node:fs"
 import * as path from "node:path"
-import { projectRoot, startEmqttd } from "./brokers.ts"
-import { buildLoadGenerator, runLoadGenerator } from "./loadGenerator.ts"
-import { scenarioNamed, scenarios } from "./scenarios.ts"
+import { emqttd, projectRoot, startEmqttd } from "./brokers.ts"
+import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
+import { measureFleet } from "./measureFleet.ts"
+import { type Scenario, scenarioNamed, scenarios } from "./scenarios.ts"
 import { runSubscribeProbe } from "./subscribeProbe.ts"
 
 interface Profile {
@@ -59,6 +60,25 @@ const spent = (profile: Profile, skipMicros: number) => {
 
 const percent = (part: number, all: number): string => `${(100 * part / all).toFixed(1)} %`.padStart(7)
 
+const measure = async (scenario: Scenario, seconds: number, runtime: ReadonlyArray<string>): Promise<Result> => {
+  const { keeping = "default", load, timed, transport = "tcp" } = scenario
+  if (load === "recovery") {
+    throw new Error("the scenario recovery measures only the start, which this program does not profile")
+  }
+  if (load === "restart") {
+    return measureFleet(scenario, emqttd(), { ...emqttd(), start: (setup) => startEmqttd({ ...setup, runtime }) })
+  }
+  const broker = await startEmqttd({ runtime, transport, keeping })
+  try {
+    const result = load === "subscribe"
+      ? await runSubscribeProbe(broker.port)
+      : await runLoadGenerator([...load, ...(timed ? ["--secs", String(seconds)] : [])], broker)
+    return { ...result, start_ms: broker.startMillis ?? 0 }
+  } finally {
+    await broker.stop()
+  }
+}
+
 const main = async (): Promise<void> => {
   const [id, given] = process.argv.slice(2)
   if (id === undefined) {
@@ -75,30 +95,18 @@ const main = async (): Promise<void> => {
   const name = `${id}.cpuprofile`
   const file = path.join(folder, name)
   fs.rmSync(file, { force: true })
-  const startedAt = performance.now()
-  const broker = await startEmqttd({
-    runtime: ["--cpu-prof", `--cpu-prof-dir=${folder}`, `--cpu-prof-name=${name}`],
-    transport: scenario.transport ?? "tcp",
-    keeping: scenario.keeping ?? "default"
-  })
-  const ready = performance.now() - startedAt
-  try {
-    if (scenario.load === "recovery") {
-      throw new Error("the scenario recovery measures only the start, which this program does not profile")
-    }
-    const result = scenario.load === "subscribe"
-      ? await runSubscribeProbe(broker.port)
-      : await runLoadGenerator([...scenario.load, ...(scenario.timed ? ["--secs", String(seconds)] : [])], broker)
-    for (const figure of scenario.figures) {
-      console.log(`${figure.title}: ${Math.round(Number(result[figure.key]))} ${figure.unit}`)
-    }
-  } finally {
-    await broker.stop()
+  const runtime = ["--cpu-prof", `--cpu-prof-dir=${folder}`, `--cpu-prof-name=${name}`]
+  const result = await measure(scenario, seconds, runtime)
+  for (const figure of scenario.figures) {
+    console.log(`${figure.title}: ${Math.round(Number(result[figure.key]))} ${figure.unit}`)
   }
   if (!fs.existsSync(file)) {
     throw new Error("the broker wrote no profile, because it did not end by itself after SIGTERM")
   }
-  const { all, functions, files } = spent(JSON.parse(fs.readFileSync(file, "utf8")) as Profile, ready * 1000)
+  const { all, functions, files } = spent(
+    JSON.parse(fs.readFileSync(file, "utf8")) as Profile,
+    Number(result["start_ms"]) * 1000
+  )
   console.log("\n   self    total  function")
   for (const [title, { self, total }] of [...functions].toSorted((a, b) => b[1].self - a[1].self).slice(0, 40)) {
     console.log(`${percent(self, all)}  ${percent(total, all)}  ${title}`)

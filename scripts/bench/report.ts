@@ -195,7 +195,9 @@ export const chart = (frame: Frame): string => {
   const [axis, height] = [xOf(1), 76 + 40 * bars.length]
   const text = (x: number, y: number, classes: string, content: string) =>
     `<text x="${x}" y="${y}" class="${classes}">${content}</text>`
-  const origin = frame.setup.filter(([name]) => name === "commit").map(([, value]) => `, commit ${value}`).join("")
+  const origin = frame.setup.map(([name, value]) =>
+    name === "commit" ? `, commit ${value}` : name === "`fleet`" ? `; devices: ${/\S+(?=,)/.exec(value)?.[0]}` : ""
+  ).join("")
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="840" height="${height}" viewBox="0 0 840 ${height}">`,
     "<style>",

@@ -1,5 +1,6 @@
 // Defines the scenarios of the benchmarks: the load, and the figures to read from the result. `bar` is the value that
 // emqttd has to reach.
+import { grouped, numberFrom } from "./figures.ts"
 
 export type Bar =
   | { readonly kind: "times"; readonly least: number } // `least` times as good as the best other broker in the same run
@@ -34,7 +35,7 @@ export interface Scenario {
   readonly id: string
   readonly title: string
   /** The arguments of the load generator, or the name of another program. */
-  readonly load: ReadonlyArray<string> | "subscribe" | "recovery"
+  readonly load: ReadonlyArray<string> | "subscribe" | "recovery" | "restart"
   /** 2 if publishers and subscribers are on different nodes of a cluster. */
   readonly nodes?: 2
   /** The number of processes of emqttd and of the floor, and of threads of FlashMQ. */
@@ -43,6 +44,8 @@ export interface Scenario {
   readonly warmupSeconds?: number
   /** The least length of a run. */
   readonly seconds?: number
+  /** The most runs, for a scenario that takes long. */
+  readonly runs?: number
   /** Without another broker, the ratio compares with this scenario of emqttd, run by run. */
   readonly beside?: string
   readonly timed: boolean // true if the load generator takes --secs
@@ -151,6 +154,31 @@ const storm = (id: string, how: string, ...options: ReadonlyArray<string>): Scen
     { key: "retries", title: "refused attempts", better: "lower", unit: "", isDetail: true }
   ]
 })
+
+export const fleetDevices = numberFrom("DEVICES", 10_000)
+
+/** See measureFleet.ts. The first figure is the one that counts. */
+const fleet = (id: string, how: string, first: Figure, ...others: ReadonlyArray<Figure>): Scenario => ({
+  id,
+  title: `${grouped(fleetDevices)} devices return after a restart, ${how}`,
+  load: "restart",
+  timed: false,
+  figures: [
+    first,
+    ...others,
+    { key: "since_start_ms", title: "time until 99 % are back", better: "lower", unit: "ms" },
+    {
+      key: "latency_p99_ms",
+      title: "latency of a connected client, p99",
+      better: "lower",
+      unit: "ms",
+      bar: { kind: "at most", most: 50 }
+    },
+    { key: "retries", title: "failed attempts", better: "lower", unit: "", isDetail: true }
+  ]
+})
+
+const cpuOfDevice: Figure = { key: "cpu_us", title: "CPU time for each device", better: "lower", unit: "µs" }
 
 const single: ReadonlyArray<Scenario> = [
   pubsub("qos0", "100 pairs, QoS 0", "--pubs 100 --subs 100 --qos 0 --outstanding 20", times(2.5)),
@@ -343,6 +371,24 @@ const single: ReadonlyArray<Scenario> = [
       { key: "store_per_s", title: "stored per second", better: "higher", unit: "", isDetail: true }
     ]
   },
+  fleet("fleet", "generated passwords", { ...cpuOfDevice, bar: times(2) }, {
+    key: "start_cpu_ms",
+    title: "CPU time of the start",
+    better: "lower",
+    unit: "ms"
+  }),
+  { ...fleet("tls-fleet", "generated passwords, TLS with ECDSA", { ...cpuOfDevice, bar: times(1) }), transport: "tls" },
+  {
+    ...fleet("chosen-fleet", "chosen passwords", {
+      key: "to_hashes",
+      title: "time as a multiple of the hashes alone",
+      better: "lower",
+      unit: "",
+      bar: { kind: "at most", most: 1.15 }
+    }, cpuOfDevice),
+    users: "costly",
+    runs: 1
+  },
   storm("storm", "at once"),
   // With more handshakes at a time, the load generator is too slow for the time-outs of the brokers.
   { ...storm("tls-storm", "over TLS, 1,000 at a time", "--tls", "--at-once", "1000"), transport: "tls" },
@@ -439,7 +485,8 @@ export const headline: ReadonlyArray<string> = [
   "workers-qos1",
   "workers-sparse",
   "workers-durable",
-  "workers-churn"
+  "workers-churn",
+  "fleet"
 ]
 
 /** The rows of its second table. */
@@ -452,9 +499,15 @@ export const moreRows: ReadonlyArray<string> = [
   "fanin",
   "latency",
   "retained",
-  "storm",
   "cluster-qos1"
 ]
+
+/** The rows of `make bench WHAT=fleet`. */
+export const fleetRows: ReadonlyArray<string> = ["fleet", "tls-fleet", "chosen-fleet"]
+
+/** The first table has only the first figure of a fleet. */
+export const asHeadline = (scenario: Scenario): Scenario =>
+  scenario.load === "restart" ? { ...scenario, figures: scenario.figures.slice(0, 1) } : scenario
 
 /**
  * Results that have to be 0. `given_up` is not one of them: it counts messages that took longer than half a second,
@@ -469,6 +522,8 @@ export const errorKeys: ReadonlyArray<string> = [
   "sub_failures",
   "rejected",
   "bad_acks",
+  "never_back",
+  "sessions_lost",
   "failures"
 ]
 
