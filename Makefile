@@ -173,6 +173,9 @@ bench-brokers: $(READY) #: measure the headline rows beside other brokers, into 
 bench-more: $(READY) #: measure further rows beside other brokers, into docs/reference/benchmarks.md (RUNS=3 SECS=3)
 	@$(BUN) scripts/bench/bench.ts more
 
+bench-fleet: build #: measure a fleet that returns after a restart, into docs/reference/benchmarks.md (RUNS=3 DEVICES=10000 ONLY=fleet,tls-fleet,chosen-fleet)
+	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/bench.ts fleet
+
 bench-check: $(READY) #: compare the speed of dist/emqttd with another build: BASE=/path/to/emqttd (ONLY=qos0 ROUNDS=15)
 	@test -n "$$BASE" || { echo 'bench: say what to compare with: make bench WHAT=check BASE=/path/to/released/emqttd' >&2; exit 2; }
 	@test -n "$$NEW" || $(MAKE) --no-print-directory build

@@ -2,6 +2,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { chart, type Frame, pageSection, terminalReport } from "../../scripts/bench/report.ts"
 import { scenarioNamed } from "../../scripts/bench/scenarios.ts"
+import { withFleetRow } from "../../scripts/bench/withFleetRow.ts"
 import { withSection } from "../../scripts/bench/writtenSection.ts"
 
 const run = (scenario: string, broker: string, messages: number, more = {}) => ({
@@ -73,6 +74,30 @@ describe("a run with all brokers", () => {
   it("quotes no run in which the broker did not acknowledge all stored messages", () => {
     const rows = [run("offline", "emqttd", 0, { store_per_s: 500, store_acked: 0 })]
     assert.notInclude(pageSection({ ...frame, scenarios: [scenarioNamed("offline")], rows }), "500")
+  })
+})
+
+describe("the row of the fleet in the headline table", () => {
+  const headline = pageSection(frameOf([run("qos0", "mosquitto", 100_000), run("qos0", "emqttd", 1_250_000)]))
+  const withRun = (section: string, commit: string, micros: number) =>
+    withFleetRow(section, {
+      brokers: [],
+      scenarios: [],
+      rows: [
+        run("fleet", "emqttd", 0, { cpu_us: micros, start_cpu_ms: 1 }),
+        run("fleet", "mosquitto", 0, { cpu_us: 800 })
+      ],
+      setup: [["date", "later"], ["commit", commit]]
+    })
+
+  it("is added or replaced, names its own run, and leaves the other lines alone", () => {
+    const frame = withRun(pageSection(withRun(headline, "aaa", 400)), "bbb", 200)
+    const added = pageSection(frame).split("\n").filter((line) => !headline.split("\n").includes(line))
+    assert.strictEqual(added.length, 2)
+    assert.match(added[0] ?? "", /^- `fleet`: commit bbb, later/)
+    assert.include(added[1], "| CPU time for each device | 800 µs | 200 µs | 4.00 × |")
+    for (const line of headline.split("\n")) assert.include(pageSection(frame), line)
+    assert.match(chart(frame), /devices: bbb.*12\.50 ×.*4\.00 ×/s)
   })
 })
 
