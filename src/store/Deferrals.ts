@@ -1,7 +1,8 @@
 // Deferred writes. A QoS 1 message for connected clients is safe when it is on disk, or when all of them have
 // acknowledged it. So the commit may wait a moment for their PUBACKs, and the message is then never written. Plain
 // state of the Journal.
-// Invariant: only a PUBACK counts. After a drop or a move of a delivery, its publisher waits for the commit.
+// Invariants: only a PUBACK counts. After a drop or a move of a delivery, its publisher waits for the commit. A PUBACK
+// does not count while a crash could bring back a delivery that has ended, because that one would then come last.
 import type { Scheduler } from "../otp/Scheduler.ts"
 
 /** The deliveries of one PUBLISH, or of one frame from a peer. */
@@ -33,6 +34,9 @@ export class Deferrals {
   private list: Array<Deferral> = []
   private pruneAt = fewDeferrals
   private newestAtTick = -1
+  private inFlight = 0
+  /** True if a PUBACK has not counted, so its publisher waits for the commit. */
+  private isAwaited = false
   private timer: ReturnType<typeof setTimeout> | undefined
   /** -Infinity: the commit has been asked for. */
   private timerAt = Infinity
@@ -45,7 +49,17 @@ export class Deferrals {
   }
 
   add(deferral: Deferral): void {
+    this.inFlight += deferral.unacknowledged
     if (this.list.push(deferral) >= this.pruneAt) this.prune()
+  }
+
+  /**
+   * A delivery has ended. A commit writes those in flight, and their ends need a further commit. So a commit that a
+   * publisher waits for begins early only when none is in flight.
+   */
+  ended(needsCommit: boolean): void {
+    this.isAwaited ||= needsCommit
+    if (--this.inFlight === 0 && this.isAwaited) this.commit()
   }
 
   /** A deferral is due at this time. */

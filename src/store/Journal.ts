@@ -134,6 +134,8 @@ export class Journal implements Task {
   /** The deferred writes of the current batch and of the writer's batch. Null: that batch has none. */
   private deferrals: Deferrals | null = null
   private deferralsBefore: Deferrals | null = null
+  /** Until this batch is committed, a crash may bring back a delivery that has ended. */
+  private endedIn = 0
   private flushing = false
   /** True if the next flush also commits a batch whose changes are all deferred. */
   private flushesLazy = false
@@ -308,18 +310,26 @@ export class Journal implements Task {
 
   /**
    * The client has acknowledged the message, or will never get it. Nobody waits for this change: after a crash the
-   * client gets the message again.
+   * client gets the message again. `isPuback` may release the publisher of a deferred message.
    */
-  done(delivery: DurableDelivery): void {
+  done(delivery: DurableDelivery, isPuback = false): void {
     if (delivery.done) return
     delivery.done = true
-    if (delivery.batch === this.batch) {
-      this.forming.strike(delivery)
-      this.counters.store_deliveries_struck_total++
-      return
-    }
+    const { deferral } = delivery
+    // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] After a crash, no message is repeated without the later ones.
+    const counts = isPuback && this.endedIn <= this.committed
+    if (counts) deferral?.acknowledged()
+    if (delivery.batch !== this.batch) return this.finish(delivery, deferral)
+    this.forming.strike(delivery)
+    this.counters.store_deliveries_struck_total++
+    // A message that was not deferred may still be stored at its source, such as the queue of a shared group.
+    if (deferral === null || deferral.waiter === null) this.endedIn = this.batch
+    else this.deferrals?.ended(!counts)
+  }
+
+  private finish(delivery: Pick<DurableDelivery, "sequence" | "session">, deferral: Deferral | null): void {
     this.forming.finish(delivery)
-    this.changedLazily(delivery.deferral)
+    this.endedIn = this.changedLazily(deferral)
   }
 
   /**
@@ -531,9 +541,7 @@ export class Journal implements Task {
     // These messages were withdrawn while the commit ran. The store has them now, so the next batch deletes their
     // deliveries.
     for (const delivery of this.withdrawn.size === 0 ? [] : handed.changes.deliveries) {
-      if (!this.withdrawn.has(delivery.message)) continue
-      this.forming.finish(delivery)
-      this.changedLazily()
+      if (this.withdrawn.has(delivery.message)) this.finish(delivery, null)
     }
     this.withdrawn.clear()
     this.handed = null

@@ -13,10 +13,13 @@ import { freePort } from "../support/freePort.ts"
 import { Publisher, RetainedUpdater, Subscriber } from "./clients.ts"
 import { MiniClient } from "./MiniClient.ts"
 import { RecordedDisk, someSectors } from "./RecordedDisk.ts"
+import { staleRepeats } from "./staleRepeats.ts"
 
 export interface Findings {
   readonly lost: ReadonlyArray<string>
   readonly duplicates: ReadonlyArray<string>
+  /** Messages that came again without the later ones. */
+  readonly stale: ReadonlyArray<string>
   readonly sessions: ReadonlyArray<string>
   readonly subscriptions: ReadonlyArray<string>
   readonly retained: ReadonlyArray<string>
@@ -108,8 +111,10 @@ export class CrashRun {
     const everyone = [...this.online, ...this.offline]
     const lost: Array<string> = [...await this.mark(everyone)]
     const duplicates: Array<string> = []
+    const stale: Array<string> = []
     for (const { acknowledged, qos } of this.publishers) {
-      for (const [at, { name, received }] of everyone.entries()) {
+      for (const [at, { name, order, received }] of everyone.entries()) {
+        stale.push(...staleRepeats(order, acknowledged).map((text) => `${text} for ${name}`))
         for (const payload of acknowledged) {
           const times = received.get(payload) ?? 0
           if (times === 0) lost.push(`${payload} for ${name}`)
@@ -122,6 +127,7 @@ export class CrashRun {
     const findings = {
       lost,
       duplicates,
+      stale,
       sessions: sessions.map(({ name }) => name),
       subscriptions: await this.checkFilters(),
       retained: await this.checkRetained(),

@@ -13,7 +13,15 @@ const rounds = Number(process.env["CRASH_ROUNDS"] ?? (isReleaseCheck ? 5 : 2))
 const seed = Number(process.env["CRASH_SEED"] ?? randomInt(1_000_000))
 const timeout = 30_000 + rounds * 20_000
 
-const nothing: Findings = { lost: [], duplicates: [], sessions: [], subscriptions: [], retained: [], refused: [] }
+const nothing: Findings = {
+  lost: [],
+  duplicates: [],
+  stale: [],
+  sessions: [],
+  subscriptions: [],
+  retained: [],
+  refused: []
+}
 /** Keeps only the first few findings of each kind. */
 const shown = (findings: Findings): object =>
   Object.fromEntries(Object.entries(findings).map(([kind, all]) => [kind, all.slice(0, 5)]))

@@ -419,10 +419,7 @@ describe("deferred writes on a broker that is never idle", () => {
       const delivery = deliver(messageOn("a/b", payload))
       journal.expectPuback(delivery)
       journal.defer(changes, 25, waiter())
-      return () => {
-        delivery.deferral?.acknowledged()
-        journal.done(delivery)
-      }
+      return () => journal.done(delivery, true)
     }
     const tick = () => {
       clock.now += 100

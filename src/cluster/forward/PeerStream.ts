@@ -85,6 +85,8 @@ export class PeerStream {
   private goneBytes = 0
   /** The batch with the latest deletion of a stored entry. */
   private deletedIn = 0
+  /** The same for QoS 1, whose repeats the peer may not recognize after a crash. */
+  private repeatableUntil = 0
   /**
    * This batch deletes entries that the peer has not taken. The stream waits for it, because acknowledgements are
    * cumulative: after a crash, that of a later entry would also cover the restored ones.
@@ -609,10 +611,22 @@ export class PeerStream {
   private release(entry: Entry): void {
     entry.isGone = true
     this.outbox.remove(entry)
-    if (entry.isStored) this.deletedIn = this.journal.deleteRecordLazily(outboxKind, outboxKey(this.peer, entry))
-    const { forward } = entry
+    const { forward, isStored } = entry
+    if (isStored) this.deletedIn = this.journal.deleteRecordLazily(outboxKind, outboxKey(this.peer, entry))
+    if (isStored && entry.message.qos === 1) this.repeatableUntil = this.deletedIn
     entry.forward = null
-    forward?.settle()
+    forward?.settle(isStored || entry.level < RouteLevel.Durable ? 0 : this.awaitDeletions())
+  }
+
+  /**
+   * The peer may have written neither this message nor its position (store/Deferrals.ts). If both nodes crash, older
+   * entries must not be repeated without it [MQTT-4.6.0-6] [MQTT5-4.6.0-6]. Returns the batch to wait for.
+   */
+  private awaitDeletions(): number {
+    const { journal, repeatableUntil } = this
+    // While this store stalls, the peer's store alone keeps the messages flowing.
+    if (repeatableUntil <= journal.committed || journal.isStalled) return 0
+    return repeatableUntil === journal.batch ? journal.announce(true) : repeatableUntil
   }
 
   // --- a full outbox -----------------------------------------------------------------------------------------------

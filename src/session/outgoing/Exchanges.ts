@@ -150,8 +150,7 @@ export class Exchanges {
       // [MQTT-4.3.2-1] [MQTT5-4.3.2-3] The identifier is free again, [MQTT5-4.4.0-2] whatever the reason code.
       if (entry === undefined || (entry.state !== ExchangeState.AwaitingPuback && !this.lowersQoS(entry))) return
       if (reasonCode < 0x80) this.tellAcknowledged(entry)
-      entry.record?.deferral?.acknowledged()
-      this.finish(entry)
+      this.finish(entry, true)
     } else if (type === Pubrec) {
       this.onPubrec(entry, packetIdentifier, reasonCode)
     } else if (type === Pubcomp) {
@@ -209,9 +208,9 @@ export class Exchanges {
     this.inflight.forgetMessage(entry)
   }
 
-  private finish(entry: InflightEntry): void {
+  private finish(entry: InflightEntry, isPuback = false): void {
     if (entry.sent) this.outstanding--
-    if (entry.record !== null) this.journal.done(entry.record)
+    if (entry.record !== null) this.journal.done(entry.record, isPuback)
     this.inflight.close(entry)
   }
 

@@ -9,6 +9,7 @@ export interface Finding {
     | "lost"
     | "duplicate"
     | "order"
+    | "stale"
     | "session"
     | "revived"
     | "status"
@@ -212,6 +213,18 @@ export const checkMessages = (run: Run, client: Client, flows: ReadonlyArray<Flo
       }
       const excuse = excuseOrder(before.sent, sent, before.delivery)
       findings.push({ kind: "order", text: `${client.id} got ${sent.payload} before ${before.sent.payload}`, excuse })
+    }
+    // A tail of messages may come again, but no message without the later ones.
+    const arrived = messages.filter(({ acknowledgedAt, payload, qos }) =>
+      qos === 1 && acknowledgedAt < Infinity && deliveries.has(payload)
+    )
+    for (const [index, later] of arrived.slice(1).entries()) {
+      const earlier = arrived[index]
+      const [first, ...repeats] = deliveries.get(earlier.payload)
+      const last = repeats.at(-1) ?? first
+      if (last === first || indexes.get(last) < indexes.get(deliveries.get(later.payload).at(-1))) continue
+      const text = `${client.id} got ${earlier.payload} again without ${later.payload}`
+      findings.push({ kind: "stale", text, excuse: excuseOrder(earlier, later, last) })
     }
   }
   return findings

@@ -43,6 +43,12 @@ export const sabotages: Record<string, Sabotage> = {
     text: "this.lazy ||= 1",
     replacement: "this.lazy ||= 1; deferral.unacknowledged = 0"
   },
+  // The store keeps a message that has ended, but not the later ones.
+  "no-tail": {
+    file: "src/store/Journal.ts",
+    text: "this.forming.finish(delivery)",
+    replacement: "if (delivery.qos === 2 || delivery.sequence % 5 > 0) this.forming.finish(delivery)"
+  },
   // A reader of a stream is not told of a gap.
   "no-notice": {
     file: "src/session/streams/StreamReaders.ts",

@@ -33,6 +33,7 @@ describe("a simulated cluster", suiteOptions, () => {
     ["no-dedup", "gossip", "freeze", /: duplicate /],
     ["early-ack", "gossip", "crash", /: lost /],
     ["no-puback", "gossip", "crash", /: lost /, "sparse"],
+    ["no-tail", "gossip", "crash", /: stale /],
     ["late-wills", "gossip", "split", /: status .* wrongly offline/],
     ["no-notice", "gossip", "", /: lost .* has no notice/, "all"],
     ["no-shift", "gossip", "clock error,leave", /: early /, "all"],

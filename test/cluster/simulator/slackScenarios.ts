@@ -32,6 +32,16 @@ const publishRarely = async (stage: Stage, publisher: Client): Promise<ReadonlyA
   return waits
 }
 
+/** Kills the machines, and returns the last message that the subscriber has when they are back. */
+const lastAfterCrash = async (stage: Stage, machines: ReadonlyArray<Machine>, subscriber: Client, home: Machine) => {
+  for (const machine of machines) machine.kill()
+  await stage.world.advance(100)
+  for (const machine of machines) machine.start()
+  await stage.world.advance(2_000)
+  await stage.visit(subscriber, home, 2_000)
+  return subscriber.received.at(-1).payload
+}
+
 const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<void>> => ({
   [`rare messages for a quick subscriber on ${home} are not written`]: async (stage) => {
     const { publisher } = await pairOn(stage, stage[home])
@@ -40,7 +50,7 @@ const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<
     assert.ok(stage[home].broker.counters.store_deliveries_struck_total >= 18)
   },
 
-  [`steady traffic for quick subscribers on ${home} causes one commit a second`]: async (stage) => {
+  [`steady traffic for quick subscribers on ${home} causes two commits a second`]: async (stage) => {
     const publishers: Array<Client> = []
     for (let number = 0; number < 10; number++) {
       const { publisher, subscriber } = await pairOn(stage, stage[home], number)
@@ -55,7 +65,8 @@ const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<
     for (const _ of [1, 2]) await commitsAfter(1).then(() => stage.world.advance(200))
     const [before, startedAt] = [await commitsAfter(1), stage.world.now]
     const commits = await commitsAfter(20) - before
-    assert.ok(commits > 0 && commits <= (stage.world.now - startedAt) / 1_000 + 1, `${commits} commits`)
+    // One writes the message in flight, and the next one its end.
+    assert.ok(commits > 0 && commits <= 2 * ((stage.world.now - startedAt) / 1_000 + 1), `${commits} commits`)
   },
 
   [`rare messages for a slow subscriber on ${home} are written after their slack`]: async (stage) => {
@@ -64,6 +75,18 @@ const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<
     assert.ok(Math.max(...await publishRarely(stage, publisher)) < 36)
     await stage.restart(stage[home])
     assert.equal(stage[home].broker.sessions.get(subscriber.id).owed, 20)
+  },
+
+  [`a stored message for a subscriber on ${home} is not repeated without a later one`]: async (stage) => {
+    const { publisher, subscriber } = await pairOn(stage, stage[home])
+    await publishRarely(stage, publisher)
+    await stage.world.advance(537)
+    subscriber.workMillis = 60
+    await publish(stage, publisher)
+    await stage.world.advance(35)
+    subscriber.workMillis = 0
+    await publish(stage, publisher)
+    assert.equal(await lastAfterCrash(stage, [stage[home]], subscriber, stage[home]), publisher.sent.at(-1).payload)
   },
 
   [`a slow subscriber on ${home} does not set the pace of a publisher that waits for each PUBACK`]: async (stage) => {
@@ -76,6 +99,20 @@ const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<
 export const slackScenarios: Record<string, (stage: Stage) => Promise<void>> = {
   ...scenariosOn("a"),
   ...scenariosOn("b"),
+
+  "a message from the outbox is not repeated without a later one after both nodes crash": async (stage) => {
+    const { a, b, world } = stage
+    const { publisher, subscriber } = await pairOn(stage, b)
+    await publishRarely(stage, publisher)
+    await world.advance(537)
+    b.process.frozen = []
+    await publish(stage, publisher)
+    assert.equal(a.broker.counters.forward_stored_total, 1)
+    world.thaw(b.process)
+    await world.advance(1)
+    await publish(stage, publisher)
+    assert.equal(await lastAfterCrash(stage, [a, b], subscriber, b), publisher.sent.at(-1).payload)
+  },
 
   "a message without slack does not wait for the slack of an earlier one on its link": async (stage) => {
     const [rare, busy] = [await pairOn(stage, stage.b), await pairOn(stage, stage.b, 1)]
