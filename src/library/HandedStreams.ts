@@ -4,10 +4,13 @@
 import { Effect, Predicate } from "effect"
 import { isIP } from "node:net"
 import type { Duplex } from "node:stream"
+import { TLSSocket } from "node:tls"
 import { isLoopback } from "../platform/addresses.ts"
 import { comesFromElsewhere } from "../http/forwardedClient.ts"
+import { PacketSocket } from "../listener/lastPacketApart.ts"
 import { ofThisMachine } from "../listener/websocket/upgrade.ts"
 import { withPreface } from "../platform/Preface.ts"
+import { RecordSocket } from "../platform/RecordSocket.ts"
 import { type Tcp, type TcpHandlers, type TcpListenOptions, unknownAddress } from "../platform/Tcp.ts"
 import { accept, NodeSocket } from "../platform/TcpNode.ts"
 import { shown } from "../plugin/readOutcome.ts"
@@ -28,7 +31,9 @@ export class HandedStreams implements Tcp {
 
   readonly listen = <S>({ address, preface }: TcpListenOptions, handlers: TcpHandlers<S>) => {
     const takeFor = <T>(inner: TcpHandlers<T>) => (stream: Handed, from: string) =>
-      accept(stream, new NodeSocket(stream, from, stream.remotePort ?? 0), inner)
+      stream instanceof TLSSocket
+        ? accept(stream, new PacketSocket(new RecordSocket(stream, from)), inner)
+        : accept(stream, new NodeSocket(stream, from), inner)
     const stop = Effect.sync(() => void (this.take = undefined))
     const open = Effect.sync(() => {
       this.take = preface === undefined ? takeFor(handlers) : takeFor(withPreface(handlers, preface))

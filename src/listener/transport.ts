@@ -11,6 +11,7 @@ import { CloseCode } from "../platform/websocket/FrameDecoder.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
 import { readCertificates, type RenewalSettings, versionOf } from "./certificateFiles.ts"
 import { expiriesOf, expiring, type Expiry } from "./expiring.ts"
+import { lastPacketApart } from "./lastPacketApart.ts"
 import type { Overload } from "./Overload.ts"
 import { webSocketHandlers, type WebSocketOptions } from "./websocket/WebSocketSocket.ts"
 
@@ -59,15 +60,16 @@ export const transportOf = (
       )
     return { ...below, tcp: { listen } }
   }
+  const forPackets = (below: Transport): Transport => ({ ...below, tcp: lastPacketApart(below.tcp) })
   switch (settings.type) {
     case "tcp":
       return Effect.succeed(plainTransport)
     case "tls":
-      return encryptedTransport(settings, services, overload)
+      return Effect.map(encryptedTransport(settings, services, overload), forPackets)
     case "ws":
       return Effect.succeed(overWebSocket(plainTransport))
     case "wss":
-      return Effect.map(encryptedTransport(settings, services, overload), overWebSocket)
+      return Effect.map(encryptedTransport(settings, services, overload), (tls) => forPackets(overWebSocket(tls)))
     default:
       return settings.type satisfies never
   }

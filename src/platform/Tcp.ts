@@ -34,8 +34,9 @@ export interface TcpSocket {
   /**
    * Accepts all bytes of the range. Bytes that the kernel does not accept yet are copied, so the caller may reuse its
    * buffer at once. Returns false if bytes wait here; `drain` follows when they are sent. Does nothing after the end.
+   * With `tailBytes`, the last TLS record holds nothing from before the last `tailBytes` bytes of the range.
    */
-  write(buffer: Buffer, start: number, end: number): boolean
+  write(buffer: Buffer, start: number, end: number, tailBytes?: number): boolean
   /** Bytes that `write` accepted and the kernel has not accepted yet. */
   readonly bufferedBytes: number
   /**
@@ -74,8 +75,8 @@ export class WrappedSocket implements TcpSocket {
     return this.raw.bufferedBytes
   }
 
-  write(buffer: Buffer, start: number, end: number): boolean {
-    return this.raw.write(buffer, start, end)
+  write(buffer: Buffer, start: number, end: number, tailBytes?: number): boolean {
+    return this.raw.write(buffer, start, end, tailBytes)
   }
 
   end(): void {

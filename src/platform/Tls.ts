@@ -10,6 +10,7 @@ import { InputError } from "../std/InputError.ts"
 import { type Element, elementsIn, signedFields } from "./der.ts"
 import { explainHandshake, type HandshakeFailure, handshakeFailureOf } from "./explainHandshake.ts"
 import { latePreface, PrefaceReader, tooManyWait } from "./Preface.ts"
+import { RecordSocket } from "./RecordSocket.ts"
 import { certificateId } from "./revocation.ts"
 import { runtime } from "./runtimeName.ts"
 import {
@@ -21,7 +22,7 @@ import {
   type TcpListenOptions,
   unixPath
 } from "./Tcp.ts"
-import { accept, createPlainServer, NodeSocket, serve } from "./TcpNode.ts"
+import { accept, createPlainServer, serve } from "./TcpNode.ts"
 import {
   fullRecordSize,
   type TlsCertificates,
@@ -76,7 +77,7 @@ const readingBelow = (socket: TLSSocket): Reading | undefined => {
     : undefined
 }
 
-export class TlsNodeSocket extends NodeSocket<TLSSocket> {
+export class TlsNodeSocket extends RecordSocket {
   /** Only set if the certificate was verified. */
   readonly peerCertificate: PeerCertificate | undefined
 
@@ -312,6 +313,7 @@ const tlsServer = <S>(
       return drop(socket)
     }
     limitRecords(socket, options)
+    accepted.maxRecordSize = options.maxRecordSize ?? fullRecordSize
     accept(socket, accepted, handlers)
     const { onUnused } = options
     if (onUnused === undefined) return

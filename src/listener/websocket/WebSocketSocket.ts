@@ -100,20 +100,19 @@ export class WebSocketSocket<S> extends WrappedSocket {
     return this.raw.peerCertificate
   }
 
-  override write(buffer: Buffer, start: number, end: number): boolean {
+  override write(buffer: Buffer, start: number, end: number, tailBytes?: number): boolean {
     const length = end - start
     if (this.ending || length <= 0 || this.frames === undefined) return this.raw.bufferedBytes === 0
     this.isSilent = false
     if (length <= copiedUpTo) {
       buffer.copy(scratch, longestFrameHeader, start, end)
-      return this.raw.write(
-        scratch,
-        putHeaderBefore(scratch, longestFrameHeader, length),
-        longestFrameHeader + length
-      )
+      const from = putHeaderBefore(scratch, longestFrameHeader, length)
+      const to = longestFrameHeader + length
+      // The header belongs to the first packet.
+      return this.raw.write(scratch, from, to, tailBytes === length ? to - from : tailBytes)
     }
     this.raw.write(scratch, putHeaderBefore(scratch, longestFrameHeader, length), longestFrameHeader)
-    return this.raw.write(buffer, start, end)
+    return this.raw.write(buffer, start, end, tailBytes)
   }
 
   override end(): void {
