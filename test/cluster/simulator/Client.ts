@@ -39,8 +39,6 @@ export interface Delivery {
   readonly visit: Visit
 }
 
-const window = 20
-
 export class Client {
   readonly id: string
   readonly visits: Array<Visit> = []
@@ -56,6 +54,9 @@ export class Client {
   reconnects = true
   /** The client acknowledges each message after this time. */
   workMillis = 0
+  /** How many unfinished messages the client sends, whatever CONNACK says. */
+  window = 20
+  private lastIdentifier = 0
   private readonly network: Network
   private readonly world: World
   private readonly nodes: ReadonlyArray<string>
@@ -120,15 +121,31 @@ export class Client {
     this.wait(millis, () => this.connect())
   }
 
+  /**
+   * The process is killed. The next one resumes the session without its state, and numbers its packets from 1. Returns
+   * the number of unfinished messages.
+   */
+  restart(): number {
+    const { size } = this.unfinished
+    this.leave("close")
+    this.world.trace?.(`${this.id} restarts without its state`)
+    this.unfinished.clear()
+    this.unreleased.clear()
+    this.unsent.length = 0
+    this.lastIdentifier = 0
+    this.connectAfter(this.world.spread(1, 500))
+    return size
+  }
+
   publish(topic: string, payload: string, qos: 1 | 2, retain = false): void {
     this.unsent.push({ topic, payload, qos, retain })
     this.sendWaiting()
   }
 
   private sendWaiting(): void {
-    while (this.isConnected && this.unsent.length > 0 && this.unfinished.size < window) {
+    while (this.isConnected && this.unsent.length > 0 && this.unfinished.size < this.window) {
       const { payload, qos, retain, topic } = this.unsent.shift()
-      const identifier = this.sent.length + 1
+      const identifier = ++this.lastIdentifier
       const sent = { topic, payload, qos, retain, identifier, at: this.world.now, visits: [], acknowledgedAt: Infinity }
       this.sent.push(sent)
       this.unfinished.set(identifier, sent)
