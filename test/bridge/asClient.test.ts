@@ -57,6 +57,19 @@ it("[MQTT5-3.2.2-5] takes a packet identifier of QoS 2 for a new message after t
   }
 })
 
+it("tells a repeated QoS 2 message of the remote broker from a new one with the same identifier", async () => {
+  const remote = await ScriptedRemote.start({ topics: into })
+  const reader = await remote.broker.connect(5)
+  await reader.subscribe("a")
+  const first = await remote.subscribed()
+  first.send(publishPacket("a", "one", 2, 1), publishPacket("a", "two", 2, 2))
+  for (const messageId of [1, 2]) await first.receive("pubrec", { messageId })
+  first.drop()
+  const second = await remote.accept({ sessionPresent: true })
+  second.send({ ...publishPacket("a", "one", 2, 1), dup: true }, publishPacket("a", "three", 2, 2))
+  for (const payload of ["one", "two", "three"]) await reader.receive("publish", { payload })
+})
+
 it.each([1, 0] as const)(
   "[MQTT5-3.2.2-11] repeats a message with QoS %i if the remote broker takes no more",
   async (maximumQoS) => {

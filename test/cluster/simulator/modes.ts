@@ -8,7 +8,17 @@ export const limits = [...limitsOfOrder, "new session", "older session", "lost d
 export type Limit = (typeof limits)[number]
 
 /** The files in loads/. They begin and end in this order. */
-export const loadNames = ["skew", "settings", "foreign", "joins", "groups", "delayed", "sparse", "habits", "streams"] as const
+export const loadNames = [
+  "skew",
+  "settings",
+  "foreign",
+  "joins",
+  "groups",
+  "delayed",
+  "sparse",
+  "habits",
+  "streams"
+] as const
 export type LoadName = (typeof loadNames)[number]
 
 const failures = [

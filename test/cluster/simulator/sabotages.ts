@@ -49,6 +49,12 @@ export const sabotages: Record<string, Sabotage> = {
     text: "this.forming.finish(delivery)",
     replacement: "if (delivery.qos === 2 || delivery.sequence % 5 > 0) this.forming.finish(delivery)"
   },
+  // Each QoS 2 message whose identifier waits since an earlier connection counts as a repeat.
+  "no-digest": {
+    file: "src/connection/publish/Resumption.ts",
+    text: "if (known === digest && dup) return true",
+    replacement: "return true"
+  },
   // A reader of a stream is not told of a gap.
   "no-notice": {
     file: "src/session/streams/StreamReaders.ts",

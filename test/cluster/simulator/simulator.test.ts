@@ -34,6 +34,7 @@ describe("a simulated cluster", suiteOptions, () => {
     ["early-ack", "gossip", "crash", /: lost /],
     ["no-puback", "gossip", "crash", /: lost /, "sparse"],
     ["no-tail", "gossip", "crash", /: stale /],
+    ["no-digest", "gossip", "crash", /: lost .* lacks forgetful/, "habits"],
     ["late-wills", "gossip", "split", /: status .* wrongly offline/],
     ["no-notice", "gossip", "", /: lost .* has no notice/, "all"],
     ["no-shift", "gossip", "clock error,leave", /: early /, "all"],
