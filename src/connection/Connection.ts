@@ -28,6 +28,7 @@ import { type EnhancedAuth, type EnhancedStep, onlyAuth, withoutMethod } from ".
 import { connectionLog } from "./connectionLog.ts"
 import { type ConnectionServices, type ListenerHandle, outletFor } from "./ConnectionServices.ts"
 import { autoSubscribe, FilterRequest } from "./FilterRequest.ts"
+import { loopAdvice } from "./loopAdvice.ts"
 import {
   crashedEnding,
   endedFor,
@@ -555,7 +556,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     const { reasonCode } = error
     const reason = connectionLog.protocolError(this, error)
     if (this.phase === Phase.Authenticating) return this.refuse({ reasonCode, reason })
-    if (this.phase !== Phase.AwaitingConnect) return this.disconnect(reasonCode, reason)
+    if (this.phase !== Phase.AwaitingConnect) return this.disconnect(reasonCode, reason, reason, error.clause)
     // [MQTT-3.1.2-2] [MQTT-3.2.2-6] [MQTT5-3.1.2-2] [MQTT5-4.13.1-1] A CONNECT gets a response if its protocol version
     // can be read.
     const version = connackVersion(this.reader, error)
@@ -570,7 +571,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
    * After CONNACK an MQTT 5 client gets a DISCONNECT with the reason [MQTT5-3.14.0-1] and without a session expiry
    * [MQTT5-3.14.2-2].
    */
-  private disconnect(reasonCode: number, reason: string, logged = reason): void {
+  private disconnect(reasonCode: number, reason: string, logged = reason, clause?: string): void {
     let farewell: Uint8Array | undefined
     if (this.version === 5 && this.session !== null) {
       farewell = fittingDisconnect(this.services.settings, { reasonCode, reason }, this.maximumPacketSize)
@@ -580,7 +581,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     }
     if (!this.socketGone && this.incoming?.drain() === true) this.incoming.farewell = farewell ?? noFarewell
     else if (farewell !== undefined) this.outlet.appendBytes(farewell)
-    this.finish(endedFor(reasonCode, logged))
+    this.finish({ ...endedFor(reasonCode, logged), clause })
   }
 
   /**
@@ -635,8 +636,19 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private reportEnd(ending: Ending, wasConnected: boolean): void {
     if (this.ending !== null) return
     this.ending = ending
-    if (wasConnected) connectionLog.disconnected(this, ending)
+    if (wasConnected) connectionLog.disconnected(this, ending, this.adviceOn(ending))
     else connectionLog.notAccepted(this, ending, this.attempt?.claimedId ?? "", this.attempt?.names.userName)
+  }
+
+  private adviceOn({ because, clause }: Ending): string | undefined {
+    const { clientId, connectedAt, incoming, scheduler, services, session, version } = this
+    // Only a client that leaves or falls silent by itself may have given up at a packet.
+    const inflight = because === "closed" || because === "keepalive_timeout"
+      ? session?.details.outgoing?.inflight
+      : undefined
+    const repeatsRefused = incoming?.repeatsRefused === true
+    const last = { clientId, version, connectedAt, clause, repeatsRefused, inflight }
+    return loopAdvice(last, services.log.history, scheduler.now)
   }
 
   /** Tells the session at once, before the client's next connection can arrive. A second call does nothing. */

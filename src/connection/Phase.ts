@@ -29,6 +29,8 @@ export interface Ending {
   readonly reason: string | undefined
   readonly reasonCode?: number
   readonly cause?: Refusal["cause"]
+  /** The clause of the protocol error, if one has ended the connection. */
+  readonly clause?: string | undefined
 }
 
 /** The client or the network has closed the socket. */

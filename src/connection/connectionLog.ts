@@ -176,16 +176,17 @@ const notAccepted = (
 const goneEarly = "the client or the network closed the connection before the broker accepted the client"
 
 /** Tells all followers at one moment, so that they all see the same order of connections. */
-const disconnected = (connection: Logged, { because, reason, reasonCode }: Ending): void => {
+const disconnected = (connection: Logged, { because, reason, reasonCode }: Ending, advice?: string): void => {
   const { clientId, remoteAddress: peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
   counters.clients_disconnected_total++
-  log.history.record(sessionId, { event: "disconnected", peer, reason, reasonCode })
+  log.history.record(sessionId, { event: "disconnected", peer, reason, reasonCode, advice })
   if (reason !== undefined && because !== stopping) {
     log.about(clientId, "info", "client disconnected", () => ({
       client_id: clientId,
       user_name: shownName(connection.subject.userName),
       peer,
-      reason
+      reason,
+      ...advice && { likely_cause: advice }
     }))
   }
   counters.follower?.disconnected(followedClient(connection), because)

@@ -47,6 +47,8 @@ export interface EventInfo {
   readonly isPublisher?: boolean
   /** True if a health check or a browser's spare connection looks the same. Such a refusal raises no alert. */
   readonly mayBeProbe?: boolean
+  /** The likely cause and the remedy, if the client behaves like a library with a known trap. A constant text. */
+  readonly advice?: string | undefined
 }
 
 export interface RecordedEvent {
@@ -93,7 +95,8 @@ const unmerged: ReadonlySet<EventName> = new Set([
 /** Only events that can occur in floods are merged. */
 const isSame = (one: EventInfo, other: EventInfo): boolean =>
   one.event === other.event && one.reason === other.reason && one.by === other.by && one.topic === other.topic &&
-  one.userName === other.userName && one.cause === other.cause && !unmerged.has(one.event)
+  one.userName === other.userName && one.cause === other.cause && one.advice === other.advice &&
+  !unmerged.has(one.event)
 
 /** The events of one subject, linked to the subjects whose last event is older or newer. */
 interface Events {

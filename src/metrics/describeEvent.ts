@@ -8,6 +8,7 @@ const protocols: ReadonlyMap<number, string> = new Map([[3, "MQTT 3.1"], [4, "MQ
 const from = ({ peer }: EventInfo): string => peer === undefined ? "" : ` from ${peer}`
 const because = ({ reason }: EventInfo): string => reason === undefined || reason === "" ? "" : `: ${reason}`
 const decidedBy = ({ by }: EventInfo): string => by === undefined ? "" : ` (${by})`
+const advised = ({ advice }: EventInfo): string => advice === undefined ? "" : `. Likely cause: ${advice}`
 const code = ({ reasonCode }: EventInfo): string =>
   reasonCode === undefined
     ? ""
@@ -36,7 +37,7 @@ export const briefRefusal = ({ cause, reason = "", userName }: EventInfo): strin
 export const describeRefusal = (info: EventInfo): string => {
   const { cause, reason = "" } = info
   const isSaid = cause === undefined || ["no_password", "wrong_password", "no_scram_keys"].includes(cause)
-  return isSaid ? briefRefusal(info) : `${briefRefusal(info)} (${reason})`
+  return (isSaid ? briefRefusal(info) : `${briefRefusal(info)} (${reason})`) + advised(info)
 }
 
 /** `times` is how often the same event happened. */
@@ -51,8 +52,8 @@ export const describeEvent = (info: EventInfo, times = 1): string => {
       return `refused${from(info)}${because({ ...info, reason: describeRefusal(info) })}${decidedBy(info)}`
     case "disconnected":
       return info.reason === undefined
-        ? `disconnected${from(info)}: the client sent DISCONNECT ${code(info)}`
-        : `disconnected${from(info)}${because(info)}`
+        ? `disconnected${from(info)}: the client sent DISCONNECT ${code(info)}${advised(info)}`
+        : `disconnected${from(info)}${because(info)}${advised(info)}`
     case "subscribed":
       return `subscribed to ${topic}${others}`
     case "unsubscribed":
@@ -60,7 +61,7 @@ export const describeEvent = (info: EventInfo, times = 1): string => {
     case "subscription_denied":
       return `subscription to ${topic} denied${because(info)}${decidedBy(info)}`
     case "publish_denied":
-      return `message to ${topic} denied${decidedBy(info)}`
+      return info.advice === undefined ? `message to ${topic} denied${decidedBy(info)}` : describeRefusal(info)
     case "messages_dropped":
       return `${counted(times, "message")} ${topic === "" ? "" : `on ${topic} `}` +
         `${info.isPublisher === true ? "of" : "for"} the client dropped` + because(info) + decidedBy(info)

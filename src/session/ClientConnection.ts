@@ -8,6 +8,7 @@ import type { Message } from "../mqtt/Message.ts"
 import type { Connect, ProtocolVersion, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
 import type { Subscription } from "../router/Subscription.ts"
 import type { AwaitingPubrel } from "./AwaitingPubrel.ts"
+import type { InflightWindow } from "./outgoing/InflightWindow.ts"
 import type { OutgoingAliases } from "./outgoing/OutgoingAliases.ts"
 import type { Outlet } from "./outgoing/Outlet.ts"
 import type { SessionServices } from "./SessionServices.ts"
@@ -145,6 +146,7 @@ export interface SessionHandle {
    * reading until the session wakes it.
    */
   readonly isBehind: boolean
+  readonly details: { readonly outgoing: { readonly inflight: InflightWindow } | null }
   /** True if the options of its subscriptions suggest that the client is a bridge of another broker. */
   readonly isForBridge: boolean
   /** The connection reads them only between two requests. */

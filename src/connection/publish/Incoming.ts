@@ -22,6 +22,7 @@ import type { Outlet } from "../../session/outgoing/Outlet.ts"
 import type { Deferral } from "../../store/Deferrals.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
+import { leakedWindowAdvice } from "../loopAdvice.ts"
 import type { FrameSource } from "../takeFrames.ts"
 import { AckGate, type AckType, type WaitingAck } from "./AckGate.ts"
 import { messageDigest } from "./messageDigest.ts"
@@ -54,6 +55,10 @@ export class Incoming implements PublishHandler, RateOwner {
   slackMillis = 0
   /** The DISCONNECT that waits for `drain`. It is empty if the client gets none. Null: the connection does not drain. */
   farewell: Uint8Array | null = null
+  /** The client has repeated a refused QoS 2 message, and has not sent PUBREL for it. */
+  repeatsRefused = false
+  /** Refused QoS 2 messages without PUBREL. */
+  private refusals = 0
   private publishedAt = Infinity
   /** Exists only while acks wait. */
   private gate: AckGate | null = null
@@ -285,6 +290,8 @@ export class Incoming implements PublishHandler, RateOwner {
     // PUBREL if PUBCOMP was lost, and with the reason code 0x92 it would report the publish as failed. So only the
     // PUBREL of a refused message gets 0x92: some clients ignore the reason code of PUBREC.
     if (!known && awaitingPubrel.isRefused(packetIdentifier)) {
+      this.repeatsRefused = false
+      this.refusals--
       return this.confirm(PacketType.Pubcomp, packetIdentifier, 0, ReasonCode.PacketIdentifierNotFound)
     }
     // From here on the client may use the identifier for a new message. The release has to be on disk before PUBCOMP
@@ -359,10 +366,19 @@ export class Incoming implements PublishHandler, RateOwner {
     if (result.reasonCode < 0x80) {
       awaitingPubrel.add(packetIdentifier, this.digest, this.services.scheduler.now)
       batch = Math.max(batch, awaitingPubrel.changedIn)
-    } else if (this.version === 5) awaitingPubrel.refuse(packetIdentifier)
+    } else if (this.version === 5) this.noteRefusal(packetIdentifier)
     this.resumption?.onNewMessage(this.digest)
     if (batch > this.duplicateBatch) this.duplicateBatch = batch
     this.acknowledge(PacketType.Pubrec, packetIdentifier, batch === result.batch ? result : { ...result, batch }, null)
+  }
+
+  private noteRefusal(packetIdentifier: number): void {
+    const { owner, services: { log, settings }, session: { awaitingPubrel } } = this
+    this.repeatsRefused ||= this.dup || (this.refusals === 0 && awaitingPubrel.isRefused(packetIdentifier))
+    awaitingPubrel.refuse(packetIdentifier)
+    if (++this.refusals !== settings.connection.receiveMaximum) return
+    const reason = `as many QoS 2 messages refused as Receive Maximum allows at a time (${this.refusals})`
+    log.history.record(owner.sessionId, { event: "publish_denied", reason, advice: leakedWindowAdvice })
   }
 
   /** Acknowledges a message without delivering it, for example because it is a copy of an earlier one. */

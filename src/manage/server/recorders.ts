@@ -37,8 +37,8 @@ const capacity = 1_000
 const longestClientId = 256
 
 /**
- * The last connections that were refused or have ended without DISCONNECT. They show who keeps reconnecting, and which
- * addresses are not let in.
+ * The last connections that were refused or have ended without DISCONNECT, and other events with advice. They show who
+ * keeps reconnecting, and which addresses are not let in.
  * Invariant: the ring has a fixed size and stores no long client id.
  */
 export class LostConnections {
@@ -47,7 +47,7 @@ export class LostConnections {
 
   add(clientId: string, address: string, info: EventInfo, at: number): void {
     const isLost = info.event === "disconnected" && info.reason !== undefined && clientId !== ""
-    if ((!isLost && info.event !== "refused") || info.mayBeProbe === true) return
+    if ((!isLost && info.event !== "refused" && info.advice === undefined) || info.mayBeProbe === true) return
     this.ring[this.next] = { at, clientId: clientId.length > longestClientId ? "" : clientId, address, info }
     this.next = (this.next + 1) % capacity
   }
