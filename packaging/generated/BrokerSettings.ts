@@ -440,6 +440,8 @@ export interface BrokerSettings {
     readonly directory?: string | undefined
     /** Time limit for each call of a hook, "1ms" to "1m". */
     readonly time_limit?: string | number | undefined
+    /** Clients about which the plugins are asked at the same time, 1 to 10,000. Others wait for their turn, as for an authenticator (authentication.timeout). Raise it if onConnect waits for a slow service. */
+    readonly connects_at_a_time?: number | undefined
     /** How many messages of one client go to a plugin in a thread together, 1 to 1,000. Further messages wait for the next batch. With a slow plugin, a smaller number lets other clients wait less. */
     readonly batch_size?: number | undefined
     /** The policy if a call takes longer. "pass": the message goes on as it is. "drop": nobody gets it, but it is acknowledged. "refuse": its publisher gets an error. "pass" lets clients and subscriptions in, and the other two refuse them. */
@@ -583,15 +585,15 @@ export interface BrokerSettings {
     readonly on_failure?: "deny" | "ignore" | undefined
     /** What happens to connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address their listener no longer allows. */
     readonly when_revoked?: "disconnect" | "keep" | undefined
-    /** Time limit for the response of one authenticator, "100ms" to "5m". listeners.*.connect_timeout limits all authenticators together. */
+    /** Time limit for the response of one authenticator, "100ms" to "5m". Before that, a client may wait for its turn: for half of this time, and at most 5 s. If it would wait longer, it gets CONNACK 0x89 Server busy (3.x: 3) at once. listeners.*.connect_timeout limits all authenticators together. */
     readonly timeout?: string | number | undefined
     /** Clients that may wait for a response at the same time, 1 to 1,000,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
-    /** Passwords checked at the same time, 1 to 64, each on its own thread. Password hashes are slow by design, so this limits how much of the machine they use. */
+    /** Passwords checked at the same time, 0 to 64, each on its own thread. 0 = one for each core that the broker may use, divided among the workers. Set a number to leave cores to other programs. */
     readonly hashes_at_a_time?: number | undefined
-    /** Passwords that may wait for a check, 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
+    /** Passwords that may wait for a check, 0 to 100,000. Fewer wait if they could not be checked in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). A longer queue does not admit more clients per second. */
     readonly hashes_waiting?: number | undefined
-    /** The limit of waiting passwords for one address (IPv6: for one /64 network), 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When hashes_waiting is reached, the address with the most waiting passwords loses one to another address. */
+    /** The limit of waiting passwords for one address (IPv6: for one /64 network), 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When the queue is full, an address or user name with many waiting passwords loses one to another. */
     readonly hashes_waiting_per_address?: number | undefined
     /** Clients whose correct password is remembered, 0 to 1,000,000 (0 = none), about 300 bytes each. If such a client reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores only a keyed hash of the password, and forgets it at a reload. */
     readonly cache_size?: number | undefined
@@ -632,7 +634,7 @@ export interface BrokerSettings {
     readonly jwks_ca?: string | undefined
     /** Time between two downloads of the JWKS, "1s" to "1d". The old keys are used in the meantime. */
     readonly jwks_refresh?: string | number | undefined
-    /** The shortest time between two downloads, whatever tokens arrive, "1s" to "1h". */
+    /** The shortest time between two downloads, whatever tokens arrive, "1s" to "1h". While the broker has no keys, it is 1 s. */
     readonly jwks_cooldown?: string | number | undefined
     /** If the keys could not be downloaded for this time, they are no longer trusted. "1m" to "30d", or "never". */
     readonly jwks_max_age?: string | number | undefined
@@ -689,13 +691,13 @@ export interface BrokerSettings {
     readonly timeout?: string | number | undefined
     /** Requests at the same time, 1 to 1,000. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
-    /** Requests that may wait, 0 to 1,000,000. A further request fails. */
+    /** Requests that may wait, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). For a further request of the rule source, acl_on_failure applies. */
     readonly max_waiting?: number | undefined
     /** The largest response that the broker reads, "1KiB" to "1MiB". */
     readonly max_answer?: string | number | undefined
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of the pause after failures, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the service is back. */
     readonly breaker_rest?: string | number | undefined
     /** What happens if the rule source gets no response: "deny" or "ignore" (the next source is asked). */
     readonly acl_on_failure?: "deny" | "ignore" | undefined
@@ -754,15 +756,15 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
-    /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
+    /** Time limit from a request to its response, including connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
-    /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
+    /** Requests that may wait for a connection, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of the pause after failures, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the server is back. */
     readonly breaker_rest?: string | number | undefined
     /** The query for the password of a user. Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
     readonly auth_query?: string | undefined
@@ -795,15 +797,15 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
-    /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
+    /** Time limit from a request to its response, including connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
-    /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
+    /** Requests that may wait for a connection, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of the pause after failures, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the server is back. */
     readonly breaker_rest?: string | number | undefined
     /** The query for the password of a user. Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
     readonly auth_query?: string | undefined
@@ -836,15 +838,15 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
-    /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
+    /** Time limit from a request to its response, including connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Number of connections, 1 to 256. The authenticator and the rule source have this number each. */
     readonly pool_size?: number | undefined
-    /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
+    /** Requests that may wait for a connection, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of the pause after failures, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the server is back. */
     readonly breaker_rest?: string | number | undefined
     /** Returns the password, or a list with password and salt. If the response is empty, the next authenticator is asked. */
     readonly auth_cmd?: string | undefined
@@ -877,15 +879,15 @@ export interface BrokerSettings {
     readonly certificate?: string | undefined
     /** A PEM file with the private key of the client certificate. */
     readonly key?: string | undefined
-    /** Time limit from a request to its response, including waiting and connecting, "100ms" to "1m". */
+    /** Time limit from a request to its response, including connecting, "100ms" to "1m". */
     readonly timeout?: string | number | undefined
     /** Number of connections, 1 to 256. */
     readonly pool_size?: number | undefined
-    /** Requests that may wait for a connection, 0 to 1,000,000. If there is one more, its client gets CONNACK 0x89 Server busy (3.x: 3). */
+    /** Requests that may wait for a connection, 0 to 1,000,000. Fewer logins wait if they could not be served in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
     /** After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. 0 to 1,000; 0 = never. */
     readonly breaker_failures?: number | undefined
-    /** Length of the pause after failures, "100ms" to "10m". */
+    /** Length of the pause after failures, "100ms" to "10m". Then one request tests whether the server is back. */
     readonly breaker_rest?: string | number | undefined
     /** The entry whose password is checked, such as "uid=%u,ou=people,dc=example,dc=org". "" = the broker searches for the entry. If dn is set, the broker cannot distinguish an unknown name from a wrong password, so it asks no further authenticator. */
     readonly dn?: string | undefined

@@ -29,7 +29,7 @@ const crashes = { times: 100_000, withinMillis: 10_000 }
 export type Extensions = Effect.Success<ReturnType<typeof listExtensions>>
 
 export const listExtensions = Effect.fnUntraced(function* (
-  { clusteredNode, foundation: { onCrash }, store: { engine, losses } }: CoreParts,
+  { clusteredNode, foundation: { onCrash, onOverload }, store: { engine, losses } }: CoreParts,
   { identity, root, ruleSessions, services, sessions }: Core,
   onState: OnState
 ) {
@@ -39,6 +39,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     services,
     sessions,
     followers,
+    onOverload,
     supervise: (name) =>
       Effect.tap(
         Supervisor.make({ name, intensity: crashes, onCrash }),

@@ -7,6 +7,7 @@ import { Ledger } from "../ledger/Ledger.ts"
 import { Overload } from "../listener/Overload.ts"
 import { Counters } from "../metrics/Counters.ts"
 import { EventLog, type LogFields, type LogSink } from "../metrics/EventLog.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { TopicTable } from "../mqtt/TopicTable.ts"
 import { Actor } from "../otp/Actor.ts"
 import { Scheduler, type Task } from "../otp/Scheduler.ts"
@@ -45,6 +46,8 @@ export const makeFoundation = Effect.fnUntraced(function* (settings: Settings) {
     scheduler,
     slowActors,
     overload,
+    /** Queues of logins report each refusal here, with the setting that limits them. */
+    onOverload: (limit: string): void => void overload.refuse(clock.now(), limit, ReasonCode.ServerBusy),
     topics: topicTable(settings),
     /** Every supervisor reports the crashes of its children here. */
     onCrash: ({ action, cause, child, restarts, supervisor }: CrashReport) =>

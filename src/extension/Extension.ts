@@ -28,6 +28,8 @@ export interface ExtensionHost {
   readonly services: ConnectionServices
   readonly sessions: Sessions
   readonly followers: EventFollowers
+  /** Tells the operator that a client was refused because of this setting. */
+  readonly onOverload: (limit: string) => void
   /** Adds a supervisor with this name to the broker's tree. */
   readonly supervise: (name: string) => Effect.Effect<Supervisor, never, Scope.Scope>
   /** Reads the stored records of one kind. */

@@ -107,6 +107,11 @@ export class Overload {
    * sent at this point.
    */
   beginBelow(now: number, connection: object, remoteAddress: string): boolean {
+    // The client would be refused after its handshake, and that handshake would prolong the lag.
+    if (this.entered.has(lagLimit)) {
+      this.refused(lagLimit, ReasonCode.ServerBusy)
+      return false
+    }
     const network = this.networkOf({ remoteAddress })
     if (this.checkRate(now, network) !== undefined || this.checkHandshake(now, network) !== undefined) return false
     this.handshakes.begin(connection, network)

@@ -48,7 +48,7 @@ export class Counters {
   authentications_denied_total = 0
   /** Clients that were let in without a password. Included in the allowed ones. */
   authentications_anonymous_total = 0
-  /** Denied because authentication.max_waiting clients were waiting already. */
+  /** Denied because authentication.max_waiting clients were waiting already, or the plugins could not check in time. */
   authentications_busy_total = 0
   /** How often an authenticator failed or took too long. */
   authentication_failures_total = 0
@@ -66,7 +66,7 @@ export class Counters {
   /** Rejected without a check, after too many wrong passwords from this address or for this client id. */
   authentications_paused_total = 0
   password_checks_total = 0
-  /** Rejected because of authentication.hashes_waiting. */
+  /** Rejected because the check could not begin in time, or because of authentication.hashes_waiting. */
   password_checks_refused_total = 0
   /** Included in the refused checks: rejected because of authentication.hashes_waiting_per_address. */
   password_checks_refused_address_total = 0

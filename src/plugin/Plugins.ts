@@ -2,13 +2,15 @@
 // single plugins. A new version is ready before the old one ends. An invalid plugin changes nothing for the others.
 import { Effect, Exit, Fiber, FiberSet, Scope, Semaphore } from "effect"
 import type { Subject } from "../access/rules/Rule.ts"
+import { applicantOf, loginWaitMillis } from "../access/whenAdmitted.ts"
 import type { Settings } from "../config/Settings.ts"
-import type { ClientHooks, ConnectionServices } from "../connection/ConnectionServices.ts"
+import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { Message } from "../mqtt/Message.ts"
 import type { SubscriptionRequest } from "../mqtt/Packet.ts"
 import { ReasonCode, reasonName, type Refusal } from "../mqtt/ReasonCode.ts"
+import { type AdmissionLimits, AdmissionQueue } from "../otp/AdmissionQueue.ts"
 import { excessOf, type MessageLimits, messageLimitsOf } from "../publish/messageLimits.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../publish/Source.ts"
@@ -51,6 +53,7 @@ export class Plugins implements Extension {
   private ofProgram: ReadonlyArray<HostedPlugin> = []
   private readonly pipeline: MessagePipeline
   private readonly queue: PublishQueue
+  private readonly connects: AdmissionQueue
   private settings: Settings
   private limits: MessageLimits
   private readonly turn = Semaphore.makeUnsafe(1)
@@ -59,19 +62,23 @@ export class Plugins implements Extension {
     Effect.flatMap(Effect.forkIn(this.turn.withPermit(change), this.scope), Fiber.join)
 
   /** `ofProgram` is a function of the program around the library. */
-  static readonly prepare = Effect.fnUntraced(function* ({ restore, services }: ExtensionHost, ofProgram?: PluginHost) {
-    const plugins = new Plugins(services, yield* Effect.scope)
+  static readonly prepare = Effect.fnUntraced(function* (host: ExtensionHost, ofProgram?: PluginHost) {
+    const plugins = new Plugins(host, yield* Effect.scope)
     if (ofProgram !== undefined) yield* plugins.addOfProgram(ofProgram)
-    yield* plugins.states.restore(restore)
+    yield* plugins.states.restore(host.restore)
     return plugins
   })
 
-  private constructor(services: ConnectionServices, scope: Scope.Scope) {
+  private constructor({ onOverload, services }: ExtensionHost, scope: Scope.Scope) {
     this.services = services
     this.scope = scope
     const { journal, log, scheduler, settings, topics } = services
     this.settings = settings
     this.limits = messageLimitsOf(settings)
+    this.connects = new AdmissionQueue(connectLimitsOf(settings), () => {
+      services.counters.authentications_busy_total++
+      onOverload("plugins.connects_at_a_time")
+    })
     this.states = new PluginStates(journal)
     this.queue = new PublishQueue(services, { ...brokerSource, ackMode: AckMode.ReasonCode }, publishCapacity)
     this.pipeline = new MessagePipeline({
@@ -88,6 +95,7 @@ export class Plugins implements Extension {
     return Effect.gen({ self: this }, function* () {
       this.settings = settings
       this.limits = messageLimitsOf(settings)
+      this.connects.change(connectLimitsOf(settings))
       const { errors, files } = yield* findPlugins(settings.plugins.directory)
       for (const [name, entry] of this.entries) {
         if (files.has(name)) continue
@@ -223,7 +231,28 @@ export class Plugins implements Extension {
     const active = [...this.ofProgram, ...ofFiles]
     this.pipeline.use(active, this.settings.plugins.batchSize)
     publish.hooks.messages = this.pipeline.isWanted ? this.pipeline : null
-    useForClients(clientHooks, active, log)
+    const connecting = active.filter((plugin) => plugin.has("onConnect"))
+    const subscribing = active.filter((plugin) => plugin.has("onSubscribe"))
+    clientHooks.connecting = connecting.length === 0 ? null : (client, done) => this.askInTurn(connecting, client, done)
+    clientHooks.subscribing = subscribing.length === 0
+      ? null
+      : (client, subscriptions, done) => askForAll(subscribing, client, subscriptions, done, log)
+  }
+
+  private askInTurn(
+    plugins: ReadonlyArray<HostedPlugin>,
+    client: Subject,
+    done: (refusal: Refusal | undefined) => void
+  ): () => void {
+    return this.connects.enter({
+      applicant: applicantOf(client, loginWaitMillis(this.settings.authentication.timeoutMillis)),
+      begin: (finish) =>
+        askEach(plugins, client, { hook: "onConnect", input: clientOf(client) }, (refused, plugin) => {
+          finish()
+          done(refused === undefined ? undefined : refusalOf(refused, plugin))
+        }),
+      refuse: () => done(tooBusy)
+    })
   }
 
   private carryOut(name: string, deed: Deed): void {
@@ -284,17 +313,14 @@ const askEach = (
   })
 }
 
-const useForClients = (hooks: ClientHooks, all: ReadonlyArray<HostedPlugin>, log: EventLog): void => {
-  const connecting = all.filter((plugin) => plugin.has("onConnect"))
-  const subscribing = all.filter((plugin) => plugin.has("onSubscribe"))
-  hooks.connecting = connecting.length === 0
-    ? null
-    : (client, done) =>
-      askEach(connecting, client, { hook: "onConnect", input: clientOf(client) }, (refused, plugin) =>
-        done(refused === undefined ? undefined : refusalOf(refused, plugin)))
-  hooks.subscribing = subscribing.length === 0
-    ? null
-    : (client, subscriptions, done) => askForAll(subscribing, client, subscriptions, done, log)
+const connectLimitsOf = ({ authentication, plugins }: Settings): AdmissionLimits => ({
+  slots: plugins.connectsAtATime,
+  maxWaiting: authentication.maxWaiting
+})
+
+const tooBusy: Refusal = {
+  reasonCode: ReasonCode.ServerBusy,
+  reason: "more clients arrive than the plugins can check in time"
 }
 
 const refusalOf = ({ reason, reasonCode = ReasonCode.NotAuthorized }: Refused, plugin: string): Refusal => ({

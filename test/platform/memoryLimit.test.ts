@@ -2,6 +2,7 @@ import { afterEach, assert, beforeEach, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { cpuLimit } from "../../src/platform/cpuLimit.ts"
 import { memoryLimit } from "../../src/platform/memoryLimit.ts"
 
 const GiB = 2 ** 30
@@ -20,6 +21,21 @@ const limitWith = (files: { readonly [file: string]: string }): number => {
   }
   return memoryLimit(root, 16 * GiB)
 }
+
+describe("the CPU limit of the process", () => {
+  it("is the smallest quota of its control groups in whole cores, and at least one", () => {
+    const coresWith = (files: { readonly [file: string]: string }): number => {
+      limitWith(files)
+      return cpuLimit(root, 16)
+    }
+    assert.strictEqual(coresWith({ "proc/self/cgroup": "0::/a\n", "sys/fs/cgroup/a/cpu.max": "max 100000\n" }), 16)
+    assert.strictEqual(coresWith({ "sys/fs/cgroup/cpu.max": "250000 100000\n" }), 2)
+    assert.strictEqual(coresWith({ "sys/fs/cgroup/a/cpu.max": "50000 100000\n" }), 1)
+    const first = { "proc/self/cgroup": "4:cpu,cpuacct:/b\n", "sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000\n" }
+    assert.strictEqual(coresWith({ ...first, "sys/fs/cgroup/cpu/cpu.cfs_quota_us": "-1\n" }), 16)
+    assert.strictEqual(coresWith({ "sys/fs/cgroup/cpu/cpu.cfs_quota_us": "400000\n" }), 4)
+  })
+})
 
 describe("the memory limit of the process", () => {
   it("is the machine's memory without control groups, or if they set no limit", () => {

@@ -10,6 +10,7 @@ import { BackendPool } from "../../src/access/backends/ConnectionPool.ts"
 import { awaited } from "../../src/access/rules/AskedRules.ts"
 import { FetchedSource } from "../../src/access/rules/FetchedRules.ts"
 import { anyQoS, nobodyKnown } from "../../src/access/rules/Rule.ts"
+import { applicantOf, CurrentApplicant } from "../../src/access/whenAdmitted.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { checkCount } from "../support/innerState.ts"
 import { rule, same } from "../support/invariants/rule.ts"
@@ -94,7 +95,9 @@ fiberHistory("PasswordChecks keeps its limits while clients come and go", functi
       for (const other of waiting()) other.overtaken++
       running.push(() => resume(Effect.succeed(true)))
     })
-    client.fiber = yield* Effect.forkDetach(checks.run(hash, address))
+    client.fiber = yield* Effect.forkDetach(
+      Effect.provideService(checks.run(hash), CurrentApplicant, applicantOf({ address }))
+    )
     clients.push(client)
   }
   return {

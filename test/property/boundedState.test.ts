@@ -3,7 +3,6 @@
 import { describe } from "vitest"
 import { RefusalCache } from "../../src/access/authentication/Authentication.ts"
 import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
-import { FairQueue } from "../../src/access/authentication/passwords/PasswordChecks.ts"
 import { Flapping } from "../../src/access/bans/Bans.ts"
 import { Breaker } from "../../src/access/http/Breaker.ts"
 import { linkMinutes, LoginLinks } from "../../src/access/keys/LoginLinks.ts"
@@ -54,37 +53,6 @@ describe("access control", () => {
       list = [...list, { key, at: now }].slice(-capacity)
       memory.put(key, list.at(-1), now)
       same(memory.size, list.length, "the number of refusals")
-    }
-  })
-
-  history("FairQueue serves addresses in turn, and the busiest one makes room", (random) => {
-    const queue = new FairQueue()
-    const turns = []
-    let waiting = []
-    const itemsOf = (address) => waiting.filter((one) => one.address === address)
-    return () => {
-      const address = random.one(["a", "a", "b", "c"])
-      if (random.chance(2)) {
-        if (!turns.includes(address)) turns.push(address)
-        waiting.push({ address })
-        queue.push(address, waiting.at(-1))
-      } else if (random.chance(3)) {
-        const most = Math.max(...turns.map((one) => itemsOf(one).length))
-        const gone = queue.makeRoomFor(address)
-        same(gone !== undefined, most > itemsOf(address).length + 1, "the decision to make room")
-        rule(
-          gone === undefined || gone === itemsOf(gone.address)[most - 1],
-          "the busiest address loses its latest item"
-        )
-        waiting = waiting.filter((one) => one !== gone)
-      } else {
-        const next = turns.shift()
-        const [first, second] = itemsOf(next)
-        rule(queue.take() === first, "addresses take turns")
-        waiting = waiting.filter((one) => one !== first)
-        if (second !== undefined) turns.push(next)
-      }
-      same(queue.size, waiting.length, "the length of the queue")
     }
   })
 

@@ -5,7 +5,8 @@ import type { Matches } from "../../src/router/Matches.ts"
 import type { RouteTable } from "../../src/router/RouteTable.ts"
 
 /** The checks that run or wait. */
-export const checkCount = (checks: PasswordChecks): number => checks["running"] + checks["waiting"].size
+export const checkCount = (checks: PasswordChecks): number =>
+  checks["queue"]["running"] + checks["queue"]["waiters"].length
 
 /** A topic that is in several tables counts several times. */
 export const topicCount = (set: RuleSet): number =>

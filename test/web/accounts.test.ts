@@ -11,7 +11,10 @@ describe("accounts", { timeout: 120_000 }, () => {
   const add = (name: string, role?: string, given = password) =>
     adminCall(broker, "POST", "/api/v1/accounts", { name, password: given, role })
   beforeAll(async () => {
-    broker = await startHttpBroker()
+    broker = await startHttpBroker((settings) => ({
+      ...settings,
+      authentication: { ...settings.authentication, refusalTtlMillis: 60_000 }
+    }))
     await add("boss")
     await add("wall", "viewer")
   }, 120_000)
@@ -57,6 +60,20 @@ describe("accounts", { timeout: 120_000 }, () => {
     assert.strictEqual((await send("POST", `${broker.url}/login`, broker.as.user)).status, 403)
     assert.strictEqual((await send("GET", `${broker.url}/api/v1/status`, basic(`boss:${password}`))).status, 401)
     await logIn(broker.url, "boss", password.normalize("NFD"))
+  })
+
+  it("cost one hash for a repeated wrong password, which works at once when it becomes the right one", async () => {
+    const { counters } = broker.broker.services
+    for (const name of ["wall", "later"]) {
+      const before = counters.password_checks_total
+      for (let count = 0; count < 4; count++) {
+        assert.strictEqual((await tryLogin(broker.url, name, "not yet 1")).status, 401)
+      }
+      assert.strictEqual(counters.password_checks_total, before + 1)
+      if (name === "wall") continue
+      await add(name, "viewer", "not yet 1")
+      await logIn(broker.url, name, "not yet 1")
+    }
   })
 
   it("lose their logins and event streams at a logout, a new password and a deletion", async () => {

@@ -1,6 +1,7 @@
 // The authentication chain finds out who a client is. It asks its authenticators in order, until one allows or denies.
 // A reload makes a new chain that replaces this one. If no authenticator needs time, the result is returned at once. A
 // client that no authenticator allows is refused. A failure, an exception or a time-out never counts as an allow.
+// Work that has begun is not lost if its client leaves: the next attempt takes it over, or finds its result in the cache.
 import { Effect } from "effect"
 import { createHmac, randomBytes } from "node:crypto"
 import type { AuthenticationSettings, AuthUsersSettings } from "../../config/Settings.ts"
@@ -9,10 +10,12 @@ import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Histogram } from "../../metrics/Histogram.ts"
 import { timed } from "../../metrics/timed.ts"
 import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
+import type { Applicant } from "../../otp/AdmissionQueue.ts"
 import { invariant } from "../../std/invariant.ts"
 import { TtlCache } from "../../std/TtlCache.ts"
 import type { Subject } from "../rules/Rule.ts"
 import type { Scram } from "../scram/Scram.ts"
+import { applicantOf, CurrentApplicant, loginWaitMillis } from "../whenAdmitted.ts"
 import {
   type AdmittedClient,
   type Authenticator,
@@ -21,6 +24,7 @@ import {
   type AuthResult,
   type Credentials,
   type Deny,
+  deny,
   type Ignore,
   type Verdict
 } from "./Authenticator.ts"
@@ -43,6 +47,8 @@ export interface AuthenticationOptions extends AuthenticationSettings {
   readonly guard: FailureGuard
   /** Shared by all chains of a node, so `maxWaiting` limits them together. Without it the chain counts alone. */
   readonly load?: { waiting: number }
+  /** Tells the operator that a client was refused because of this setting. */
+  readonly onOverload?: ((limit: string) => void) | undefined
   /** The broker's clock, in milliseconds. */
   readonly now: () => number
   /** Runs the effect in the background and returns a function that stops it. */
@@ -58,6 +64,17 @@ interface Asked {
   readonly cause: RefusalCause | undefined
 }
 
+/** The work of the chain for one set of credentials. */
+interface Inquiry {
+  readonly applicant: Applicant
+  /** Undefined while no client waits for the result. */
+  done: ((verdict: Verdict) => void) | undefined
+  /** Its key among the abandoned inquiries. */
+  key: string | undefined
+  isOver: boolean
+  stop: () => void
+}
+
 const failedToRespond: Ignore = { _tag: "Ignore", cause: "authenticator_failed" }
 
 /** The first cause counts, except that an authenticator that has failed might have known the client. */
@@ -69,6 +86,8 @@ const causeAfter = (earlier: RefusalCause | undefined, { cause }: Ignore): Refus
  * passwords.
  */
 const waitingPerClientId = 2
+
+const shortestExtensionMillis = 10
 
 /** Remembers allowed clients by their `credentialsKey`, so one that soon connects again needs no hash or request. */
 export class VerifiedCache extends TtlCache<Verdict> {
@@ -94,6 +113,8 @@ export class Authentication {
   private waiting = 0
   private readonly load: { waiting: number }
   private readonly waitingFor = new Map<string, number>()
+  /** Inquiries that go on without their client, by `credentialsKey`. The slots of the queues bound their number. */
+  private readonly abandoned = new Map<string, Inquiry>()
   private whenIdle: (() => void) | undefined
   /** Undefined if no result of this chain is worth remembering. */
   private readonly cache: VerifiedCache | undefined
@@ -124,6 +145,7 @@ export class Authentication {
     this.forgotten++
     this.cache?.clear()
     this.refusals.clear()
+    this.abandoned.clear()
   }
 
   /**
@@ -142,6 +164,8 @@ export class Authentication {
     if (known !== undefined) return known
     const paused = credentials.password === undefined ? undefined : this.pauseOf(credentials)
     if (paused !== undefined) return paused
+    const abandoned = this.abandoned.size === 0 ? undefined : this.abandoned.get(credentialsKey(credentials))
+    if (abandoned !== undefined) return this.attend(abandoned, credentials, done)
     const first = this.askFrom(0, credentials)
     if (first._tag === "Asked") return this.await(first, credentials, done)
     // Such a chain may have computed a cheap hash.
@@ -149,20 +173,20 @@ export class Authentication {
     return this.conclude(credentials, first)
   }
 
-  private rememberRefusal(credentials: Credentials, verdict: Verdict): void {
-    if (verdict._tag !== "Deny" || credentials.password === undefined || !isGuess.has(verdict.reasonCode)) return
+  /** The same credentials are refused without a check for `refusalTtlMillis`, if the verdict is about them. */
+  rememberRefusal(credentials: Credentials, verdict: Verdict): void {
+    if (credentials.password === undefined || !isGuess(verdict)) return
     this.refusals.put(credentialsKey(credentials), verdict, this.options.now())
   }
 
   private await(first: Asked, credentials: Credentials, done: (verdict: Verdict) => void): Verdict | Awaited {
-    const { counters, fork, maxWaiting } = this.options
-    const { clientId } = credentials
-    const others = this.waitingFor.get(clientId) ?? 0
-    if (others >= waitingPerClientId) {
+    const { counters, fork, maxWaiting, onOverload, timeoutMillis } = this.options
+    if ((this.waitingFor.get(credentials.clientId) ?? 0) >= waitingPerClientId) {
       counters.authentications_busy_total++
       return this.conclude(credentials, refuse(ReasonCode.ServerBusy, "others with this client id wait already"))
     }
     if (this.load.waiting >= maxWaiting) {
+      onOverload?.("authentication.max_waiting")
       counters.authentications_busy_total++
       return this.conclude(
         credentials,
@@ -171,33 +195,62 @@ export class Authentication {
     }
     this.waiting++
     this.load.waiting++
-    this.waitingFor.set(clientId, others + 1)
     const { forgotten } = this
-    let over = false
-    const settle = (): boolean => {
-      if (over) return false
-      over = true
-      this.waiting--
-      this.load.waiting--
-      invariant(this.waiting >= 0, "a waiting client is counted out once")
+    const applicant = applicantOf(credentials, loginWaitMillis(timeoutMillis))
+    const inquiry: Inquiry = { applicant, done: undefined, key: undefined, isOver: false, stop: () => {} }
+    const awaited = this.attend(inquiry, credentials, done)
+    const asking = Effect.provideService(this.askRest(first, credentials, applicant), CurrentApplicant, applicant)
+    inquiry.stop = fork(Effect.map(asking, (verdict) => {
+      if (inquiry.isOver) return
+      this.end(inquiry)
+      const isNew = forgotten === this.forgotten
+      if (isNew) this.rememberRefusal(credentials, verdict)
+      this.conclude(credentials, verdict, isNew)
+      inquiry.done?.(verdict)
+    }))
+    return awaited
+  }
+
+  /** Lets a client wait for the result of an inquiry. */
+  private attend(inquiry: Inquiry, credentials: Credentials, done: (verdict: Verdict) => void): Awaited {
+    const { clientId } = credentials
+    const { forgotten } = this
+    this.withdraw(inquiry)
+    this.waitingFor.set(clientId, (this.waitingFor.get(clientId) ?? 0) + 1)
+    const leave = (): void => {
+      inquiry.done = undefined
       const left = (this.waitingFor.get(clientId) ?? 1) - 1
       if (left === 0) this.waitingFor.delete(clientId)
       else this.waitingFor.set(clientId, left)
-      if (this.waiting === 0) this.whenIdle?.()
-      return true
     }
-    const stop = fork(Effect.map(this.askRest(first, credentials), (verdict) => {
-      if (!settle()) return
-      const isNew = forgotten === this.forgotten
-      if (isNew) this.rememberRefusal(credentials, verdict)
-      done(this.conclude(credentials, verdict, isNew))
-    }))
-    return {
-      _tag: "Awaited",
-      cancel: () => {
-        if (settle()) stop()
+    const respond = inquiry.done = (verdict: Verdict): void => {
+      leave()
+      done(verdict)
+    }
+    const cancel = (): void => {
+      if (inquiry.done !== respond) return
+      leave()
+      if (inquiry.applicant.isUnderWay && forgotten === this.forgotten) {
+        this.abandoned.set(inquiry.key = credentialsKey(credentials), inquiry)
+        return
       }
+      this.end(inquiry)
+      inquiry.stop()
     }
+    return { _tag: "Awaited", cancel }
+  }
+
+  /** No further client can take the inquiry over. */
+  private withdraw(inquiry: Inquiry): void {
+    if (inquiry.key !== undefined && this.abandoned.get(inquiry.key) === inquiry) this.abandoned.delete(inquiry.key)
+  }
+
+  private end(inquiry: Inquiry): void {
+    invariant(!inquiry.isOver, "an inquiry is counted out once")
+    inquiry.isOver = true
+    this.withdraw(inquiry)
+    this.load.waiting--
+    if (--this.waiting === 0) this.whenIdle?.()
   }
 
   /** Asks the authenticators from `index` on, up to the first that needs time. */
@@ -217,29 +270,44 @@ export class Authentication {
     return { ...refuse(reasonCode, unknownClientReason(credentials)), ...cause && { cause } }
   }
 
-  private askRest(first: Asked, credentials: Credentials): Effect.Effect<Verdict> {
+  private askRest(first: Asked, credentials: Credentials, applicant: Applicant): Effect.Effect<Verdict> {
     return Effect.gen({ self: this }, function* () {
       let asked = first
+      // An Ignore without a cause may be the response to a wrong password.
+      let mayBeChecked = false
       for (;;) {
         const by = this.authenticators[asked.index]?.name ?? ""
-        const result = yield* this.withTimeout(by, asked.result)
+        const result = yield* this.withTimeout(by, asked.result, applicant)
         if (result._tag !== "Ignore") return { ...result, by }
+        mayBeChecked ||= result.cause === undefined
         const next = this.askFrom(asked.index + 1, credentials, causeAfter(asked.cause, result))
+        if (next._tag === "Deny" && next.cause === "authenticator_failed" && !mayBeChecked) {
+          return { ...next, isUnchecked: true }
+        }
         if (next._tag !== "Asked") return next
         asked = next
       }
     })
   }
 
-  private withTimeout(by: string, result: Effect.Effect<AuthResult, AuthenticatorFailure>): Effect.Effect<AuthResult> {
-    const { timeoutMillis } = this.options
-    return result.pipe(
-      Effect.timeoutOrElse({
-        duration: timeoutMillis,
-        orElse: () => Effect.fail(authenticatorFailure("no response within authentication.timeout"))
-      }),
+  /** The time in queues does not count. So an overload is no failure, and work that begins late has its full time. */
+  private withTimeout(
+    by: string,
+    result: Effect.Effect<AuthResult, AuthenticatorFailure>,
+    applicant: Applicant
+  ): Effect.Effect<AuthResult> {
+    const late = (millis: number, waited: number): Effect.Effect<never, AuthenticatorFailure> =>
+      Effect.flatMap(Effect.sleep(millis), () => {
+        const { waitedMillis } = applicant
+        return waitedMillis > waited
+          ? late(Math.max(shortestExtensionMillis, waitedMillis - waited), waitedMillis)
+          : Effect.fail(authenticatorFailure("no response within authentication.timeout"))
+      })
+    return Effect.raceFirst(result, late(this.options.timeoutMillis, applicant.waitedMillis)).pipe(
       Effect.catchDefect((defect) => Effect.fail(authenticatorFailure(`internal error: ${String(defect)}`))),
-      Effect.catch((failure) => Effect.sync(() => this.failed(by, failure.message)))
+      Effect.catch(({ isBusy, message }) =>
+        Effect.sync(() => isBusy === true ? deny(ReasonCode.ServerBusy, message) : this.failed(by, message))
+      )
     )
   }
 
@@ -289,7 +357,8 @@ export class Authentication {
     }
   }
 
-  private recall(credentials: Credentials): Verdict | undefined {
+  /** Returns the result of an equal attempt a moment ago, and counts it. */
+  recall(credentials: Credentials): Verdict | undefined {
     const { cache, options: { counters, now }, refusals } = this
     if (credentials.password === undefined || (refusals.size === 0 && (cache?.size ?? 0) === 0)) return undefined
     const key = credentialsKey(credentials)
@@ -322,14 +391,17 @@ export class Authentication {
       return verdict
     }
     counters.authentications_denied_total++
-    if (credentials.password !== undefined && isGuess.has(verdict.reasonCode)) {
+    if (credentials.password !== undefined && isGuess(verdict)) {
       this.countGuess(credentials, credentialsKey(credentials))
     }
     return verdict
   }
 }
 
-const isGuess: ReadonlySet<number> = new Set([ReasonCode.BadUserNameOrPassword, ReasonCode.NotAuthorized])
+const isGuess = (verdict: Verdict): boolean =>
+  verdict._tag === "Deny" && verdict.isUnchecked !== true &&
+  (verdict.reasonCode === ReasonCode.BadUserNameOrPassword || verdict.reasonCode === ReasonCode.NotAuthorized)
+
 /** Returns the type in a name such as "password_file etc/passwd". */
 const typeOf = (name: string): string => name.split(" ")[0] ?? ""
 
@@ -360,7 +432,7 @@ export const credentialsKey = (credentials: Credentials): string => {
     credentials
   // A client id that the server has chosen differs each time, so it does not count.
   const clientId = assigned === true ? undefined : credentials.clientId
-  const fields = [clientId, userName, address, listener, certificateName, certificateSubject]
+  const fields = [clientId, userName, address, listener, certificateName, certificateSubject, credentials.storedHash]
     .map((field) => field === undefined ? "-;" : `${field.length}:${field};`)
   const end = password === undefined ? "-" : "+"
   const hmac = createHmac("sha256", secret).update(`${fields.join("")}${protocolVersion}${end}`)

@@ -22,6 +22,8 @@ export interface Credentials {
   readonly protocolVersion: 3 | 4 | 5
   /** True for an HTTP client whose credentials were right before. They are no guess, so no pause holds for them. */
   readonly isRecheck?: boolean
+  /** The stored hash, if it is known beforehand. A remembered result then holds only until the password changes. */
+  readonly storedHash?: string | undefined
 }
 
 export interface Allow {
@@ -47,6 +49,8 @@ export interface Deny {
   /** For the operator's log. It never contains a secret. */
   readonly reason: string
   readonly cause?: RefusalCause
+  /** True if an authenticator has failed and no other has looked at the password. So the attempt was no guess. */
+  readonly isUnchecked?: boolean
 }
 
 /** This authenticator does not know the client, so the next one is asked. */
@@ -85,6 +89,8 @@ export const checkedUserName = (
 export interface AuthenticatorFailure {
   readonly _tag: "AuthenticatorFailure"
   readonly message: string
+  /** True if the back end was not asked because of an overload. The client is told to come again. */
+  readonly isBusy?: true
 }
 
 export const authenticatorFailure = (message: string): AuthenticatorFailure => ({

@@ -22,7 +22,7 @@ export interface UserRow {
 
 /**
  * "away": the database was not reached, did not respond, or the connection was lost. "refused": it responded with an
- * error, so the settings or its tables are wrong. "busy": too many requests were waiting already. `message` is one
+ * error, so the settings or its tables are wrong. "busy": the request could not begin in time. `message` is one
  * line without secrets.
  */
 export interface BackendFailure {
@@ -78,6 +78,8 @@ export interface BackendHost {
   readonly counters: Counters
   /** Milliseconds since 1970, by the node's own clock. */
   readonly now: () => number
+  /** Tells the operator that a client was refused because of this setting. */
+  readonly onOverload?: ((limit: string) => void) | undefined
 }
 
 /**

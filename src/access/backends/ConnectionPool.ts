@@ -1,10 +1,12 @@
 // The connection pool of all databases, for sinks and for access control. BackendPool adds what access control needs: a
-// circuit breaker, a limit of waiting requests, a time-out and one retry. Effect's `Pool` does not fit, because the
+// circuit breaker, an admission queue, a time-out and one retry. Effect's `Pool` does not fit, because the
 // retry has to know a reused connection and to close all idle ones.
 // Invariant: a connection that has failed or was interrupted is never used again.
-import { type Cause, Effect, Exit, Fiber, Scope, Semaphore } from "effect"
+import { type Cause, Effect, Exit, Scope } from "effect"
 import type { BackendSettings } from "../../config/Settings.ts"
+import { AdmissionQueue } from "../../otp/AdmissionQueue.ts"
 import { Breaker } from "../http/Breaker.ts"
+import { whenAdmitted } from "../whenAdmitted.ts"
 import { type BackendFailure, backendFailure, type BackendHost } from "./Backend.ts"
 
 /** One connection to a database. The end of its scope closes it. */
@@ -20,20 +22,17 @@ interface Held<S> {
 
 export class ConnectionPool<S extends DatabaseConnection, E> {
   isClosed = false
-  /** A caller of `borrow` has to hold one. */
-  readonly slots: Semaphore.Semaphore
   private readonly open: Effect.Effect<S, E, Scope.Scope>
   private readonly isHarmless: (cause: Cause.Cause<E>) => boolean
   private readonly idle: Array<Held<S>> = []
 
   /** A harmless failure leaves its connection usable. */
-  constructor(size: number, open: Effect.Effect<S, E, Scope.Scope>, isHarmless: (cause: Cause.Cause<E>) => boolean) {
-    this.slots = Semaphore.makeUnsafe(size)
+  constructor(open: Effect.Effect<S, E, Scope.Scope>, isHarmless: (cause: Cause.Cause<E>) => boolean) {
     this.open = open
     this.isHarmless = isHarmless
   }
 
-  /** Runs the work on an idle connection, or on a new one. */
+  /** Runs the work on an idle connection, or on a new one. The caller limits the number of calls at a time. */
   borrow<A>(work: (connection: S, isReused: boolean) => Effect.Effect<A, E>): Effect.Effect<A, E> {
     return Effect.suspend(() => {
       const kept = this.takeIdle()
@@ -97,12 +96,16 @@ const isRefusal = ({ reasons }: Cause.Cause<BackendFailure>): boolean =>
 export class BackendPool<S extends DatabaseConnection> extends ConnectionPool<S, BackendFailure> {
   private readonly options: PoolOptions<S>
   private readonly breaker: Breaker
-  private present = 0
+  private readonly queue: AdmissionQueue
 
   constructor(options: PoolOptions<S>) {
-    const { host: { log }, name, open, settings } = options
-    super(settings.poolSize, open, isRefusal)
+    const { host: { counters, log, onOverload }, name, open, settings } = options
+    super(open, isRefusal)
     this.options = options
+    this.queue = new AdmissionQueue({ slots: settings.poolSize, maxWaiting: settings.maxWaiting }, () => {
+      counters.database_requests_refused_total++
+      onOverload?.(`auth_${name}.pool_size`)
+    })
     this.breaker = new Breaker({
       failures: settings.breakerFailures,
       restMillis: settings.breakerRestMillis,
@@ -112,56 +115,28 @@ export class BackendPool<S extends DatabaseConnection> extends ConnectionPool<S,
     })
   }
 
-  /**
-   * Callers may be interrupted while they wait. The request continues and the connection is kept, so clients that
-   * disconnect early cannot make the broker open ever more connections.
-   */
   use<A>(work: (connection: S) => Effect.Effect<A, BackendFailure>): Effect.Effect<A, BackendFailure> {
-    return Effect.suspend(() => {
-      const refusal = this.refusal()
-      if (refusal !== undefined) return Effect.fail(refusal)
-      this.present++
-      this.options.host.counters.database_requests_total++
-      return Effect.flatMap(Effect.forkDetach(this.request(work)), Fiber.join)
-    })
+    const busy = () =>
+      Effect.fail(backendFailure("busy", `${this.options.name}: more requests arrive than it can serve in time`))
+    return whenAdmitted(this.queue, Effect.suspend(() => this.request(work)), busy)
   }
 
-  private refusal(): BackendFailure | undefined {
-    const { host: { counters, now }, name, settings: { maxWaiting, poolSize } } = this.options
-    if (this.isClosed) return backendFailure("away", `${name}: closed`)
-    if (this.present >= maxWaiting + poolSize) {
-      counters.database_requests_refused_total++
-      return backendFailure("busy", `${name}: ${maxWaiting} requests wait already (max_waiting)`)
-    }
-    if (this.breaker.admits(now())) return undefined
-    counters.database_requests_refused_total++
-    return backendFailure("away", `${name}: away, requests stop for a while`)
-  }
-
+  /** The time-out begins with the slot. Otherwise an overload would look like a database that is away. */
   private request<A>(work: (connection: S) => Effect.Effect<A, BackendFailure>): Effect.Effect<A, BackendFailure> {
-    const { name, settings: { timeoutMillis } } = this.options
-    return Effect.suspend(() => {
-      let started = false
-      const begin = Effect.suspend(() => {
-        started = true
-        return this.attempt(work)
-      })
-      return this.slots.withPermits(1)(begin).pipe(
-        Effect.timeoutOrElse({
-          duration: timeoutMillis,
-          orElse: () =>
-            Effect.fail(
-              started
-                ? backendFailure("away", `${name}: no response in ${timeoutMillis} ms`)
-                : backendFailure("busy", `${name}: no connection free in ${timeoutMillis} ms`)
-            )
-        }),
-        Effect.onExit((exit) => {
-          this.present--
-          return Effect.sync(() => this.recordOutcome(exit))
-        })
-      )
-    })
+    const { host: { counters, now }, name, settings: { timeoutMillis } } = this.options
+    if (this.isClosed) return Effect.fail(backendFailure("away", `${name}: closed`))
+    if (!this.breaker.admits(now())) {
+      counters.database_requests_refused_total++
+      return Effect.fail(backendFailure("away", `${name}: away, requests stop for a while`))
+    }
+    counters.database_requests_total++
+    return this.attempt(work).pipe(
+      Effect.timeoutOrElse({
+        duration: timeoutMillis,
+        orElse: () => Effect.fail(backendFailure("away", `${name}: no response in ${timeoutMillis} ms`))
+      }),
+      Effect.onExit((exit) => Effect.sync(() => this.recordOutcome(exit)))
+    )
   }
 
   /** Requests change nothing in the database, so one that met a closed connection is repeated once. */
@@ -188,8 +163,7 @@ export class BackendPool<S extends DatabaseConnection> extends ConnectionPool<S,
       ? exit.cause.reasons.find((reason) => reason._tag === "Fail")?.error
       : undefined
     if (failure !== undefined) counters.database_failures_total++
-    if (failure?.kind === "busy") this.breaker.abandoned()
-    else if (failure?.kind === "away") this.breaker.failedWith(failure.message, now())
+    if (failure?.kind === "away") this.breaker.failedWith(failure.message, now())
     else this.breaker.succeeded()
   }
 }

@@ -3,8 +3,9 @@
 // that cannot be compared is an error in the table, not a match.
 import { Effect } from "effect"
 import { createHash, pbkdf2, timingSafeEqual } from "node:crypto"
+import type { Busy } from "../../otp/AdmissionQueue.ts"
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
-import type { Busy, PasswordChecks } from "../authentication/passwords/PasswordChecks.ts"
+import type { PasswordChecks } from "../authentication/passwords/PasswordChecks.ts"
 import {
   decoyOf,
   formatPasswordHash,
@@ -68,9 +69,7 @@ export const verifyStoredPassword = (
   hash: Exclude<PasswordForm, { readonly _tag: "InQuery" }>,
   { password: stored, salt }: UserRow,
   given: Uint8Array,
-  checks: PasswordChecks,
-  /** The address of the client. */
-  address = ""
+  checks: PasswordChecks
 ): Effect.Effect<boolean | Busy, AuthenticatorFailure> => {
   if (stored === undefined) return Effect.fail(authenticatorFailure("no column password"))
   // An empty password is never right, whatever is stored.
@@ -99,15 +98,14 @@ export const verifyStoredPassword = (
             })
           }),
           (key) => equalsHex(key, stored)
-        ),
-        address
+        )
       )
     case "Whole": {
       const parsed = parseWhole(stored.trim())
       const error = parsed === undefined ? "the column password holds no hash that we know" : unsupported(parsed)
       return parsed === undefined || error !== undefined
         ? Effect.fail(authenticatorFailure(`${error} (password_hash)`))
-        : checks.check(parsed, given, address)
+        : checks.check(parsed, given)
     }
     default:
       return hash satisfies never

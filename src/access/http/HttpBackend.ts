@@ -1,10 +1,11 @@
-// Asks one HTTP service about clients, through a circuit breaker. It limits the number of requests, and the time and
-// size of a response. Redirects are not followed. The text of a response is never logged. A failed request counts as no
-// response.
-import { Effect, Exit, Redacted, Semaphore, Stream } from "effect"
+// Asks one HTTP service about clients, through a circuit breaker. An admission queue limits the number of requests.
+// The time and size of a response are limited too. Redirects are not followed. The text of a response is never logged.
+// A failed request counts as no response.
+import { Effect, Exit, Redacted, Stream } from "effect"
 import { FetchHttpClient, HttpClient, HttpClientError, type HttpClientRequest } from "effect/http"
 import type { AuthHttpSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
+import { AdmissionQueue } from "../../otp/AdmissionQueue.ts"
 import { monotonicMillis } from "../../otp/monotonicMillis.ts"
 import { isNearby } from "../../platform/addresses.ts"
 import { type Dialling, DialRefused } from "../../platform/outbound/addressGuard.ts"
@@ -12,6 +13,7 @@ import { fetchTrusting, type Trusting } from "../../platform/outbound/fetchTrust
 import { type AuthenticatorFailure, authenticatorFailure } from "../authentication/Authenticator.ts"
 import type { BackendHost } from "../backends/Backend.ts"
 import { readPem } from "../readText.ts"
+import { whenAdmitted } from "../whenAdmitted.ts"
 import { Breaker, type BreakerOptions } from "./Breaker.ts"
 
 export interface HttpBackendOptions extends Dialling {
@@ -30,6 +32,7 @@ export interface HttpBackendOptions extends Dialling {
   readonly maxResponse: number
   readonly counters: Counters
   readonly breaker: BreakerOptions
+  readonly onOverload?: BackendHost["onOverload"]
 }
 
 export interface HttpResponse {
@@ -43,8 +46,9 @@ export class HttpBackend {
   private readonly client: HttpClient.HttpClient
   private readonly trusting: Trusting
   private readonly breaker: Breaker
-  private readonly permits: Semaphore.Semaphore
-  private asked = 0
+  private readonly queue: AdmissionQueue
+  /** The callers, plus the requests that are under way. A request may outlive its caller. */
+  private users = 0
   private retired = false
   /** Connections are kept for later requests, and the service may have closed one meanwhile. */
   private keepsConnections = false
@@ -54,7 +58,10 @@ export class HttpBackend {
     this.client = client
     this.trusting = trusting
     this.breaker = new Breaker(options.breaker)
-    this.permits = Semaphore.makeUnsafe(options.connections)
+    this.queue = new AdmissionQueue({ slots: options.connections, maxWaiting: options.waiting }, () => {
+      options.counters.http_backend_refused_total++
+      options.onOverload?.(`${options.name}.pool_size`)
+    })
   }
 
   /**
@@ -74,19 +81,17 @@ export class HttpBackend {
   })
 
   send(request: HttpClientRequest.HttpClientRequest): Effect.Effect<HttpResponse, AuthenticatorFailure> {
-    return Effect.suspend(() => {
-      const { connections, counters, name, waiting } = this.options
-      if (this.asked >= connections + waiting) {
-        counters.http_backend_refused_total++
-        return Effect.fail(authenticatorFailure(`${name}: too many requests are waiting`))
-      }
-      this.asked++
-      const left = Effect.sync(() => {
-        this.asked--
-        this.closeIdle()
-      })
-      return Effect.ensuring(this.permits.withPermits(1)(this.guarded(request)), left)
+    const busy = (): Effect.Effect<never, AuthenticatorFailure> =>
+      Effect.fail({ ...authenticatorFailure(`${this.options.name}: too many requests are waiting`), isBusy: true })
+    return this.keepingOpen(whenAdmitted(this.queue, this.keepingOpen(this.guarded(request)), busy))
+  }
+
+  private keepingOpen<A, E>(use: Effect.Effect<A, E>): Effect.Effect<A, E> {
+    const left = Effect.sync(() => {
+      this.users--
+      this.closeIdle()
     })
+    return Effect.acquireUseRelease(Effect.sync(() => this.users++), () => use, () => left)
   }
 
   private retire(): void {
@@ -95,7 +100,7 @@ export class HttpBackend {
   }
 
   private closeIdle(): void {
-    if (!this.retired || this.asked > 0) return
+    if (!this.retired || this.users > 0) return
     this.retired = false
     this.trusting.close()
   }
@@ -199,7 +204,7 @@ export const headersOf = ({ headers }: AuthHttpSettings): ReadonlyArray<string> 
 
 /** The authenticator and the source of access rules each get their own, so a slow one does not delay the other. */
 export const makeHttpBackend = Effect.fnUntraced(function* (settings: AuthHttpSettings, host: BackendHost) {
-  const { counters, log } = host
+  const { counters, log, onOverload } = host
   return yield* HttpBackend.make({
     name: "auth_http",
     ca: yield* readPem("auth_http.ca", settings.ca),
@@ -210,6 +215,7 @@ export const makeHttpBackend = Effect.fnUntraced(function* (settings: AuthHttpSe
     maxResponse: settings.maxAnswerBytes,
     proxyNearby: settings.proxyNearby,
     counters,
+    onOverload,
     breaker: {
       failures: settings.breakerFailures,
       restMillis: settings.breakerRestMillis,

@@ -2,7 +2,9 @@
 // connected. They are also fetched after a reload and after `acl_refresh`, if that is set. All clients share one
 // FetchedSource, and each connection has its own FetchedRules. No decision is made before the rules arrive. If a fetch
 // fails, the former rules stay. If there are none, `acl_on_failure` decides. A client has one fetch at a time.
-import { Effect, Semaphore } from "effect"
+import { Effect } from "effect"
+import { AdmissionQueue } from "../../otp/AdmissionQueue.ts"
+import { applicantOf } from "../whenAdmitted.ts"
 import { awaited } from "./AskedRules.ts"
 import type { SourceParts } from "./makeHttpRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
@@ -37,18 +39,25 @@ export interface FetchedSourceOptions {
   readonly parts: SourceParts
 }
 
+interface Fetch {
+  readonly callers: Set<() => void>
+  /** Undefined once the fetch has begun. */
+  leave: (() => void) | undefined
+}
+
 export class FetchedSource {
   readonly file: string
   private readonly options: FetchedSourceOptions
-  private readonly slots: Semaphore.Semaphore
-  private readonly waiting = new Map<Subject, Set<() => void>>()
+  /** A refusal would deny a packet, so there is none. A connection has one place, and loses it when it ends. */
+  private readonly queue: AdmissionQueue
+  private readonly fetches = new Map<Subject, Fetch>()
   private readonly failureDecision: Decision | undefined
 
   constructor(options: FetchedSourceOptions) {
     const { fetches, name, onFailure } = options
     this.file = name
     this.options = options
-    this.slots = Semaphore.makeUnsafe(fetches)
+    this.queue = new AdmissionQueue({ slots: fetches, maxWaiting: Infinity })
     this.failureDecision = onFailure === "ignore" ? undefined : {
       allowed: false,
       file: undefined,
@@ -71,26 +80,37 @@ export class FetchedSource {
 
   /** Calls `done` when there is a result, never within this call. Returns a function that prevents the call. */
   fetch(subject: Subject, done: () => void): () => void {
-    const present = this.waiting.get(subject)
-    const waiting = present ?? new Set()
-    waiting.add(done)
-    if (present === undefined) {
-      this.waiting.set(subject, waiting)
-      const { find, parts } = this.options
-      const found = Effect.andThen(Effect.yieldNow, this.slots.withPermits(1)(Effect.suspend(() => find(subject))))
-        .pipe(
-          Effect.catchDefect((defect) => Effect.fail({ message: `internal error: ${String(defect)}` })),
-          Effect.match({
-            onFailure: ({ message }) => this.failed(subject, message),
-            onSuccess: (file) => this.keep(subject, new RuleSet(file).for(subject), this.options.refreshMillis)
-          })
-        )
-      parts.fork(Effect.map(found, () => {
-        this.waiting.delete(subject)
-        for (const one of waiting) one()
+    const fetch = this.fetches.get(subject) ?? this.enter(subject)
+    fetch.callers.add(done)
+    return () => {
+      if (!fetch.callers.delete(done) || fetch.callers.size > 0 || fetch.leave === undefined) return
+      fetch.leave()
+      this.fetches.delete(subject)
+    }
+  }
+
+  private enter(subject: Subject): Fetch {
+    const { find, parts } = this.options
+    const fetch: Fetch = { callers: new Set(), leave: undefined }
+    const applicant = applicantOf(subject)
+    const found = Effect.andThen(Effect.yieldNow, Effect.suspend(() => find(subject))).pipe(
+      Effect.catchDefect((defect) => Effect.fail({ message: `internal error: ${String(defect)}` })),
+      Effect.match({
+        onFailure: ({ message }) => this.failed(subject, message),
+        onSuccess: (file) => this.keep(subject, new RuleSet(file).for(subject), this.options.refreshMillis)
+      })
+    )
+    const begin = (finish: () => void): void => {
+      fetch.leave = undefined
+      parts.fork(Effect.map(Effect.ensuring(found, Effect.sync(finish)), () => {
+        this.fetches.delete(subject)
+        for (const done of fetch.callers) done()
       }))
     }
-    return () => void waiting.delete(done)
+    this.fetches.set(subject, fetch)
+    const leave = this.queue.enter({ applicant, begin, refuse: () => {} })
+    if (!applicant.isUnderWay) fetch.leave = leave
+    return fetch
   }
 
   private keep(subject: Subject, result: Known["result"], millis: number): void {

@@ -8,6 +8,7 @@ import type { BackendHost } from "../backends/Backend.ts"
 import { headersOf, makeHttpBackend } from "../http/HttpBackend.ts"
 import { verdictOf } from "../http/httpResponse.ts"
 import { placeholdersOfAction, RequestTemplate } from "../http/RequestTemplate.ts"
+import { applicantOf, CurrentApplicant } from "../whenAdmitted.ts"
 import type { AskedSource, FetchedDecision, RuleQuestion } from "./AskedRules.ts"
 import type { Decision, Subject } from "./Rule.ts"
 
@@ -63,7 +64,8 @@ export const makeHttpRules = Effect.fnUntraced(function* (
     Effect.suspend(() => {
       const request = template.fill(valuesOf(subject, question))
       if (request === undefined) return Effect.succeed({ decision: notInPath, keeps: true })
-      return Effect.match(backend.send(request), {
+      // A packet has no time-out, and a refusal would deny it. So it waits for its turn however long that takes.
+      return Effect.match(Effect.provideService(backend.send(request), CurrentApplicant, applicantOf(subject)), {
         onFailure: ({ message }) => failed(message),
         onSuccess: (response): FetchedDecision => {
           const verdict = verdictOf(response)

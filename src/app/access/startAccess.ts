@@ -29,9 +29,9 @@ type AccessRules = Effect.Success<ReturnType<typeof readAccessRules>>
 export type AccessControl = Readonly<Effect.Success<ReturnType<typeof startAccess>>>
 
 export const readAccessRules = Effect.fn("readAccessRules")(function* (
-  { clock: { now }, counters, log, settings }: Foundation
+  { clock: { now }, counters, log, onOverload, settings }: Foundation
 ) {
-  const read = yield* makeRulesReader({ log, counters, now }, (yield* ProgramParts).accessRules)
+  const read = yield* makeRulesReader({ log, counters, now, onOverload }, (yield* ProgramParts).accessRules)
   const inForce: InForce = { authorization: yield* read(settings) }
   return { read, inForce }
 })
@@ -44,7 +44,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
   store: DurableStore,
   storedSettings: StoredState
 ) {
-  const { clock: { now }, counters, log, settings } = foundation
+  const { clock: { now }, counters, log, onOverload, settings } = foundation
   const { journal, losses } = store
   const bans = new Bans(settings.bans, { journal, counters, log, now: Date.now })
   const builtIn = yield* loadBuiltInAccess(foundation, store, rules.inForce, bans)
@@ -54,7 +54,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
     rules.inForce.lock = { allowed: false, file: undefined, line: 0, by: lockReason }
     losses.whenUnlocked(() => rules.inForce.lock = undefined)
   }
-  const authentication = yield* startAuthentication(settings, { log, counters, now, users: builtIn.users })
+  const authentication = yield* startAuthentication(settings, { log, counters, now, onOverload, users: builtIn.users })
   builtIn.users.onChange = authentication.forget
   /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
   const replaceRules = (next: Settings) =>

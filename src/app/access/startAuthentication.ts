@@ -11,6 +11,7 @@ import {
   makeAllAuthenticators,
   unknownClientReason
 } from "../../access/authentication/makeAuthenticators.ts"
+import { hashCapacity } from "../../access/authentication/passwords/hashCapacity.ts"
 import { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -25,12 +26,15 @@ export const startAuthentication = Effect.fn("startAuthentication")(function* (
     const fiber = run(effect)
     return () => fiber.interruptUnsafe()
   }
-  const passwords = new PasswordChecks(settings.authentication, services.counters)
+  const passwords = new PasswordChecks(settings.authentication, services.counters, {
+    capacity: hashCapacity(settings.node.workers),
+    onOverload: services.onOverload
+  })
   const guard = new FailureGuard(settings.authentication)
   const load = { waiting: 0 }
   const parts: AuthenticatorParts = { ...services, passwords, first: (yield* ProgramParts).authenticator }
-  const { counters, log, now } = services
-  const shared = { counters, log, now, guard, fork }
+  const { counters, log, now, onOverload } = services
+  const shared = { counters, log, now, onOverload, guard, fork }
   const optionsOf = (from: Settings, listener?: string) => ({
     ...from.authentication,
     ...shared,

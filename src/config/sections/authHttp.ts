@@ -73,14 +73,15 @@ export const authHttp = section({
     poolSize: setting("pool_size", "Concurrent requests", integer(1, 1_000), 32)`
       Requests at the same time, {range}. The authenticator and the rule source have this number each.`,
     maxWaiting: setting("max_waiting", "Maximum waiting requests", integer(0, 1_000_000), 10_000)`
-      Requests that may wait, {range}. A further request fails.`,
+      Requests that may wait, {range}. Fewer logins wait if they could not be served in time. A further client gets
+      CONNACK 0x89 Server busy (3.x: 3). For a further request of the rule source, acl_on_failure applies.`,
     maxAnswerBytes: setting("max_answer", "Maximum response size", size("1KiB", "1MiB"), "64KiB")`
       The largest response that the broker reads, {range}.`,
     breakerFailures: setting("breaker_failures", "Failures until a pause", integer(0, 1_000), 5)`
       After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. {range}; 0 =
       never.`,
-    breakerRestMillis: setting("breaker_rest", "Pause after failures", duration("100ms", "10m"), "10s")`
-      Length of the pause after failures, {range}.`,
+    breakerRestMillis: setting("breaker_rest", "Pause after failures", duration("100ms", "10m"), "1s")`
+      Length of the pause after failures, {range}. Then one request tests whether the service is back.`,
     aclOnFailure: setting("acl_on_failure", "When the service does not respond", choice(["deny", "ignore"]), "deny")`
       What happens if the rule source gets no response: "deny" or "ignore" (the next source is asked).`
   }

@@ -63,7 +63,7 @@ export const authJwt = section({
     jwksRefreshMillis: setting("jwks_refresh", "JWKS refresh interval", duration("1s", "1d"), "10m")`
       Time between two downloads of the JWKS, {range}. The old keys are used in the meantime.`,
     jwksCooldownMillis: setting("jwks_cooldown", "JWKS cooldown", duration("1s", "1h"), "30s")`
-      The shortest time between two downloads, whatever tokens arrive, {range}.`,
+      The shortest time between two downloads, whatever tokens arrive, {range}. While the broker has no keys, it is 1 s.`,
     jwksMaxAgeMillis: setting("jwks_max_age", "Maximum age of the JWKS", duration("1m", "30d", "never"), "1d")`
       If the keys could not be downloaded for this time, they are no longer trusted. {range}, or "never".`,
     jwksTimeoutMillis: setting("jwks_timeout", "JWKS time limit", duration("100ms", "1m"), "5s")`

@@ -81,16 +81,18 @@ export const authentication = section({
       removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients
       whose address their listener no longer allows.`,
     timeoutMillis: setting("timeout", "Time limit", duration("100ms", "5m"), "5s")`
-      Time limit for the response of one authenticator, {range}. listeners.*.connect_timeout limits all authenticators
-      together.`,
+      Time limit for the response of one authenticator, {range}. Before that, a client may wait for its turn: for half
+      of this time, and at most 5 s. If it would wait longer, it gets CONNACK 0x89 Server busy (3.x: 3) at once.
+      listeners.*.connect_timeout limits all authenticators together.`,
     maxWaiting: setting("max_waiting", "Maximum waiting clients", integer(1, 1_000_000), 10_000)`
       Clients that may wait for a response at the same time, {range}. A further client gets CONNACK 0x89 Server busy
       (3.x: 3).`,
-    hashesAtATime: setting("hashes_at_a_time", "Concurrent password checks", integer(1, 64), 2)`
-      Passwords checked at the same time, {range}, each on its own thread. Password hashes are slow by design, so this
-      limits how much of the machine they use.`,
+    hashesAtATime: setting("hashes_at_a_time", "Concurrent password checks", integer(0, 64), 0)`
+      Passwords checked at the same time, {range}, each on its own thread. 0 = one for each core that the broker may
+      use, divided among the workers. Set a number to leave cores to other programs.`,
     hashesWaiting: setting("hashes_waiting", "Maximum waiting passwords", integer(0, 100_000), 256)`
-      Passwords that may wait for a check, {range}. A further client gets CONNACK 0x89 Server busy (3.x: 3).`,
+      Passwords that may wait for a check, {range}. Fewer wait if they could not be checked in time. A further client
+      gets CONNACK 0x89 Server busy (3.x: 3). A longer queue does not admit more clients per second.`,
     hashesWaitingPerAddress: setting(
       "hashes_waiting_per_address",
       "Maximum waiting passwords per address",
@@ -98,8 +100,8 @@ export const authentication = section({
       128
     )`
       The limit of waiting passwords for one address (IPv6: for one /64 network), {range}. A further client gets
-      CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When hashes_waiting is reached, the address with the
-      most waiting passwords loses one to another address.`,
+      CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When the queue is full, an address or user name with
+      many waiting passwords loses one to another.`,
     cacheSize: setting("cache_size", "Remembered logins", integer(0, 1_000_000), 10_000)`
       Clients whose correct password is remembered, {range} (0 = none), about 300 bytes each. If such a client
       reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores

@@ -34,17 +34,17 @@ export const backendFields = {
   key: setting("key", "Private key", pemFile, "")`
     A PEM file with the private key of the client certificate.`,
   timeoutMillis: setting("timeout", "Time limit", duration("100ms", "1m"), "5s")`
-    Time limit from a request to its response, including waiting and connecting, {range}.`,
+    Time limit from a request to its response, including connecting, {range}.`,
   poolSize: setting("pool_size", "Connections", integer(1, 256), 8)`
     Number of connections, {range}. The authenticator and the rule source have this number each.`,
   maxWaiting: setting("max_waiting", "Maximum waiting requests", integer(0, 1_000_000), 1_000)`
-    Requests that may wait for a connection, {range}. If there is one more, its client gets CONNACK 0x89 Server busy
-    (3.x: 3).`,
+    Requests that may wait for a connection, {range}. Fewer logins wait if they could not be served in time. A further
+    client gets CONNACK 0x89 Server busy (3.x: 3).`,
   breakerFailures: setting("breaker_failures", "Failures until a pause", integer(0, 1_000), 5)`
     After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. {range}; 0 =
     never.`,
-  breakerRestMillis: setting("breaker_rest", "Pause after failures", duration("100ms", "10m"), "10s")`
-    Length of the pause after failures, {range}.`
+  breakerRestMillis: setting("breaker_rest", "Pause after failures", duration("100ms", "10m"), "1s")`
+    Length of the pause after failures, {range}. Then one request tests whether the server is back.`
 }
 
 export type BackendSettings = ValuesOf<typeof backendFields> & Dialling & { readonly url: string }

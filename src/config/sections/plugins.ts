@@ -21,6 +21,9 @@ export const plugins = section({
       .mjs, so nobody else may write there.`,
     timeLimitMillis: setting("time_limit", "Time limit of a hook", duration("1ms", "1m"), "100ms")`
       Time limit for each call of a hook, {range}.`,
+    connectsAtATime: setting("connects_at_a_time", "Concurrent calls of onConnect", integer(1, 10_000), 64)`
+      Clients about which the plugins are asked at the same time, {range}. Others wait for their turn, as for an
+      authenticator (authentication.timeout). Raise it if onConnect waits for a slow service.`,
     batchSize: setting("batch_size", "Batch size", integer(1, 1_000), 64)`
       How many messages of one client go to a plugin in a thread together, {range}. Further messages wait for the next
       batch. With a slow plugin, a smaller number lets other clients wait less.`,

@@ -35,6 +35,7 @@ interface AskedPlugins {
   waits: boolean
   hasResult: boolean
   refusal: Refusal | undefined
+  cancel?: () => void
 }
 
 export class ConnectAttempt {
@@ -126,6 +127,7 @@ export class ConnectAttempt {
   /** The connection is over. */
   cancel(): void {
     this.awaited?.cancel()
+    this.asked?.cancel?.()
     this.awaited = undefined
   }
 

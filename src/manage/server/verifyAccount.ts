@@ -3,15 +3,19 @@
 import { Effect } from "effect"
 import { type Account, decoyHash, passwordBytes } from "../../access/accounts/Account.ts"
 import { chainFor, credentialsKey } from "../../access/authentication/Authentication.ts"
-import type { Credentials } from "../../access/authentication/Authenticator.ts"
+import { type Credentials, wrongPassword } from "../../access/authentication/Authenticator.ts"
+import { formatPasswordHash } from "../../access/authentication/passwords/PasswordHash.ts"
+import { applicantOf, CurrentApplicant, loginWaitMillis } from "../../access/whenAdmitted.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
 
 export const verifyAccount = Effect.fnUntraced(function* (
-  { builtIn: { accounts, passwords }, services: { authentication } }: ManagedNode,
+  { builtIn: { accounts, passwords, settings }, services: { authentication } }: ManagedNode,
   { name, password }: { readonly name: string; readonly password: string },
   address: string
 ): Effect.fn.Return<Account | "paused" | "busy" | "unknown account" | "wrong password"> {
   const bytes = passwordBytes(password)
+  const account = accounts.find(name)
+  const refusal = account === undefined ? "unknown account" : "wrong password"
   // Guesses count for the address, together with those over MQTT. They also count for the name, from any address.
   const credentials: Credentials = {
     // No MQTT client can have U+0000 in its id. No account has a longer name.
@@ -22,16 +26,22 @@ export const verifyAccount = Effect.fnUntraced(function* (
     listener: "",
     certificateName: undefined,
     certificateSubject: undefined,
+    storedHash: account && formatPasswordHash(account.passwordHash),
     protocolVersion: 5
   }
   const chain = chainFor(authentication, "")
   if (chain.pauseOf(credentials) !== undefined) return "paused"
-  const account = accounts.find(name)
-  const isRight = yield* Effect.orDie(passwords.check(account?.passwordHash ?? decoyHash(), bytes, address))
+  if (chain.recall(credentials)?._tag === "Deny") return refusal
+  const applicant = applicantOf(credentials, loginWaitMillis(settings().authentication.timeoutMillis))
+  const isRight = yield* passwords.check(account?.passwordHash ?? decoyHash(), bytes).pipe(
+    Effect.provideService(CurrentApplicant, applicant),
+    Effect.orDie
+  )
   if (typeof isRight === "string") return "busy"
   // Guesses that were sent at the same time have all passed the first check.
   if (chain.pauseOf(credentials) !== undefined) return "paused"
   if (isRight && account !== undefined) return account
   chain.countGuess(credentials, credentialsKey(credentials))
-  return account === undefined ? "unknown account" : "wrong password"
+  chain.rememberRefusal(credentials, { ...wrongPassword, by: "" })
+  return refusal
 })

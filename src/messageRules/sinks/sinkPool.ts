@@ -1,6 +1,6 @@
 // Gives a sink a connection pool with its time-out, and turns the failures of its connections into the sink's. The end
 // of the scope closes the connections.
-import { type Cause, Effect, type Scope } from "effect"
+import { type Cause, Effect, type Scope, Semaphore } from "effect"
 import type { BackendFailure, ServerError } from "../../access/backends/Backend.ts"
 import { ConnectionPool, type DatabaseConnection } from "../../access/backends/ConnectionPool.ts"
 import type { SinkSettings } from "../../config/Settings.ts"
@@ -13,7 +13,8 @@ export const sinkPool = Effect.fnUntraced(function* <C extends DatabaseConnectio
   { name, poolSize, timeoutMillis }: SinkSettings,
   open: Effect.Effect<C, SinkFailed, Scope.Scope>
 ) {
-  const pool = new ConnectionPool(poolSize, open, isAboutData)
+  const pool = new ConnectionPool(open, isAboutData)
+  const slots = Semaphore.makeUnsafe(poolSize)
   yield* Effect.addFinalizer(() => pool.close)
   const inTime = Effect.timeoutOrElse({
     duration: timeoutMillis,
@@ -21,7 +22,7 @@ export const sinkPool = Effect.fnUntraced(function* <C extends DatabaseConnectio
       Effect.fail(new SinkFailed({ kind: "passing", message: `sinks.${name}: no response in ${timeoutMillis} ms` }))
   })
   const use = <A>(work: (connection: C) => Effect.Effect<A, SinkFailed>): Effect.Effect<A, SinkFailed> =>
-    pool.slots.withPermit(
+    slots.withPermit(
       Effect.uninterruptibleMask((restore) => pool.borrow((connection) => restore(inTime(work(connection)))))
     )
   return { use }

@@ -4,16 +4,17 @@ import type { Account } from "../../access/accounts/Account.ts"
 import { verifyAccount } from "../../manage/server/verifyAccount.ts"
 import { refuseBannedAccount, tooManyFailures } from "../identifyPrincipal.ts"
 import { errorResponse } from "../responses.ts"
-import type { SiteServices } from "../SiteRequest.ts"
+import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 
 export const checkPassword = async (
   { log, node, settings }: SiteServices,
   given: { readonly name: string; readonly password: string },
-  address: string
+  { remote: { address }, request: { signal } }: SiteRequest
 ): Promise<Account | Response> => {
   const banned = refuseBannedAccount(node.services.bans, address)
   if (banned !== undefined) return banned
-  const result = await Effect.runPromise(verifyAccount(node, given, address))
+  // A browser that has gone leaves the queue.
+  const result = await Effect.runPromise(verifyAccount(node, given, address), { signal })
   if (typeof result !== "string") return result
   if (result === "paused") return tooManyFailures(settings(), "from this address or for this name")
   if (result === "busy") {

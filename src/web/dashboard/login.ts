@@ -82,7 +82,7 @@ export const logInWithPassword = async (services: SiteServices, asked: SiteReque
   if (typeof name !== "string" || typeof password !== "string") {
     return errorResponse(400, "Invalid", "Expected a name and a password as text.")
   }
-  const account = await checkPassword(services, { name, password }, asked.remote.address)
+  const account = await checkPassword(services, { name, password }, asked)
   if (account instanceof Response) return account
   services.log.info("login with a password", { account: name, peer: asked.remote.address })
   return new Response(null, { status: 204, headers: await openLogin(services, asked, { by: "account", ...account }) })

@@ -173,7 +173,7 @@ describe("redis", () => {
           Effect.all([ask(asked), ask(asked), ask(asked)], { concurrency: "unbounded" }),
           Effect.sync(() => redis.thaw())
         )
-        assert.strictEqual(results[2], "deny 89 redis: 1 requests wait already (max_waiting)")
+        assert.strictEqual(results[2], "deny 89 redis: more requests arrive than it can serve in time")
         assert.strictEqual(results[0], "failed: redis: no response in 400 ms")
       })
   )

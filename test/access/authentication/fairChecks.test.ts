@@ -2,10 +2,13 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber } from "effect"
 import { PasswordChecks } from "../../../src/access/authentication/passwords/PasswordChecks.ts"
+import { applicantOf, CurrentApplicant } from "../../../src/access/whenAdmitted.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { checkCount } from "../../support/innerState.ts"
 
 const limits = { hashesAtATime: 1, hashesWaiting: 8, hashesWaitingPerAddress: 6 }
+
+const from = (address: string) => Effect.provideService(CurrentApplicant, applicantOf({ address }))
 
 describe("password checks", () => {
   /** One check is held until `open`; the others wait behind it, and tell their address as they begin. */
@@ -15,8 +18,10 @@ describe("password checks", () => {
     const gate = Deferred.makeUnsafe<void>()
     const order: Array<string> = []
     const come = (address: string) =>
-      Effect.forkChild(checks.run(Effect.sync(() => void order.push(address)), address), { startImmediately: true })
-    yield* Effect.forkChild(checks.run(Deferred.await(gate), "10.0.0.1"), { startImmediately: true })
+      Effect.forkChild(from(address)(checks.run(Effect.sync(() => void order.push(address)))), {
+        startImmediately: true
+      })
+    yield* Effect.forkChild(checks.run(Deferred.await(gate)), { startImmediately: true })
     return { checks, come, counters, open: Deferred.succeed(gate, undefined), order }
   })
 
@@ -60,6 +65,6 @@ describe("password checks", () => {
       yield* open
       yield* Fiber.join(second)
       assert.strictEqual(checkCount(checks), 0)
-      assert.strictEqual(yield* checks.run(Effect.succeed(7), "10.0.0.2"), 7)
+      assert.strictEqual(yield* checks.run(Effect.succeed(7)), 7)
     }))
 })

@@ -115,7 +115,7 @@ describe("keys of a URL", () => {
       assert.strictEqual(server.asked.length, 2)
     }))
 
-  it.effect("away from the start: a failure, tried again after 30 s", () =>
+  it.effect("away from the start: a failure, tried again after 1 s", () =>
     Effect.gen(function* () {
       const server = yield* TestServer.start()
       const one = yield* newKey("one")
@@ -126,7 +126,7 @@ describe("keys of a URL", () => {
       server.reply = () => published(one)
       assert.strictEqual(yield* ask(token), "no keys from jwks_url: jwks: status 503")
       assert.strictEqual(server.asked.length, 1)
-      yield* TestClock.adjust("30 seconds")
+      yield* TestClock.adjust("1 second")
       assert.strictEqual(yield* ask(token), "Allow bob")
       assert.deepStrictEqual(failures, ["jwks: status 503"])
     }))

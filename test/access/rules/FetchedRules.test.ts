@@ -78,6 +78,19 @@ const publish = (permissions: Permissions, topic: string) =>
   })
 
 describe("FetchedRules", () => {
+  it.live("are not fetched for a client that has left while it waited for its turn", () =>
+    Effect.gen(function* () {
+      const database = new Database({ fetches: 1 })
+      const of = (clientId: string) => new Permissions(database.inForce, nobodyKnown(clientId), 8)
+      const leaves = [of("first"), of("gone")].map((permissions) => {
+        assert.strictEqual(permissions.publish("a", 0, false), awaited)
+        return permissions.fetch(() => assert.fail("it has left"))
+      })
+      for (const leave of leaves) leave()
+      assert.strictEqual(yield* publish(of("last"), "a"), "allow, fetched")
+      assert.deepStrictEqual(database.asked, ["first", "last"])
+    }))
+
   it.live("are fetched once, for all that ask about one client", () =>
     Effect.gen(function* () {
       const database = new Database()

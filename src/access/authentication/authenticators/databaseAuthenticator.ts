@@ -61,11 +61,10 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
   const verify = (
     form: Exclude<PasswordForm, { readonly _tag: "InQuery" }>,
     user: UserRow,
-    password: Uint8Array,
-    address: string
+    password: Uint8Array
   ) =>
     Effect.mapError(
-      verifyStoredPassword(form, user, password, checks, address),
+      verifyStoredPassword(form, user, password, checks),
       ({ message }) => authenticatorFailure(`${backend.name}: ${message}`)
     )
   return {
@@ -84,12 +83,12 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
           if (hash._tag === "InQuery") return ignore
           const unknown = !backend.checksUserName ? ignore : userName === undefined ? noUserName : unknownUser
           if (decoy === undefined || password === undefined) return unknown
-          const busy = yield* verify(hash, decoy, password, credentials.address)
+          const busy = yield* verify(hash, decoy, password)
           return typeof busy === "string" ? tooBusy(busy) : unknown
         }
         if (hash._tag !== "InQuery") {
           if (password === undefined || password.length === 0) return withoutPassword
-          const right = yield* verify(hash, user, password, credentials.address)
+          const right = yield* verify(hash, user, password)
           if (typeof right === "string") return tooBusy(right)
           decoy ??= decoyFor(hash, user)
           if (!right) return wrongPassword

@@ -41,11 +41,11 @@ export const passwordFileAuthenticator = (
   return {
     name,
     cacheable: true,
-    check: ({ address, password, userName }) => {
+    check: ({ password, userName }) => {
       if (userName === undefined) return noUserName
       const entry = users.get(userName)
       if (password === undefined) return entry === undefined ? unknownUser : noPassword
-      return passwords.authenticate(hashToCheck(entry?.hash, decoy, password), password, address, (right) => {
+      return passwords.authenticate(hashToCheck(entry?.hash, decoy, password), password, (right) => {
         if (entry === undefined) return unknownUser
         return right ? { _tag: "Allow", superuser: entry.superuser, userName } : wrongPassword
       })

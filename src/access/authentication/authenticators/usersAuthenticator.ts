@@ -28,13 +28,13 @@ export const usersAuthenticator = (
     name: "users",
     // A change of users clears the chain's cache.
     cacheable: true,
-    check: ({ address, clientId, password, userName }) => {
+    check: ({ clientId, password, userName }) => {
       const name = key === "client_id" ? clientId : userName
       if (name === undefined) return noUserName
       const user = users.find(name)
       if (password === undefined) return user === undefined ? unknown : noPassword
       const hash = hashToCheck(user?.passwordHash, users.hasChosenPasswords === false ? fastDecoy : slowDecoy, password)
-      return passwords.authenticate(hash, password, address, (right) => {
+      return passwords.authenticate(hash, password, (right) => {
         if (user === undefined) return unknown
         // The user was changed or removed during the check.
         if (users.find(name) !== user) return wrongPassword

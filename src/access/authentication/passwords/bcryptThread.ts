@@ -1,7 +1,7 @@
-// The entry point of the thread that checks bcrypt hashes. It responds to every question once, in order.
+// The entry point of a thread that checks bcrypt hashes. It responds to every question once, in order.
 import { compareSync } from "bcryptjs"
 import { parentPort } from "node:worker_threads"
-import type { BcryptQuestion, BcryptResult } from "./askBcrypt.ts"
+import type { BcryptQuestion } from "./askBcrypt.ts"
 
 const decoder = new TextDecoder("utf-8", { fatal: true })
 
@@ -14,7 +14,4 @@ const isRight = ({ hash, password }: BcryptQuestion): boolean => {
   }
 }
 
-parentPort?.on("message", (question: BcryptQuestion) => {
-  const result: BcryptResult = { id: question.id, right: isRight(question) }
-  parentPort?.postMessage(result, [])
-})
+parentPort?.on("message", (question: BcryptQuestion) => parentPort?.postMessage(isRight(question), []))

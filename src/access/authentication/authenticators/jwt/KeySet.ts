@@ -74,6 +74,9 @@ const noKeyFor = (error: unknown): NoKey =>
       : "the key for this token cannot be used"
   })
 
+/** Without keys nobody can log in, so the pause between two requests is at most this long, in ms. */
+const keylessPauseMillis = 1_000
+
 interface RemoteKeySetOptions {
   /** Gives the document, or fails with the reason in a few words. */
   readonly fetch: Effect.Effect<string, string>
@@ -96,6 +99,7 @@ export class RemoteKeySet implements KeySet {
   private fetchedAt = -Infinity
   private triedAt = -Infinity
   private failure = ""
+  private isEmpty = false
   private fetching: Deferred.Deferred<void> | undefined
 
   constructor(options: RemoteKeySetOptions) {
@@ -104,10 +108,10 @@ export class RemoteKeySet implements KeySet {
 
   keyFor(header: JWSHeaderParameters): Effect.Effect<VerifyingKey, NoKey | AuthenticatorFailure> {
     return Effect.gen({ self: this }, function* () {
-      const { cooldownMillis, maxAgeMillis, refreshMillis } = this.options
+      const { maxAgeMillis, refreshMillis } = this.options
       const now = yield* monotonicMillis
       if (now - this.fetchedAt > maxAgeMillis) this.keys = undefined
-      const mayTry = this.fetching !== undefined || now - this.triedAt >= cooldownMillis
+      const mayTry = this.fetching !== undefined || now - this.triedAt >= this.pauseMillis
       const { keys } = this
       if (keys !== undefined) {
         if (mayTry && now - this.fetchedAt >= refreshMillis) yield* Effect.forkDetach(this.refresh(now))
@@ -124,12 +128,17 @@ export class RemoteKeySet implements KeySet {
     })
   }
 
+  private get pauseMillis(): number {
+    const { cooldownMillis } = this.options
+    return this.keys === undefined || this.isEmpty ? Math.min(cooldownMillis, keylessPauseMillis) : cooldownMillis
+  }
+
   /** Waits for the request under way, or makes one. The request continues if nobody waits for it any more. */
   private refresh(now: number): Effect.Effect<void> {
     return Effect.suspend(() => {
       if (this.fetching !== undefined) return Deferred.await(this.fetching)
       // The request that the caller saw may have ended in the meantime.
-      if (now - this.triedAt < this.options.cooldownMillis) return Effect.void
+      if (now - this.triedAt < this.pauseMillis) return Effect.void
       const fetching = this.fetching = Deferred.makeUnsafe<void>()
       this.triedAt = now
       const done = Effect.suspend(() => {
@@ -152,6 +161,7 @@ export class RemoteKeySet implements KeySet {
         const set = parseKeySet(text)
         if (set === undefined) return failed("the response is not a JWKS")
         this.keys = new FixedKeySet(set)
+        this.isEmpty = set.keys.length === 0
         this.fetchedAt = now
         this.failure = ""
         onFetched(set.keys.length)
