@@ -12,6 +12,7 @@ BUSY_BUN := BUN_JSC_useFTLJIT=0 BUN_JSC_useWarmUpMarkedBlocks=0 BUN_GC_TIMER_INT
 TEST_ON_BUN := $(TEST_ENVIRONMENT) $(BUSY_BUN) $(BUN) --bun node_modules/vitest/vitest.mjs $(VITEST_OPTIONS)
 TEST_ON_DENO := $(TEST_ENVIRONMENT) $(DENO) run -A npm:vitest $(VITEST_OPTIONS)
 READY := node_modules/.package-lock.json
+CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/emqttd
 # Deno would ask its maker's server for a newer version.
 export DENO_NO_UPDATE_CHECK := 1
 
@@ -27,7 +28,7 @@ TEST_NODE ?= node
 CHECKS := check-types check-lint check-effect check-format check-architecture check-conformance
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all release-check test-release test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
+.PHONY: help help-all release-check test-release test-libraries test-valkey conformance record-times run run-deno test test-long test-deno test-deno-all test-node test-crash test-cluster test-failover simulate test-overload site build test-binary test-helm smoke smoke-arm64 smoke-windows dist/smoke.js release packages check $(CHECKS) bench profile interop settings fmt clean
 
 # A description follows `##` if `make help` shows the target, and `#-` if only `make help-all` does.
 describe = awk -F ':.*$(1) ' '/^[a-z0-9-]+:.*$(1) / { printf "  %-14s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -58,6 +59,12 @@ release-check: ## run the slow checks that a release needs beside CI: packages, 
 
 test-release: dist/emqttd #- run the test files of the release check on Bun
 	@TEST_PART=release RELEASE_CHECK=1 HELM_PODS=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $(ARGS)
+
+# `.ci/run` installs the compilers that a machine lacks into these folders.
+test-libraries: export PATH := $(PATH):$(CACHE)/python/bin:$(CACHE)/go/bin:$(CACHE)/rust/bin:$(CACHE)/java/bin
+test-libraries: dist/emqttd #- run client libraries in Java, Go, Rust and Python, and Home Assistant; ARGS="-t 'Paho Go'"
+	@test/libraries/build.sh
+	@TEST_PART=libraries EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) --maxWorkers=1 $(ARGS)
 
 test-valkey: dist/emqttd #- run the tests of Redis against Valkey
 	@TEST_VALKEY=1 EMQTTD_BINARY=dist/emqttd $(TEST_ON_BUN) $$(grep -rl RedisServer.start test) $(ARGS)

@@ -5,7 +5,7 @@ import * as path from "node:path"
 import { denoTests, denoTestsOfRelease } from "./denoTests.ts"
 import { root, usersOfReleaseCheck } from "./lists.ts"
 import { longTests } from "./longTests.ts"
-import { releaseTests } from "./releaseTests.ts"
+import { libraryTests, releaseTests } from "./releaseTests.ts"
 
 const filesOf = (pattern: string): ReadonlyArray<string> => fs.globSync(pattern, { cwd: root })
 
@@ -16,7 +16,7 @@ const alternativesOf = (pattern: string): ReadonlyArray<string> => {
   return choices.split(",").flatMap((choice) => alternativesOf(pattern.replace(braces, choice)))
 }
 
-const lists = { denoTests, denoTestsOfRelease, longTests, releaseTests }
+const lists = { denoTests, denoTestsOfRelease, libraryTests, longTests, releaseTests }
 
 it.each(Object.entries(lists))("each entry of %s names a file that exists", (_, list) => {
   assert.deepStrictEqual(list.flatMap(alternativesOf).filter((pattern) => filesOf(pattern).length === 0), [])

@@ -12,10 +12,13 @@ export const programAt = (name: string): string | undefined =>
     .map((folder) => path.join(folder, name))
     .find((file) => fs.existsSync(file))
 
+/** Where `.ci/run` keeps the programs that it installs. */
+export const cacheFolder = (): string =>
+  path.join(process.env["XDG_CACHE_HOME"] || path.join(os.homedir(), ".cache"), "emqttd")
+
 /** Finds a program that `.ci/run` has installed from conda-forge into this folder of its cache. */
 export const condaProgram = (folder: string, name: string): string | undefined => {
-  const cache = process.env["XDG_CACHE_HOME"] || path.join(os.homedir(), ".cache")
-  const file = path.join(cache, "emqttd", folder, "bin", name)
+  const file = path.join(cacheFolder(), folder, "bin", name)
   return fs.existsSync(file) ? file : undefined
 }
 

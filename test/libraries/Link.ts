@@ -1,0 +1,64 @@
+// The network between one client and the broker. It counts connections, and can lose the broker's responses, so that a
+// kill always meets messages in flight. TRACE=1 prints the packets.
+import { parser } from "mqtt-packet"
+import { once } from "node:events"
+import * as net from "node:net"
+
+const trace = (socket: net.Socket, label: string, protocolVersion: number): void => {
+  const packets = parser({ protocolVersion }).on("packet", (packet) => {
+    const { cmd, dup, messageId, payload, properties, reasonCode } = packet as unknown as Record<string, unknown>
+    const fields = [label, cmd, messageId, dup && "dup", payload, reasonCode, JSON.stringify(properties)]
+    console.log(fields.filter(Boolean).join(" "))
+  })
+  socket.on("data", (chunk: Buffer) => packets.parse(chunk))
+}
+
+export class Link {
+  /** Those that the broker has accepted. */
+  connections = 0
+  private readonly server: net.Server
+  private readonly sockets = new Set<net.Socket>()
+  private loss: { bytesLeft: number; readonly begins: () => void } | undefined
+
+  constructor(name: string, version: number, brokerPort: () => number) {
+    this.server = net.createServer({ noDelay: true }, (client) => {
+      const broker = net.connect({ host: "127.0.0.1", port: brokerPort(), noDelay: true })
+      for (const [socket, other] of [[client, broker], [broker, client]] as const) {
+        this.sockets.add(socket)
+        socket.on("error", () => other.end()).on("close", () => other.end())
+      }
+      client.pipe(broker)
+      broker.once("data", (connack: Buffer) => {
+        if (connack[3] === 0) this.connections++
+        this.loss = undefined
+      })
+      broker.on("data", (chunk: Buffer) => client.write(this.whatArrivesOf(chunk)))
+      if (process.env["TRACE"] !== "1") return
+      trace(client, `${name} >`, version)
+      trace(broker, `${name} <`, version)
+    })
+  }
+
+  async listen(): Promise<number> {
+    await once(this.server.listen(0, "127.0.0.1"), "listening")
+    return (this.server.address() as net.AddressInfo).port
+  }
+
+  /** The client gets only this many more bytes on its present connection. Resolves when the loss begins. */
+  loseResponsesAfter(bytes: number): Promise<void> {
+    return new Promise((begins) => this.loss = { bytesLeft: bytes, begins })
+  }
+
+  private whatArrivesOf(chunk: Buffer): Buffer {
+    if (this.loss === undefined) return chunk
+    const arriving = chunk.subarray(0, this.loss.bytesLeft)
+    this.loss.bytesLeft -= arriving.length
+    if (arriving.length < chunk.length) this.loss.begins()
+    return arriving
+  }
+
+  close(): void {
+    this.server.close()
+    for (const socket of this.sockets) socket.destroy()
+  }
+}
