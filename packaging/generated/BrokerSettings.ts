@@ -91,7 +91,7 @@ export interface BrokerSettings {
     readonly max_publish_rate?: number | undefined
     /** Event streams (GET /api/v1/messages) at the same time, 0 to 100,000. Others get status 503. The same limit applies to open dashboards. A tenth more is reserved for principals that have few. */
     readonly max_streams?: number | undefined
-    /** Messages that wait for the reader of one event stream, "16KiB" to "1GiB". If there are more, new messages are dropped, and the stream says how many. */
+    /** Messages that wait for the reader of one event stream, "16KiB" to "1GiB". If there are more, new messages are dropped, and the stream says how many. They also count for queue.max_memory. */
     readonly stream_buffer?: string | number | undefined
     /** A client has this time to send a request, "100ms" to "10m". Then it gets 408. */
     readonly request_timeout?: string | number | undefined
@@ -289,7 +289,7 @@ export interface BrokerSettings {
       readonly outgoing_topic_alias_maximum?: number | undefined
       /** Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, 1 to 65,535, and at most session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links. */
       readonly receive_maximum?: number | undefined
-      /** Bytes that may wait in the socket of a slow client, "4KiB" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. */
+      /** Bytes that may wait in the socket of a slow client, "0B" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. "0B" = automatic: above 1 MiB, messages of any QoS wait in the queue. */
       readonly write_high_watermark?: string | number | undefined
       /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. One read may bring 512 KiB at once. */
       readonly mailbox_size?: string | number | undefined
@@ -325,7 +325,7 @@ export interface BrokerSettings {
       readonly mailbox_capacity?: number | undefined
     } | undefined
     readonly queue?: {
-      /** Messages that wait for one offline or slow client, 1 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. */
+      /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: 1,000 messages always fit. While the client is connected, and for 5 minutes after that, the queue grows up to 256 MiB if memory and disk have room (docs/reference/limits.md). */
       readonly capacity?: number | undefined
       /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
       readonly max_bytes?: string | number | undefined
@@ -1021,7 +1021,7 @@ export interface BrokerSettings {
     readonly outgoing_topic_alias_maximum?: number | undefined
     /** Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, 1 to 65,535, and at most session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links. */
     readonly receive_maximum?: number | undefined
-    /** Bytes that may wait in the socket of a slow client, "4KiB" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. */
+    /** Bytes that may wait in the socket of a slow client, "0B" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. "0B" = automatic: above 1 MiB, messages of any QoS wait in the queue. */
     readonly write_high_watermark?: string | number | undefined
     /** Bytes received from a client and not yet handled, "1KiB" to "16MiB". At this limit, the broker stops reading from the client, which then has to wait. One read may bring 512 KiB at once. */
     readonly mailbox_size?: string | number | undefined
@@ -1059,7 +1059,7 @@ export interface BrokerSettings {
     readonly mailbox_capacity?: number | undefined
   } | undefined
   readonly queue?: {
-    /** Messages that wait for one offline or slow client, 1 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. */
+    /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: 1,000 messages always fit. While the client is connected, and for 5 minutes after that, the queue grows up to 256 MiB if memory and disk have room (docs/reference/limits.md). */
     readonly capacity?: number | undefined
     /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
     readonly max_bytes?: string | number | undefined

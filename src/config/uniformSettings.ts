@@ -5,6 +5,7 @@ import { Record, Schema } from "effect"
 import { createHash } from "node:crypto"
 import { isDeepStrictEqual } from "node:util"
 import { ascending } from "../std/collections.ts"
+import { leastCapacity } from "./sections/queue.ts"
 import { sections, type Settings } from "./Settings.ts"
 import { valueAt } from "./SettingsSource.ts"
 import type { Fields, Named } from "./table.ts"
@@ -18,10 +19,12 @@ const maxDigestsLength = 2_000
 export const uniformSettings = (settings: Settings): ReadonlyMap<string, string> => {
   const values: Array<readonly [key: string, value: string]> = []
   const names: typeof values = []
+  // Earlier releases have no automatic capacity. Their default is the least that it holds, and must not look different.
+  const compared = { ...settings, queue: { ...settings.queue, capacity: leastCapacity(settings.queue) } }
   for (const [table, { fields, hasUniformNames, hasUniformTables }] of Record.toEntries(sections)) {
     for (const [name, { codec, key, marks }] of Object.entries(fields)) {
       if (!marks.includes("uniform")) continue
-      values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema())(valueAt(settings, [table, name])))])
+      values.push([`${table}.${key}`, String(Schema.encodeSync(codec.schema())(valueAt(compared, [table, name])))])
     }
     const tables = settings[table]
     if (!Array.isArray(tables)) continue

@@ -16,7 +16,6 @@ import type { TopicRewriter } from "../publish/TopicRewriter.ts"
 import { type Arena, type FollowedClient, Outlet, type OutletSocket } from "../session/outgoing/Outlet.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { SessionServices, SubscribingHook } from "../session/SessionServices.ts"
-import type { SpaceBudget } from "../store/SpaceBudget.ts"
 import type { OwnerRates } from "./publish/PublishRate.ts"
 
 export interface ConnectionServices extends SessionServices {
@@ -25,7 +24,6 @@ export interface ConnectionServices extends SessionServices {
   readonly ownerRates: OwnerRates
   readonly bans: Bans
   readonly clientCertificates: Pick<ClientCertificates, "isRevoked">
-  readonly budget: SpaceBudget
   readonly arena: Arena
   readonly publishLimits: PublishLimits
   /** Rewrites topics, and finds the messages for `delayed`. */

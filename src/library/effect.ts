@@ -25,7 +25,7 @@ export interface LayerOptions<R = never> extends Plain.BrokerSettings {
 }
 
 export interface StreamOptions {
-  /** The stream fails with "too_slow" if more elements than this wait for its reader. Default 65,536. */
+  /** The stream fails with "too_slow" if more elements than this wait for its reader. Default 262,144. */
   readonly capacity?: number | undefined
 }
 
@@ -120,7 +120,7 @@ const resultOf = <A, E, R>(effect: Effect.Effect<A, E, R>, context: Context.Cont
 const follow = <A>(
   listen: (take: (value: A) => void) => () => void,
   closed: Effect.Effect<void, BrokerFailure>,
-  { capacity = 65_536 }: StreamOptions = {}
+  { capacity = 262_144 }: StreamOptions = {}
 ): Followed<A> =>
   Effect.gen(function* () {
     const queue = yield* Effect.acquireRelease(Queue.dropping<A, BrokerFailure | Cause.Done>(capacity), Queue.end)

@@ -34,7 +34,9 @@ import { KeptWill, LastWill } from "./LastWill.ts"
 import type { MovedMessages } from "./move/MovedMessages.ts"
 import { hasClusterColumns, type MovingSession, SessionMove } from "./move/SessionMove.ts"
 import { countDropped, recordEnd } from "./outgoing/DropLog.ts"
+import { costOf, sizeOf } from "./outgoing/MemoryHolder.ts"
 import { Outgoing } from "./outgoing/Outgoing.ts"
+import { burstCapacity, graceMillis } from "./outgoing/queueCapacity.ts"
 import { countDrop } from "./outgoing/ZoneDrops.ts"
 import type { SessionServices } from "./SessionServices.ts"
 import type { SessionUsage } from "./SessionTallies.ts"
@@ -68,7 +70,7 @@ const sentAway = ({ remoteAddress }: ClientConnection): ConnectionEvent => ({
 
 export const sameClientId = (remoteAddress: string): string => `the same client id connected from ${remoteAddress}`
 
-/** A session has 36 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
+/** A session has 37 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
 export class Session extends Actor implements CheckedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
   /** The id of the session. For nearly all clients this is the client id (config/sessionIds.ts). */
   readonly clientId: string
@@ -82,6 +84,8 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   private connection: ClientConnection | null = null
   /** True while a connection is attached. A plain field, because the router reads it at each pick of a shared group. */
   connected = false
+  /** When the grace period of its queue began (outgoing/queueCapacity.ts). */
+  leftAt: number
   /**
    * The user of the client. Null: the client gave no user name. Undefined: not known, because an earlier version stored
    * the session.
@@ -132,6 +136,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.clientId = clientId
     this.services = services
     this.registry = registry
+    this.leftAt = services.scheduler.now
   }
 
   get kind(): SessionKind {
@@ -291,13 +296,15 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   /**
    * The inbox has reached `session.mailbox_capacity`. The session runs next, before any other sender gets a turn.
-   * Returns false at twice the capacity: the message is dropped. During a move the inbox serves as the queue, so it may
-   * hold as many messages as the queue.
+   * Returns false at twice the capacity: the message is dropped. During a move and before CONNACK the inbox serves as
+   * the queue, so it may hold as many messages as the queue.
    */
   private makesRoom(message: Message, waiting: number): boolean {
-    const { counters, log, settings: { queue, session: { mailboxCapacity } } } = this.services
-    const isHolding = this.movedMessages?.isHolding === true
-    if (waiting < (isHolding ? Math.max(mailboxCapacity * 2, queue.capacity) : mailboxCapacity * 2)) {
+    const { counters, log, memory, settings: { queue, session: { mailboxCapacity } } } = this.services
+    const isHolding = this.movedMessages?.isHolding === true || this.awaitsConnack
+    // The ledger does not see the inbox. So it gets as many messages of this size as would fit into the ledger.
+    const capacity = queue.capacity || Math.min(burstCapacity, memory.limit / costOf(sizeOf(message), 1))
+    if (waiting < (isHolding ? Math.max(mailboxCapacity * 2, capacity) : mailboxCapacity * 2)) {
       if (waiting === mailboxCapacity) this.wakeNext()
       return true
     }
@@ -555,6 +562,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.connection?.detached?.()
     this.connection = null
     this.connected = false
+    this.leftAt = this.scheduler.now
     this.chargeConnection(false)
     this.lazyOutgoing?.detach()
     this.giveBack()
@@ -652,6 +660,8 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (hasClusterColumns(row)) this.move.restore(row)
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
+    // A restart gives an abandoned session no new grace period. Without an expiry, the row does not show when it began.
+    if (this.expiresAt - row.expiryMillis < committedAt - graceMillis) this.leftAt = -Infinity
     this.setStored(stored.owed)
     if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
     for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions(this)).set(subscription)

@@ -15,6 +15,7 @@ import type { Publish } from "../publish/publish.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import type { Router } from "../router/Router.ts"
 import type { Journal } from "../store/Journal.ts"
+import type { SpaceBudget } from "../store/SpaceBudget.ts"
 import type { StoreReads } from "../store/StoreReads.ts"
 import type { Streams } from "../stream/Streams.ts"
 import type { Groups } from "./groups/Groups.ts"
@@ -47,6 +48,7 @@ export interface SessionServices {
   readonly journal: Journal
   /** Reads durable state back. */
   readonly reads: StoreReads
+  readonly budget: SpaceBudget
   readonly counters: Counters
   readonly ledger: Ledger
   readonly nodeLimits: NodeLimits

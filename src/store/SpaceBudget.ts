@@ -41,6 +41,10 @@ export class SpaceBudget {
     return this.parts.engine?.space?.limitBytes ?? Infinity
   }
 
+  get usedBytes(): number {
+    return this.parts.engine?.usedBytes ?? 0
+  }
+
   /** Why messages are refused. Undefined if they are not. */
   get refusal(): string | undefined {
     if (!this.parts.journal.isOverQuota) return undefined
@@ -49,8 +53,7 @@ export class SpaceBudget {
 
   /** A sentence for the operator if messages are refused, or soon will be. */
   get concern(): string | undefined {
-    const { limitBytes, refusal } = this
-    const usedBytes = this.parts.engine?.usedBytes ?? 0
+    const { limitBytes, refusal, usedBytes } = this
     if (refusal !== undefined) return `The store refuses new messages, because ${refusal}.`
     const marginBytes = this.isLimitedByDisk ? warningPart * this.headroomBytes : limitBytes / 10
     const isNear = limitBytes - usedBytes < marginBytes

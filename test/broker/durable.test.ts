@@ -82,6 +82,8 @@ describe.each(ways)("after a %s", (way) => {
   })
 
   it("the queue's bound counts what is on disk: the oldest goes", async () => {
+    await broker.stop()
+    broker = await new DurableBroker((all) => ({ ...all, queue: { ...all.queue, capacity: 1_000 } })).start()
     const first = await broker.durable(4, "s")
     await first.subscribe("q/#", 1)
     await first.disconnect()

@@ -15,9 +15,14 @@ const owner = "address 127.0.0.1"
 let node: DurableBroker
 afterEach(() => node.stop())
 
-const start = async (maxMemoryBytes: number) => {
+const start = async (maxMemoryBytes: number, writeHighWatermarkBytes = 0) => {
   const change = (all: Settings) =>
-    withStream()({ ...all, store: { ...all.store, durability: "memory" }, queue: { ...all.queue, maxMemoryBytes } })
+    withStream()({
+      ...all,
+      store: { ...all.store, durability: "memory" },
+      connection: { ...all.connection, writeHighWatermarkBytes },
+      queue: { ...all.queue, maxMemoryBytes }
+    })
   node = await new DurableBroker(change).start()
   return node.connect(5)
 }
@@ -81,7 +86,7 @@ it("readers of a stream that do not acknowledge take bounded memory, and no mess
 })
 
 it("a replay that fills the socket leaves bounded room for live messages with QoS 0", async () => {
-  const publisher = await start(0)
+  const publisher = await start(0, MIB)
   await publisher.publish("video", Buffer.alloc(12 * MIB), { qos: 1, retain: true })
   silentReader("reader", "video")
   await eventually("a full socket", () => memoryOfOwner() > MIB)

@@ -30,7 +30,8 @@ describe("hardening", () => {
     socket.write(connectBytes(4, { clientId: "deaf" }))
     const pings = Buffer.alloc(256 * 1024, Buffer.from("c000", "hex"))
     const watcher = await inner.connect(4)
-    const { writeHighWatermarkBytes, mailboxBytes } = inner.broker.services.settings.connection
+    const writeHighWatermarkBytes = 1024 * 1024
+    const { mailboxBytes } = inner.broker.services.settings.connection
     // As much as the broker takes: the socket is full when its own buffer no longer shrinks.
     let most = 0
     for (let sent = 0; sent < 64 * 1024 * 1024 && socket.writableLength < 4 * 1024 * 1024; sent += pings.length) {

@@ -10,11 +10,16 @@ const frame = publishBytes(4, 0x30, "s/1", { payload })
 /** The publisher is at most so many messages ahead of the subscriber that reads: it cannot be congested. */
 const ahead = 500
 
-describe("a slow consumer", () => {
+describe("a slow consumer with explicit limits", () => {
   let inner: InnerBroker
   const sockets: Array<Socket> = []
   beforeEach(async () => {
-    inner = await startInnerBroker()
+    inner = await startInnerBroker((all) => ({
+      ...all,
+      connection: { ...all.connection, writeHighWatermarkBytes: 1024 * 1024 },
+      session: { ...all.session, maxInflight: 32 },
+      queue: { ...all.queue, capacity: 1_000 }
+    }))
   })
   afterEach(async () => {
     for (const socket of sockets.splice(0)) socket.destroy()

@@ -81,7 +81,8 @@ describe("a listener of type ws", () => {
 
   const start = async (changes: Partial<typeof defaultWebSocketListener> = {}): Promise<void> => {
     const listener = { ...defaultWebSocketListener, address: "127.0.0.1", port: 0, ...changes }
-    inner = await startInnerBrokerWithoutStore((settings) => ({ ...settings, listeners: [listener] }))
+    const connection = { ...defaultSettings.connection, writeHighWatermarkBytes: 1024 * 1024 }
+    inner = await startInnerBrokerWithoutStore((settings) => ({ ...settings, connection, listeners: [listener] }))
     port = inner.broker.addresses[0]?.port ?? 0
   }
   beforeEach(() => start())

@@ -100,6 +100,7 @@ describe("Outgoing against a client", () => {
       const whenFull = r.one(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"] as const)
       const client = receivingClient({
         receiveMaximum,
+        writeHighWatermark: seed % 2 * 1_000,
         queue: { capacity, whenFull, storeQoS0: r.chance(2) },
         session: { maxInflight: 1 + r.below(8) }
       })

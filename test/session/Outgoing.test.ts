@@ -145,8 +145,30 @@ describe("Outgoing: the queue", () => {
     assert.strictEqual(client.counters.deliveries_dropped_offline_qos0_total, 1)
   })
 
-  it("while the socket is full QoS 0 is dropped and QoS 1 waits", () => {
+  it("while the socket is full, QoS 0 waits in order with the other messages", () => {
     const client = receivingClient()
+    client.setCongested(true)
+    for (const [payload, qos] of [["a", 0], ["b", 1], ["c", 0]] as const) client.deliver(payload, qos)
+    assert.deepStrictEqual(client.turn(), [])
+    client.setCongested(false)
+    client.deliver("d", 0)
+    assert.deepStrictEqual(described(client.turn()), ["a qos0", "b qos1 #1", "c qos0", "d qos0"])
+  })
+
+  it.each(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"] as const)(
+    "QoS 0 costs a connected client no message with QoS 1: %s",
+    (whenFull) => {
+      const client = receivingClient({ queue: { capacity: 2, whenFull } })
+      client.setCongested(true)
+      for (const [payload, qos] of [["a", 1], ["b", 0], ["c", 1], ["d", 0]] as const) client.deliver(payload, qos)
+      client.setCongested(false)
+      assert.deepStrictEqual(described(client.turn()), ["a qos1 #1", "c qos1 #2"])
+      assert.strictEqual(client.counters.deliveries_dropped_queue_full_total, 2)
+    }
+  )
+
+  it("above an explicit connection.write_high_watermark, QoS 0 is dropped and QoS 1 waits", () => {
+    const client = receivingClient({ writeHighWatermark: 1_000 })
     client.setCongested(true)
     client.deliver("a", 0)
     client.deliver("b", 1)

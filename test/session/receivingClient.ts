@@ -21,6 +21,8 @@ export interface ClientOptions {
   readonly version?: 4 | 5
   readonly receiveMaximum?: number
   readonly maximumPacketSize?: number
+  /** 0 is the default of the setting. */
+  readonly writeHighWatermark?: number
   readonly queue?: Partial<Settings["queue"]>
   readonly session?: Partial<Settings["session"]>
 }
@@ -34,6 +36,7 @@ export const receivingClient = (options: ClientOptions = {}) => {
   const services = {
     counters,
     memory,
+    budget: { limitBytes: Infinity, usedBytes: 0 },
     ledger: new Ledger(),
     scheduler,
     journal: new Journal({ scheduler, counters, enabled: false }),
@@ -64,7 +67,7 @@ export const receivingClient = (options: ClientOptions = {}) => {
       reader.parse(Buffer.from(buffer.subarray(start, end)))
       return true
     }
-    outlet = new Outlet({ write, bufferedBytes: 0 }, scheduler, arena, counters, 1_000)
+    outlet = new Outlet({ write, bufferedBytes: 0 }, scheduler, arena, counters, options.writeHighWatermark ?? 0)
     const connection = {
       version,
       outlet,

@@ -58,9 +58,10 @@ export const connection = section({
       Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, {range}, and at most
       session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive
       Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links.`,
-    writeHighWatermarkBytes: setting("write_high_watermark", "Send buffer", size("4KiB", "1GiB"), "1MiB")`
+    writeHighWatermarkBytes: setting("write_high_watermark", "Send buffer", size("0B", "1GiB"), "0B")`
       Bytes that may wait in the socket of a slow client, {range}. Above it QoS 0 messages for this client are dropped
-      and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each.`,
+      and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. "0B" =
+      automatic: above 1 MiB, messages of any QoS wait in the queue.`,
     mailboxBytes: setting("mailbox_size", "Receive buffer", size("1KiB", "16MiB"), "64KiB")`
       Bytes received from a client and not yet handled, {range}. At this limit, the broker stops reading from the
       client, which then has to wait. One read may bring 512 KiB at once.`,

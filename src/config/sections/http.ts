@@ -121,9 +121,9 @@ export const http = section({
     maxStreams: setting("max_streams", "Maximum event streams", integer(0, 100_000), 200)`
       Event streams (GET /api/v1/messages) at the same time, {range}. Others get status 503. The same limit applies to
       open dashboards. A tenth more is reserved for principals that have few.`,
-    streamBuffer: setting("stream_buffer", "Buffer of an event stream", size("16KiB", "1GiB"), "1MiB")`
+    streamBuffer: setting("stream_buffer", "Buffer of an event stream", size("16KiB", "1GiB"), "64MiB")`
       Messages that wait for the reader of one event stream, {range}. If there are more, new messages are dropped, and
-      the stream says how many.`,
+      the stream says how many. They also count for queue.max_memory.`,
     requestTimeoutMillis: setting("request_timeout", "Time limit for a request", duration("100ms", "10m"), "30s")`
       A client has this time to send a request, {range}. Then it gets 408.`,
     idleTimeoutMillis: setting("idle_timeout", "Idle time limit", duration("1s", "1h"), "1m15s")`

@@ -4,11 +4,19 @@ import { section, setting } from "../table.ts"
 
 export const whenFull = choice(["drop_oldest_qos0_first", "drop_oldest", "drop_newest"])
 
+/** With the automatic capacity, this many messages always fit (session/outgoing/queueCapacity.ts). */
+export const baseCapacity = 1_000
+
+/** The number of messages that always fit. */
+export const leastCapacity = ({ capacity }: { readonly capacity: number }): number => capacity || baseCapacity
+
 /** The limits of one session. A zone may change them. */
 export const sessionQueue = {
-  capacity: setting("capacity", "Maximum queued messages", integer(1, 10_000_000), 1_000, "uniform")`
+  capacity: setting("capacity", "Maximum queued messages", integer(0, 10_000_000), 0, "uniform")`
     Messages that wait for one offline or slow client, {range}, without those in flight. At this limit, when_full
-    decides which message is dropped. Every drop is counted.`,
+    decides which message is dropped. Every drop is counted. 0 = automatic: 1,000 messages always fit. While the client
+    is connected, and for 5 minutes after that, the queue grows up to 256 MiB if memory and disk have room
+    (docs/reference/limits.md).`,
   maxBytes: setting("max_bytes", "Maximum queue size", size("64KiB", "1TiB"), "1GiB", "uniform")`
     Bytes of the packets that wait for one session, in memory or on disk, {range}. At this limit, when_full decides
     which message is dropped. Every drop is counted. A single message always fits.`,

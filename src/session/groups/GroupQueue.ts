@@ -3,6 +3,7 @@
 // publisher's turn adds a message, and a task of the scheduler gives the messages out.
 // Invariants: one batch of the store removes a message here and records it for its member or node, so a crash neither
 // loses nor repeats it. The queue ends when it is empty, or when the group has no member on any node.
+import { leastCapacity } from "../../config/sections/queue.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { Task } from "../../otp/Scheduler.ts"
 import type { Timed, Timer } from "../../otp/TimerWheel.ts"
@@ -21,6 +22,7 @@ import { backoffMillis } from "../../std/backoff.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import { capacityOf } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { QueueStatus } from "./Groups.ts"
 import { type Line, routeTo } from "./Line.ts"
@@ -85,6 +87,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   readonly others: OtherMembers
   readonly keepers = new Keepers(() => this.connectedNow())
   private readonly list: QueueList
+  /** The members on other nodes, as one client. */
+  private readonly remote = { connected: false, leftAt: -Infinity }
   private readonly refusals: Refusals = new Refusals(this)
   /** Collects the messages that members pass on, until the next turn. */
   private passedOn: Return | null = null
@@ -145,10 +149,16 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   /** Members on other nodes bring their share of the limits. Without a member here the queue serves as an outbox. */
   private countOthers(): void {
-    const { key, lines, members, members: { elsewhere }, others, services: { settings: { cluster, queue } } } = this
+    const { key, lines, members, members: { elsewhere }, others, remote, services } = this
+    const { cluster, queue } = services.settings
     const shares = others.shares(key)
+    const connected = others.count(key).connected > 0
+    if (remote.connected && !connected) remote.leftAt = services.scheduler.now
+    remote.connected = connected
     const outbox = members.isEmpty ? Math.min(1, shares) * cluster.outboxMessages : 0
-    const capacity = shares === 0 ? 0 : Math.round(Math.max(outbox, shares * queue.capacity))
+    const capacity = shares === 0
+      ? 0
+      : Math.round(Math.max(outbox, shares * capacityOf(services, remote, lines.main.load)))
     if (capacity < elsewhere.capacity) lines.main.keepLimits()
     elsewhere.capacity = capacity
     elsewhere.maxBytes = shares === 0 ? 0 : Math.round(shares * queue.maxBytes)
@@ -198,7 +208,8 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   get isOverfull(): boolean {
     const { key, lines, members, others, services: { settings: { cluster, queue } } } = this
     const all = members.list.length + others.count(key).all
-    return lines.size >= Math.max(cluster.outboxMessages, all * queue.capacity) || lines.bytes >= all * queue.maxBytes
+    return lines.size >= Math.max(cluster.outboxMessages, all * leastCapacity(queue)) ||
+      lines.bytes >= all * queue.maxBytes
   }
 
   takeRefused(message: Message, search: Search, isBacklog: boolean): void {
@@ -347,7 +358,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private waitsHere({ receivedAt }: Message): boolean {
     const { scheduler, wheel } = this.services
     const until = Math.min(this.givenAt, receivedAt) + patienceMillis
-    this.isPatient = scheduler.now < until && !this.members.areHalfFilledBy(this.lines.main)
+    this.isPatient = scheduler.now < until && !this.members.areHalfFilledBy(this.lines.main.load)
     if (this.isPatient && this.patienceTimer?.active !== true) {
       this.patienceTimer = wheel.schedule(until, { onTimer: () => this.wake() })
     }

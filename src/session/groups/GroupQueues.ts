@@ -1,6 +1,7 @@
 // All queues of shared groups on this node. The router and the cluster put messages into them, and sessions report
 // what concerns them. Plain code, called in the turns of all these parts.
 // Invariant: `ofMember` lists a queue for a subscriber exactly while the queue has it among its members.
+import { leastCapacity } from "../../config/sections/queue.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { groupKeyOf, isLocalGroup, type Queues } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
@@ -9,6 +10,7 @@ import { getOrInsert, sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { DropLog } from "../outgoing/DropLog.ts"
+import { capacityOf, noLoad } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueList } from "./GroupQueue.ts"
@@ -71,8 +73,9 @@ export class GroupQueues implements Groups, QueueList, Queues {
     const members = this.byKey.has(key) ? [] : router.share(key)?.routes.map(({ subscriber }) => subscriber) ?? []
     const [first] = members
     if (
-      first === undefined || members.some((one) => hasCapacityLeft(one, servicesOf(one, services).settings.queue)) ||
-      router.remote.otherMembers.shares(key) * settings.queue.capacity >= 1
+      first === undefined ||
+      members.some((one) => hasCapacityLeft(one, capacityOf(servicesOf(one, services), one, noLoad))) ||
+      router.remote.otherMembers.shares(key) * leastCapacity(settings.queue) >= 1
     ) return this.open(key)?.route
     const drops = new DropLog(services, first.clientId)
     const deliver = (message: Message) => drops.queueFull(message, "queue.capacity", ownerOfMember(first))

@@ -15,8 +15,9 @@ import { DurableState } from "../DurableState.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
 import { Outgoing } from "../outgoing/Outgoing.ts"
 import { type Delivery, surplusFactor } from "../outgoing/OutgoingQueue.ts"
+import type { QueueLoad } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
-import type { Limits, Member, Members } from "./Members.ts"
+import { limitOf, type Limits, type Member, type Members } from "./Members.ts"
 
 const zone = ruleZone("$group")
 
@@ -61,8 +62,6 @@ export class Line implements Subscriber, Waiter {
     this.clientId = key
     this.services = services
     this.queue = queue
-    this.allowedMessages = new Allowance("capacity", members)
-    this.allowedBytes = new Allowance("maxBytes", members)
     this.isSaved = this.endsStored = stored !== undefined
     this.fittedUnder = stored === undefined ? services.settings.queue : null
     this.state = stored !== undefined
@@ -71,6 +70,8 @@ export class Line implements Subscriber, Waiter {
       ? new DurableState(journal, journal.nextSession(), 0)
       : null
     this.outgoing = new Outgoing(services, this, this.state, stored?.owed)
+    this.allowedMessages = new Allowance("capacity", members, this.outgoing)
+    this.allowedBytes = new Allowance("maxBytes", members, this.outgoing)
     this.route = routeTo(this, key)
     this.outgoing.queue.capacity = this.outgoing.queue.maxBytes = Infinity
     this.keepLimits()
@@ -90,7 +91,11 @@ export class Line implements Subscriber, Waiter {
   }
 
   get bytes(): number {
-    return this.outgoing.queue.bytes + (this.outgoing.backlog?.bytes ?? 0)
+    return this.outgoing.queuedBytes
+  }
+
+  get load(): QueueLoad {
+    return this.outgoing
   }
 
   /** True if stored messages wait. Later ones are stored too, so that they keep their order. */
@@ -126,7 +131,7 @@ export class Line implements Subscriber, Waiter {
   /** See `surplusFactor`. */
   private keepSurplus(): void {
     const { bytes, outgoing: { queue }, queue: { members }, services: { settings }, size } = this
-    const [capacity, maxBytes] = [members.sum("capacity"), members.sum("maxBytes")]
+    const [capacity, maxBytes] = [members.sum("capacity", this.load), members.sum("maxBytes", this.load)]
     if (size > capacity) queue.capacity = Math.max(queue.capacity, surplusFactor * capacity)
     if (bytes > maxBytes) queue.maxBytes = Math.max(queue.maxBytes, surplusFactor * maxBytes)
     const isBeyond = size > surplusFactor * capacity + (this.outgoing.backlog?.excess ?? 0) ||
@@ -266,7 +271,7 @@ const accounts: Record<Limit, WeakMap<Subscriber, Tally<Allowance | null>>> = {
 const smallestPart: Record<Limit, number> = { capacity: 1, maxBytes: 64 * 1024 }
 
 /** True if the member could cover one message in a new line. */
-export const hasCapacityLeft = (member: Subscriber, { capacity }: Limits): boolean =>
+export const hasCapacityLeft = (member: Subscriber, capacity: number): boolean =>
   accounts.capacity.get(member)?.admits(null, 1, capacity) !== false
 
 /**
@@ -277,14 +282,16 @@ export const hasCapacityLeft = (member: Subscriber, { capacity }: Limits): boole
 export class Allowance {
   private readonly limit: Limit
   private readonly members: Members
+  private readonly load: QueueLoad
   private readonly sponsors = new Set<Tally<Allowance | null>>()
   private covered = 0
   private turn = 0
   /** True until the next `release`, so that a full line does not ask all members for each message. */
   private isExhausted = false
 
-  constructor(limit: Limit, members: Members) {
+  constructor(limit: Limit, members: Members, load: QueueLoad) {
     this.limit = limit
+    this.load = load
     this.members = members
   }
 
@@ -301,11 +308,13 @@ export class Allowance {
     return Math.max(this.covered + elsewhere[limit], floor[limit])
   }
 
-  private take({ services: { settings: { queue: limits } }, subscriber }: Member, wanted: number): boolean {
+  private take(member: Member, wanted: number): boolean {
     const { limit } = this
+    const { subscriber } = member
+    const most = limitOf(member, limit, this.load)
     let account = accounts[limit].get(subscriber)
     if (account === undefined) accounts[limit].set(subscriber, account = new Tally())
-    const amount = account.admits(this, wanted, limits[limit]) ? wanted : limits[limit] - account.total
+    const amount = account.admits(this, wanted, most) ? wanted : most - account.total
     if (amount <= 0) return false
     account.add(this, amount)
     this.sponsors.add(account)

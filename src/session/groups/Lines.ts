@@ -122,7 +122,7 @@ export class Lines {
   /** Returns the line whose first message is next. Undefined: that is not known before the store has responded. */
   next(): Line | undefined {
     // A member may still find older messages on disk. The others wait for that, but not until the main line overflows.
-    if (this.open.size > 0 && !this.queue.members.areHalfFilledBy(this.main)) return undefined
+    if (this.open.size > 0 && !this.queue.members.areHalfFilledBy(this.main.load)) return undefined
     let next = this.main
     let oldest: Message | undefined
     for (const line of this.returned) {

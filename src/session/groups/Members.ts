@@ -1,6 +1,7 @@
 // The members of a shared group, as its queue sees them: which of them takes a message, pays for the queue, or keeps
 // messages while it is away. Most members are sessions. The others are event streams of the HTTP API, which are
 // connected until they end and acknowledge nothing.
+import { leastCapacity } from "../../config/sections/queue.ts"
 import type { Ledger } from "../../ledger/Ledger.ts"
 import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import { publishSize } from "../../mqtt/encodePublish.ts"
@@ -8,6 +9,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import type { Picker } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
+import { capacityOf, type CapacityParts, type QueueLoad } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
 
@@ -83,7 +85,7 @@ const windowOf = (session: MemberSession, topicFilter: string): number =>
 export const hasRoom = ({ subscriber, topicFilter }: Route, qos: number, message?: Message): boolean => {
   if (!isSession(subscriber)) return subscriber.hasRoom?.(message) !== false
   // If one message fills the socket, the next ones wait in the member's queue, or are dropped with QoS 0.
-  const most = qos === 0 ? 1 : Math.max(1, Math.min(maxAtOnce, subscriber.services.settings.queue.capacity))
+  const most = qos === 0 ? 1 : Math.min(maxAtOnce, leastCapacity(subscriber.services.settings.queue))
   return subscriber.inbox.messageCount < Math.min(most, windowOf(subscriber, topicFilter))
 }
 
@@ -129,8 +131,12 @@ export interface Member {
   /** The route forgets its subscriber when it leaves the router. */
   readonly subscriber: Subscriber
   readonly route: Route
-  readonly services: Pick<SessionServices, "settings">
+  readonly services: CapacityParts
 }
+
+/** How much the member may cover of a line with this load. */
+export const limitOf = ({ services, subscriber }: Member, limit: keyof Limits, load: QueueLoad): number =>
+  limit === "capacity" ? capacityOf(services, subscriber, load) : services.settings.queue.maxBytes
 
 const isCurrent = ({ route, subscriber }: Member): boolean => isMember(subscriber, route.topicFilter)
 
@@ -187,13 +193,13 @@ export class Members {
     this.listed = null
   }
 
-  areHalfFilledBy({ bytes, size }: { readonly bytes: number; readonly size: number }): boolean {
-    return 2 * size >= this.sum("capacity") || 2 * bytes >= this.sum("maxBytes")
+  areHalfFilledBy(load: QueueLoad): boolean {
+    return 2 * load.queuedMessages >= this.sum("capacity", load) || 2 * load.queuedBytes >= this.sum("maxBytes", load)
   }
 
   /** Adds up the limits of the members on all nodes. */
-  sum(limit: keyof Limits): number {
-    return this.list.reduce((all, { services }) => all + services.settings.queue[limit], this.elsewhere[limit])
+  sum(limit: keyof Limits, load: QueueLoad): number {
+    return this.list.reduce((all, member) => all + limitOf(member, limit, load), this.elsewhere[limit])
   }
 
   raiseFloor(messages: number, bytes: number): void {

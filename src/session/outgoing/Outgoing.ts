@@ -3,6 +3,7 @@
 // handles the acknowledgements of QoS 1 and 2.
 // Messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
 // [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
+import { baseCapacity } from "../../config/sections/queue.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
 import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -27,6 +28,7 @@ import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
 import { type Delivery, OutgoingQueue, surplusFactor } from "./OutgoingQueue.ts"
 import { PacketWriter } from "./PacketWriter.ts"
+import { exceedsBurst, isPresent, mayGrow, type QueueClient, type QueueLoad } from "./queueCapacity.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 
@@ -44,14 +46,14 @@ const restoredFactor = 1.1
 const limitFor = (held: number, setting: number, former: number): number =>
   held > setting ? Math.max(setting, Math.min(former, surplusFactor * setting)) : setting
 
-interface Recipient extends ReadingSession, Subscriber, Waiter {
+interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
   /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isLine?: true
   readonly movedMessages?: Repeats | null
 }
 
 /** It has 18 fields. With a 19th, Bun needs more memory for each client. */
-export class Outgoing implements MemoryHolder, Sender {
+export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   readonly queue: OutgoingQueue
   private readonly exchanges: Exchanges
   /** Null while no new subscription waits for retained messages. */
@@ -145,6 +147,7 @@ export class Outgoing implements MemoryHolder, Sender {
   attach(connection: ClientConnection): void {
     this.connection = connection
     this.replayed = 0
+    this.queue.dropsQos0First = !connection.outlet.dropsQos0
     this.exchanges.attach(connection)
   }
 
@@ -153,6 +156,7 @@ export class Outgoing implements MemoryHolder, Sender {
     this.streams?.close()
     this.streams = null
     this.connection = null
+    this.queue.dropsQos0First = false
     this.memory.backpressure.remove(this)
     if (this.inflight.bytes > 0) this.watchMemory()
     this.exchanges.detach()
@@ -178,15 +182,17 @@ export class Outgoing implements MemoryHolder, Sender {
       }
     } else if (this.queue.qos0Size === 0) {
       const { outlet } = connection
-      if (outlet.congested && !outlet.hasRoomBehind(this.replayed)) return this.drops.congested(message)
-      if (!this.postpones(message)) {
+      if (outlet.congested && !(outlet.dropsQos0 && outlet.hasRoomBehind(this.replayed))) {
+        if (outlet.dropsQos0) return this.drops.congested(message)
+      } else if (!this.postpones(message)) {
         return this.writer.writeQos0(connection, message, route, route.retainAsPublished && message.retain)
       }
     }
     if (isNew && this.services.ledger.hasQuota.queued_bytes && this.refusesByQuota(message, record)) return
     if (this.session.isLine === true) return this.keep(message, route, record)
     if (isNew) {
-      const exceeded = this.updateLimits()
+      if (connection === null && this.queue.qos0Size > baseCapacity) this.shedQos0()
+      const exceeded = this.updateLimits(record !== null)
       return exceeded === undefined ? this.keep(message, route, record) : this.refuse(message, record, exceeded)
     }
     this.queue.capacity = this.queue.maxBytes = Infinity
@@ -199,19 +205,35 @@ export class Outgoing implements MemoryHolder, Sender {
     this.deliver(message, route, record, false)
   }
 
-  /** Applies the current settings. Returns the key of a limit if the surplus is too large for any new message. */
-  updateLimits(): string | undefined {
+  /**
+   * Sets the limits for the next message. Returns the key of a limit if the surplus is too large for any new message.
+   */
+  updateLimits(isStored = true): string | undefined {
     const { queue } = this
     const { capacity, maxBytes, whenFull } = this.services.settings.queue
     queue.whenFull = whenFull
-    if (queue.capacity === capacity && queue.maxBytes === maxBytes) return undefined
-    const { backlog, queuedBytes } = this
-    const size = backlog === null ? queue.size : queue.size + backlog.size - backlog.excess
-    queue.capacity = limitFor(size, capacity, queue.capacity)
+    if (capacity > 0 && queue.capacity === capacity && queue.maxBytes === maxBytes) return undefined
+    const { backlog, queuedBytes, queuedMessages } = this
     queue.maxBytes = limitFor(queuedBytes, maxBytes, queue.maxBytes)
-    if (queue.capacity > capacity && size > queue.capacity) return "queue.capacity"
+    if (capacity > 0) {
+      queue.capacity = limitFor(queuedMessages, capacity, queue.capacity)
+      if (queue.capacity > capacity && queuedMessages > queue.capacity) return "queue.capacity"
+    } else if (mayGrow(this.services, this.session, this)) queue.capacity = Infinity
+    else {
+      // A message that is not stored passes the backlog, so only the queue in memory counts for it.
+      queue.capacity = Math.max(baseCapacity, queue.size, isStored ? queuedMessages : 0)
+      if (exceedsBurst(this, surplusFactor)) return "queue.capacity"
+    }
     const isLarge = queue.maxBytes > maxBytes && queuedBytes > queue.maxBytes
     return isLarge && backlog?.isTooLarge !== true ? "queue.max_bytes" : undefined
+  }
+
+  /** After the grace period, each new message frees the memory of one QoS 0 message of a burst. */
+  private shedQos0(): void {
+    const { queue, services: { scheduler, settings }, session } = this
+    if (settings.queue.capacity > 0 || isPresent(session, scheduler.now)) return
+    const dropped = queue.takeOldestQos0()
+    if (dropped !== undefined) this.drop(dropped, "queue.capacity")
   }
 
   /** A connected client with a short queue does not lose messages because other sessions have used up the quota. */
@@ -250,7 +272,12 @@ export class Outgoing implements MemoryHolder, Sender {
   /** The message comes after those that are on disk. The bounds of the queue hold for all of them together. */
   private addToBacklog(backlog: Backlog, message: Message, route: Route, record: DurableDelivery): void {
     const { queue } = this
-    const isLong = queue.size + backlog.size >= queue.capacity
+    let isLong = queue.size + backlog.size >= queue.capacity
+    const qos0 = isLong && queue.dropsQos0First ? queue.takeOldestQos0() : undefined
+    if (qos0 !== undefined) {
+      this.drop(qos0, "queue.capacity")
+      isLong = false
+    }
     const isLarge = queue.bytes + backlog.bytes + sizeOf(message) > queue.maxBytes
     if ((isLong || isLarge) && queue.whenFull === "drop_newest") {
       return this.refuse(message, record, isLong ? "queue.capacity" : "queue.max_bytes")
@@ -371,7 +398,7 @@ export class Outgoing implements MemoryHolder, Sender {
       queue.shift()
       this.send(message, route, route.retainAsPublished && message.retain, record)
     }
-    this.backlog?.readOn(queue.size, this.wantsPage, queue.bytes)
+    this.readOn()
     if (this.backlog === null && this.acl?.settled === true) this.acl = null
     if (this.exchangesUnread || (this.retained === null && this.streams === null)) return false
     return connection.owesSuback === true || this.sendReplays(connection)
@@ -451,7 +478,7 @@ export class Outgoing implements MemoryHolder, Sender {
     }
     const { rest } = backlog
     if (rest === null && backlog.isTooLarge) this.dropOldestBytes(backlog)
-    if (rest === null) return backlog.readOn(this.queue.size, this.wantsPage, this.queue.bytes)
+    if (rest === null) return this.readOn()
     this.backlog = null
     for (const delivery of rest) {
       if (backlog.excess-- > 0) this.forget(delivery.record)
@@ -459,6 +486,12 @@ export class Outgoing implements MemoryHolder, Sender {
     }
     if (backlog.isTooLarge) this.shorten(this.queue.maxBytes, 1, "queue.max_bytes")
     backlog.release()
+  }
+
+  /** Messages with QoS 0 do not count, because a flood of them would keep the backlog on disk for ever. */
+  private readOn(): void {
+    const { backlog, queue } = this
+    backlog?.readOn(queue.size - queue.qos0Size, this.wantsPage, queue.bytes - queue.qos0Bytes)
   }
 
   /** The limits have applied when the message came. They may be lower by now. */
@@ -471,7 +504,8 @@ export class Outgoing implements MemoryHolder, Sender {
   private get wantsPage(): boolean {
     if (this.connection === null) return false
     if (this.exchangesUnread || this.queue.size > this.queue.qos0Size) return true
-    return this.exchanges.canBegin && !this.memory.backpressure.isPaused(this)
+    // The page takes its place behind the waiting QoS 0 messages.
+    return (this.exchanges.canBegin || this.queue.size > 0) && !this.memory.backpressure.isPaused(this)
   }
 
   /** True until the session knows which packet identifiers were in use before a restart. */
@@ -481,8 +515,21 @@ export class Outgoing implements MemoryHolder, Sender {
 
   // --- memory ------------------------------------------------------------------------------------------------------
 
-  private get queuedBytes(): number {
+  get queuedMessages(): number {
+    const { backlog, queue } = this
+    return backlog === null ? queue.size : queue.size + backlog.size - backlog.excess
+  }
+
+  get queuedBytes(): number {
     return this.queue.bytes + (this.backlog?.bytes ?? 0)
+  }
+
+  get storedMessages(): number {
+    return this.durable === null ? 0 : this.queuedMessages - this.queue.qos0Size
+  }
+
+  get storedBytes(): number {
+    return this.durable === null ? 0 : this.queuedBytes - this.queue.qos0Bytes
   }
 
   /** Brings the ledger up to date. `pump` does this at the end of each turn. */

@@ -38,12 +38,17 @@ export class OutgoingQueue {
   capacity: number
   whenFull: WhenFull
   maxBytes: number
-  /** Size in bytes of the packets that wait. */
+  /** True: QoS 0 messages are dropped before all others, whatever `whenFull` says. */
+  dropsQos0First = false
+  /** Size in bytes of the packets that wait, and of those among them that go out with QoS 0. */
   bytes = 0
+  qos0Bytes = 0
   private readonly memory: QueuedMemory
   private items: Array<Delivery | undefined> = noItems
   private head = 0
   private qos0 = 0
+  /** No QoS 0 message stands before this position. So a long queue is searched once, not for each drop. */
+  private qos0From = 0
   private live = 0
 
   constructor(capacity: number, whenFull: WhenFull, maxBytes = Infinity, memory = new QueuedMemory(Infinity)) {
@@ -67,7 +72,9 @@ export class OutgoingQueue {
     const delivery = { message, route, record }
     let dropped: Delivery | undefined
     if (this.live >= this.capacity) {
-      if (this.whenFull === "drop_newest" || this.capacity === 0) return delivery
+      const isSpared = this.dropsQos0First && effectiveQos(delivery) > 0 && this.qos0 > 0
+      const yields = this.dropsQos0First && effectiveQos(delivery) === 0 && this.qos0 === 0
+      if ((this.whenFull === "drop_newest" && !isSpared) || yields || this.capacity === 0) return delivery
       dropped = this.takeOldest()
     }
     this.append(delivery)
@@ -82,7 +89,9 @@ export class OutgoingQueue {
     this.live++
     this.bytes += sizeOf(message)
     this.memory.hold(message)
-    if (effectiveQos(delivery) === 0) this.qos0++
+    if (effectiveQos(delivery) > 0) return
+    this.qos0++
+    this.qos0Bytes += sizeOf(message)
   }
 
   /**
@@ -91,7 +100,8 @@ export class OutgoingQueue {
    */
   takeExcess(atMost: number, fewest: number): Delivery | undefined {
     if (this.bytes <= atMost || this.live <= fewest) return undefined
-    return this.whenFull === "drop_newest" ? this.takeNewest() : this.takeOldest()
+    const isMixed = this.dropsQos0First && this.qos0 > 0 && this.qos0 < this.live
+    return this.whenFull === "drop_newest" && !isMixed ? this.takeNewest() : this.takeOldest()
   }
 
   shift(): Delivery | undefined {
@@ -139,7 +149,7 @@ export class OutgoingQueue {
       if (delivery !== undefined) (gone(delivery) ? removed : kept).push(delivery)
     }
     this.items = kept
-    this.head = 0
+    this.head = this.qos0From = 0
     for (const delivery of removed) this.left(delivery)
     return removed
   }
@@ -148,16 +158,20 @@ export class OutgoingQueue {
     this.live--
     this.bytes -= sizeOf(delivery.message)
     this.memory.release(delivery.message)
-    if (effectiveQos(delivery) === 0) this.qos0--
+    if (effectiveQos(delivery) > 0) return
+    this.qos0--
+    this.qos0Bytes -= sizeOf(delivery.message)
   }
 
   private takeOldest(): Delivery | undefined {
-    return this.whenFull === "drop_oldest_qos0_first" && this.qos0 > 0 ? this.takeOldestQos0() : this.shift()
+    const prefersQos0 = this.dropsQos0First || this.whenFull === "drop_oldest_qos0_first"
+    return prefersQos0 && this.qos0 > 0 ? this.takeOldestQos0() : this.shift()
   }
 
   private takeNewest(): Delivery | undefined {
     while (this.items.length > this.head) {
       const delivery = this.items.pop()
+      this.qos0From = Math.min(this.qos0From, this.items.length)
       if (delivery === undefined) continue
       this.left(delivery)
       return delivery
@@ -165,11 +179,13 @@ export class OutgoingQueue {
     return undefined
   }
 
-  private takeOldestQos0(): Delivery | undefined {
-    for (let i = this.head; i < this.items.length; i++) {
+  takeOldestQos0(): Delivery | undefined {
+    if (this.qos0 === 0) return undefined
+    for (let i = Math.max(this.head, this.qos0From); i < this.items.length; i++) {
       const delivery = this.items[i]
       if (delivery === undefined || effectiveQos(delivery) !== 0) continue
       this.items[i] = undefined
+      this.qos0From = i + 1
       this.left(delivery)
       this.compact()
       return delivery
@@ -185,7 +201,7 @@ export class OutgoingQueue {
     const kept: Array<Delivery | undefined> = []
     for (let i = this.head; i < this.items.length; i++) if (this.items[i] !== undefined) kept.push(this.items[i])
     this.items = kept
-    this.head = 0
+    this.head = this.qos0From = 0
   }
 }
 

@@ -21,6 +21,9 @@ export interface OutletSocket {
  */
 const earlyFlushBytes = 256 * 1024
 
+/** The high watermark if `connection.write_high_watermark` is 0. */
+const defaultHighWatermark = 1024 * 1024
+
 /**
  * The buffer in which the packets of a turn are encoded. All outlets of a broker share it. It starts again at 0 after
  * all outlets with ranges in it were flushed. That is safe, because sockets take or copy all bytes of a write.
@@ -49,7 +52,7 @@ export class Outlet implements Task {
   /** The PUBLISH packets of this connection, for the management API. Connection has no room for further fields. */
   messagesSent = 0
   messagesReceived = 0
-  /** True while the socket holds more than the high watermark. Then QoS 0 is dropped, and QoS 1 and 2 wait. */
+  /** True while the socket holds more than the high watermark. Then messages wait, but see `dropsQos0`. */
   congested = false
   /** The client that gets these bytes, for a live trace. */
   private readonly client: FollowedClient | null
@@ -57,7 +60,8 @@ export class Outlet implements Task {
   private readonly scheduler: Scheduler
   readonly arena: Arena
   readonly counters: Counters
-  private readonly highWatermark: number
+  /** `connection.write_high_watermark` in bytes. */
+  private readonly setWatermark: number
   private buffer: Buffer | null = null
   private start = 0
   private end = 0
@@ -85,7 +89,16 @@ export class Outlet implements Task {
     this.scheduler = scheduler
     this.arena = arena
     this.counters = counters
-    this.highWatermark = highWatermark
+    this.setWatermark = highWatermark
+  }
+
+  private get highWatermark(): number {
+    return this.setWatermark || defaultHighWatermark
+  }
+
+  /** True if the operator has set a watermark. Above it, QoS 0 messages are dropped instead of queued. */
+  get dropsQos0(): boolean {
+    return this.setWatermark > 0
   }
 
   /** The bytes that the kernel had not taken at the last write. Unless it is 0, `drained` follows. */

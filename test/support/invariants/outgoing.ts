@@ -11,6 +11,7 @@ const checkQueue = (queue) => {
   same(queue.bytes, sum(messagesOf(waiting), sizeOf), "the size of a queue")
   const qos0 = waiting.filter(({ message, route }) => message.qos === 0 || route.qos === 0)
   same(queue.qos0Size, qos0.length, "the number of QoS 0 messages in a queue")
+  same(queue.qos0Bytes, sum(messagesOf(qos0), sizeOf), "the size of the QoS 0 messages in a queue")
   rule(queue.size <= queue.capacity, "queue.capacity holds")
   rule(queue.bytes <= queue.maxBytes || queue.size === 1, "queue.max_bytes holds")
   return waiting

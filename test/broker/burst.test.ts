@@ -1,0 +1,267 @@
+// With default settings a burst is not lost, on any way to a subscriber. The subscribers take their messages only when
+// the whole burst is acknowledged, so each queue holds all of it. The release check sends 100,000 on each way.
+import { assert, describe, it } from "@effect/vitest"
+import { existsSync, readFileSync } from "node:fs"
+import { connect } from "node:net"
+import { join } from "node:path"
+import { onTestFinished } from "vitest"
+import type { Broker } from "../../src/app/Broker.ts"
+import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
+import { sinkDefaults } from "../../src/config/sections/sinks.ts"
+import type { Settings } from "../../src/config/Settings.ts"
+import { graceMillis } from "../../src/session/outgoing/queueCapacity.ts"
+import { BrokerCluster } from "../cluster/BrokerCluster.ts"
+import { BridgedBrokers } from "../support/bridgedBrokers.ts"
+import { publishBurst, receiveBurst } from "../support/bursts.ts"
+import { DurableBroker } from "../support/durableBroker.ts"
+import { eventually } from "../support/eventually.ts"
+import { startHttpBroker } from "../support/httpBroker.ts"
+import { connectBytes, publishBytes, subscribeBytes } from "../support/packets.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
+
+/** More than twice `session.mailbox_capacity`. */
+const burst = isReleaseCheck ? 100_000 : 10_000
+const options = { timeout: 300_000 }
+const MIB = 1024 * 1024
+
+const start = async (change?: (settings: Settings) => Settings) => {
+  const node = await new DurableBroker(change).start()
+  onTestFinished(() => node.stop())
+  return node
+}
+
+const dropped = ({ broker }: { broker: Broker }) => broker.counters.deliveries_dropped_queue_full_total
+
+const subscriber = async (node: Pick<DurableBroker, "connect">, filter: string, qos: 0 | 1 | 2, clean = false) => {
+  const client = await node.connect(4, { clientId: "reader", clean })
+  await client.subscribe(filter, qos)
+  return client
+}
+
+describe("a connected subscriber", options, () => {
+  it.each(
+    [
+      ["t", 1, true, 100_000],
+      ["t", 1, false, burst],
+      ["t", 2, true, burst],
+      ["t", 2, false, burst],
+      ["$share/g/t", 1, true, burst],
+      ["$share/g/t", 2, false, burst]
+    ] as const
+  )("gets a whole burst: %s, QoS %i, clean session %s", async (filter, qos, clean, count) => {
+    const node = await start()
+    const reader = await subscriber(node, filter, qos, clean)
+    await publishBurst(await node.connect(4), qos, count)
+    await receiveBurst(reader, count)
+  })
+
+  it("with a persistent session gets a burst that is larger than the memory", async () => {
+    const node = await start((all) => ({ ...all, queue: { ...all.queue, maxMemoryBytes: MIB } }))
+    const reader = await subscriber(node, "t", 1)
+    await publishBurst(await node.connect(4), 1, burst)
+    assert.isAbove(node.broker.counters.queues_left_on_disk_total, 0)
+    await receiveBurst(reader, burst)
+  })
+
+  it.each(["t", "$share/g/t"])("gets QoS 0 messages that came while it did not read: %s", async (filter) => {
+    const node = await start()
+    const socket = await stalledReader(node, filter)
+    const publisher = await node.connect(4)
+    const image = publishBytes(4, 0x30, "t", { payload: Buffer.alloc(3 * MIB) })
+    publisher.send(...Array.from({ length: 6 }, () => image))
+    await publishBurst(publisher, 0, burst)
+    assert.isAtLeast(node.broker.sessions.get("stalled")?.owed ?? 0, burst)
+    const numbers = Array.from({ length: burst }, (_, index) => publishBytes(4, 0x30, "t", { payload: `${index}` }))
+    const expected = Buffer.concat(numbers)
+    const chunks: Array<Buffer> = []
+    let left = 9 + 6 * image.length + expected.length
+    socket.on("data", (chunk: Buffer) => (chunks.push(chunk), left -= chunk.length)).resume()
+    await eventually("all bytes have come", () => left === 0)
+    assert.isTrue(Buffer.concat(chunks).subarray(-expected.length).equals(expected))
+  })
+})
+
+/** Subscribes with QoS 0, and reads nothing. */
+const stalledReader = async ({ broker }: DurableBroker, filter: string) => {
+  const socket = connect(broker.addresses[0]?.port ?? 0, "127.0.0.1").pause()
+  onTestFinished(() => void socket.destroy())
+  socket.write(Buffer.concat([connectBytes(4, { clientId: "stalled" }), subscribeBytes(4, filter)]))
+  await eventually("the subscription", () => broker.services.router.subscriptionCount > 0)
+  return socket
+}
+
+describe("a subscriber that stalls", options, () => {
+  it("stays within the memory, and only its own messages are dropped", async () => {
+    const node = await start((all) => ({ ...all, queue: { ...all.queue, maxMemoryBytes: 4 * MIB } }))
+    await stalledReader(node, "#")
+    const reader = await subscriber(node, "t", 1, true)
+    const publisher = await node.connect(4)
+    const { counters, services: { memory }, sessions } = node.broker
+    const images = 24
+    for (let sent = 0; sent < images; sent++) await publisher.publish("image", Buffer.alloc(MIB))
+    for (let sent = 0; sent < 20_000; sent += 1_000) {
+      await publishBurst(publisher, 1, 1_000, sent)
+      assert.isBelow(memory.used, 5 * MIB)
+      await receiveBurst(reader, 1_000, sent)
+    }
+    assert.isAbove(dropped(node), 10_000)
+    const owed = sessions.get("stalled")?.owed ?? 0
+    assert.strictEqual(counters.messages_sent_qos0_total + owed + dropped(node), images + 20_000)
+  })
+
+  it.each(["t", "$share/g/t"])("does not fill the store: %s", async (filter) => {
+    const node = await start((all) => ({ ...all, store: { ...all.store, maxBytes: 16 * MIB } }))
+    await subscriber(node, filter, 1)
+    const publisher = await node.connect(4)
+    const packets = Array.from(
+      { length: 200 },
+      (_, index) => publishBytes(4, 0x32, "t", { messageId: index + 1, payload: Buffer.alloc(1_000) })
+    )
+    for (let round = 0; round < 100; round++) {
+      publisher.send(...packets)
+      for (const _ of packets) await publisher.nextFrame()
+    }
+    assert.isAbove(dropped(node), 15_000)
+    assert.isBelow(dropped(node), 18_900)
+    assert.strictEqual(node.broker.counters.store_quota_reached_total, 0)
+  })
+})
+
+describe.each(["t", "$share/g/t"])("an absent subscriber of %s", options, (filter) => {
+  const leave = async (node: DurableBroker, qos: 0 | 1 = 1) => {
+    await (await subscriber(node, filter, qos)).disconnect()
+    await eventually("the client has left", () => node.broker.sessions.get("reader")?.connected === false)
+  }
+  const endGracePeriod = ({ broker }: DurableBroker) => {
+    const session = broker.sessions.get("reader")
+    if (session !== undefined) session.leftAt -= graceMillis
+  }
+
+  it.each(["crash", "restart"] as const)("gets a burst that continues after a %s", async (way) => {
+    const node = await start()
+    await subscriber(node, filter, 1)
+    await publishBurst(await node.connect(4), 1, burst / 2)
+    await node[way]()
+    await publishBurst(await node.connect(4), 1, burst / 2, burst / 2)
+    await receiveBurst(await node.durable(4, "reader"), burst)
+  })
+
+  it("keeps its long queue after the grace period, but gets no longer one", async () => {
+    const node = await start()
+    await leave(node)
+    const publisher = await node.connect(4)
+    await publishBurst(publisher, 1, 3_000)
+    endGracePeriod(node)
+    await publishBurst(publisher, 1, 10, 3_000)
+    assert.strictEqual(dropped(node), 10)
+    await receiveBurst(await node.durable(4, "reader"), 3_000, 10)
+  })
+
+  it("has room for 1,000 messages after the grace period", async () => {
+    const node = await start()
+    await leave(node)
+    endGracePeriod(node)
+    await publishBurst(await node.connect(4), 1, 1_010)
+    assert.strictEqual(dropped(node), 10)
+    await receiveBurst(await node.durable(4, "reader"), 1_000, 10)
+  })
+
+  it("gets no new grace period from a restart", async () => {
+    const node = await start()
+    await leave(node)
+    const session = node.broker.sessions.get("reader")
+    if (session !== undefined) session.expiresAt -= 2 * graceMillis
+    session?.save()
+    await node.restart()
+    await publishBurst(await node.connect(4), 1, 1_010)
+    assert.strictEqual(dropped(node), 10)
+  })
+
+  if (filter !== "t") return
+
+  it("frees the memory of a burst with QoS 0 after the grace period", async () => {
+    const node = await start()
+    await leave(node, 0)
+    const publisher = await node.connect(4)
+    await publishBurst(publisher, 0, 3_000)
+    endGracePeriod(node)
+    await publishBurst(publisher, 0, 3_000, 3_000)
+    await receiveBurst(await node.durable(4, "reader"), 1_000, 5_000)
+  })
+})
+
+describe("a burst arrives", options, () => {
+  it.each([["t", 0], ["t", 1], ["t", 2], ["$share/g/t", 1]] as const)(
+    "on another node: %s, QoS %i",
+    async (filter, qos) => {
+      const cluster = new BrokerCluster((all) => ({
+        ...all,
+        cluster: { ...all.cluster, forwardTimeoutMillis: 60_000, suspicionTimeoutMillis: 60_000 }
+      }))
+      onTestFinished(() => cluster.stop())
+      const [a, b] = await cluster.start("a", "b")
+      const reader = await subscriber(b, filter, qos)
+      await publishBurst(await a.connect(4), qos, burst)
+      await receiveBurst(reader, burst)
+    }
+  )
+
+  it("when its session moves to another node", async () => {
+    const cluster = new BrokerCluster((all) => ({
+      ...all,
+      cluster: { ...all.cluster, suspicionTimeoutMillis: 60_000 }
+    }))
+    onTestFinished(() => cluster.stop())
+    const [a, b] = await cluster.start("a", "b")
+    await (await subscriber(a, "t", 1)).disconnect()
+    await publishBurst(await a.connect(4), 1, burst)
+    await receiveBurst(await b.connect(4, { clientId: "reader", clean: false }), burst)
+  })
+
+  it.each([["out", 0], ["out", 1], ["in", 0], ["in", 1]] as const)(
+    "over a bridge: %s, QoS %i",
+    async (direction, qos) => {
+      const net = new BridgedBrokers()
+      onTestFinished(() => net.stop())
+      await net.start(2, [{ from: 0, to: 1, topics: [{ filter: "t", direction, qos }] }])
+      const [from, to] = direction === "out" ? [0, 1] : [1, 0]
+      const reader = await subscriber(net.at(to), "t", qos, true)
+      await publishBurst(await net.at(from).connect(4), qos, burst)
+      await receiveBurst(reader, burst)
+    }
+  )
+
+  it.each([0, 1] as const)("at the sink of a message rule: QoS %i", async (qos) => {
+    const node = await start((all) => ({
+      ...all,
+      message_rules: [{ ...messageRuleDefaults, name: "r", sql: `SELECT payload FROM "t"`, sink: "f" }],
+      sinks: [{ ...sinkDefaults, name: "f", type: "file", path: "out.jsonl" }]
+    }))
+    await publishBurst(await node.connect(4), qos, burst)
+    const path = join(node.broker.services.settings.node.dataDir, "out.jsonl")
+    await eventually("all lines", () => existsSync(path) && readFileSync(path, "utf8").split("\n").length === burst + 1)
+  })
+
+  it("at an HTTP reader", async () => {
+    const { as, broker, connect, stop, url } = await startHttpBroker()
+    onTestFinished(stop)
+    const socket = connectHttp(url, as.administrator.authorization)
+    await eventually("the subscription", () => broker.services.router.subscriptionCount > 0)
+    const publisher = await connect(4, { username: "ann", password: Buffer.from("secret") })
+    for (let sent = 0; sent < 6; sent++) await publisher.publish("t", "x".repeat(3 * MIB))
+    await publishBurst(publisher, 1, burst)
+    let tail = ""
+    socket.on("data", (chunk: Buffer) => tail = (tail + chunk.toString()).slice(-1_000)).resume()
+    await eventually("the last message", () => tail.includes(`"${burst - 1}"`) || tail.includes("dropped"))
+    assert.strictEqual(broker.counters.event_streams_messages_dropped_total, 0)
+  })
+})
+
+/** Requests an event stream, and reads nothing. */
+const connectHttp = (url: string, authorization: string) => {
+  const { host, port } = new URL(url)
+  const socket = connect(Number(port), "127.0.0.1").pause()
+  onTestFinished(() => void socket.destroy())
+  socket.write(`GET /api/v1/messages?topic=t HTTP/1.1\r\nhost: ${host}\r\nauthorization: ${authorization}\r\n\r\n`)
+  return socket
+}
