@@ -283,11 +283,11 @@ export interface BrokerSettings {
       readonly max_topic_length?: number | undefined
       /** Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
       readonly refuse_control_characters?: boolean | undefined
-      /** Topic aliases that an MQTT 5 client may set, 0 to 65,535. The client is told this value. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
+      /** Topic aliases that an MQTT 5 client may set, -1 to 65,535. 0 = none. -1 = automatic: 64 are accepted, but not offered to a client with a persistent session, because Paho for Java repeats messages with the aliases of its old connection. Any other value is offered to all clients. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
       readonly topic_alias_maximum?: number | undefined
       /** Topic aliases that the broker uses for messages to a client, 0 to 65,535, but never more than the client allows. 0 = none. */
       readonly outgoing_topic_alias_maximum?: number | undefined
-      /** Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, 1 to 65,535, and at most session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links. */
+      /** Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, 0 to 65,535, and at most session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive Maximum exceeded. 0 = automatic: the client is told 100, and may exceed that up to session.max_awaiting_pubrel, as Paho for Python does after a reconnect. Raise it for bridges that publish with QoS 2 over slow links. */
       readonly receive_maximum?: number | undefined
       /** Bytes that may wait in the socket of a slow client, "0B" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. "0B" = automatic: above 1 MiB, messages of any QoS wait in the queue. */
       readonly write_high_watermark?: string | number | undefined
@@ -1015,11 +1015,11 @@ export interface BrokerSettings {
     readonly max_topic_length?: number | undefined
     /** Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names, properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90 Topic Name invalid, or 0x81 for a property (3.x: closed). */
     readonly refuse_control_characters?: boolean | undefined
-    /** Topic aliases that an MQTT 5 client may set, 0 to 65,535. The client is told this value. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
+    /** Topic aliases that an MQTT 5 client may set, -1 to 65,535. 0 = none. -1 = automatic: 64 are accepted, but not offered to a client with a persistent session, because Paho for Java repeats messages with the aliases of its old connection. Any other value is offered to all clients. A higher alias gets DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes. */
     readonly topic_alias_maximum?: number | undefined
     /** Topic aliases that the broker uses for messages to a client, 0 to 65,535, but never more than the client allows. 0 = none. */
     readonly outgoing_topic_alias_maximum?: number | undefined
-    /** Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, 1 to 65,535, and at most session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links. */
+    /** Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, 0 to 65,535, and at most session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive Maximum exceeded. 0 = automatic: the client is told 100, and may exceed that up to session.max_awaiting_pubrel, as Paho for Python does after a reconnect. Raise it for bridges that publish with QoS 2 over slow links. */
     readonly receive_maximum?: number | undefined
     /** Bytes that may wait in the socket of a slow client, "0B" to "1GiB". Above it QoS 0 messages for this client are dropped and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. "0B" = automatic: above 1 MiB, messages of any QoS wait in the queue. */
     readonly write_high_watermark?: string | number | undefined

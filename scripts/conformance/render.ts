@@ -4,6 +4,7 @@
 
 import type { Results } from "./runPairs.ts"
 import type { Conformance, Location, Proof, Row } from "./scan.ts"
+import { tolerances } from "./tolerances.ts"
 
 export interface Version {
   readonly name: string
@@ -144,6 +145,14 @@ export const render = (conformance: Conformance, results: Results): string => {
     "and writes its results here. It is a part of `make release-check`.",
     "",
     ...resultsTable(results),
+    "",
+    "## Deliberate tolerances",
+    "",
+    "Common client libraries break some statements. The broker tolerates that where a strict response would lose a message or lock the client out.",
+    "",
+    "| statement | the client | the broker | strict behaviour |",
+    "| --- | --- | --- | --- |",
+    ...tolerances.map(({ broker, clause, client, strict }) => `| ${clause} | ${client} | ${broker} | ${strict} |`),
     "",
     bodies.join("\n\n"),
     ""

@@ -2,6 +2,7 @@
 // test` use it. Pure.
 import { Redacted } from "effect"
 import { remoteLimits } from "../config/remoteLimits.ts"
+import { acceptedTopicAliases, announcedReceiveMaximum } from "../config/sections/connection.ts"
 import type { BridgeSettings, ConnectionSettings } from "../config/Settings.ts"
 import { markName } from "../mqtt/bridgeMark.ts"
 import { type ClientConnect, encodeConnect } from "../mqtt/encodeClient.ts"
@@ -92,9 +93,9 @@ export const loginOf = (
     retain: sendsRetain(settings),
     properties: []
   },
-  receiveMaximum: connection.receiveMaximum,
+  receiveMaximum: announcedReceiveMaximum(connection),
   maximumPacketSize: connection.maxPacketSize,
-  topicAliasMaximum: connection.topicAliasMaximum,
+  topicAliasMaximum: acceptedTopicAliases(connection),
   // A cloud service is never this broker, and some take no user properties in CONNECT.
   brokerName: settings.peer === "" ? brokerName : undefined
 })

@@ -7,6 +7,7 @@ import { withBridgePresets } from "./bridgePresets.ts"
 import { clusterErrors, fitPacketSize } from "./clusterErrors.ts"
 import { databaseErrors } from "./database/databasesIn.ts"
 import { acmeErrors, type CrossError, httpErrors, listenerErrors } from "./listenerErrors.ts"
+import { announcedReceiveMaximum } from "./sections/connection.ts"
 import { type ListenerType, listenerTypes, usualPorts } from "./sections/listener.ts"
 import { describeValue } from "./settingCodecs.ts"
 import { defaultListener, defaultSettings, sections, type Settings } from "./Settings.ts"
@@ -141,7 +142,7 @@ const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
     ...bridgeErrors(settings)
   ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {
-    const { receiveMaximum } = zonedSettings(settings, zone).connection
+    const receiveMaximum = announcedReceiveMaximum(zonedSettings(settings, zone).connection)
     const { maxAwaitingPubrel } = zonedSettings(settings, zone).session
     if (receiveMaximum <= maxAwaitingPubrel) continue
     const table = zone === "" ? [] : ["zones", zone]

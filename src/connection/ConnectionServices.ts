@@ -6,6 +6,7 @@ import type { Bans } from "../access/bans/Bans.ts"
 import type { ClientCertificates } from "../access/certificates/ClientCertificates.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import type { Scram } from "../access/scram/Scram.ts"
+import { acceptedTopicAliases } from "../config/sections/connection.ts"
 import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
 import { zonedSettings } from "../config/zonedSettings.ts"
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
@@ -36,7 +37,7 @@ export interface ConnectionServices extends SessionServices {
 }
 
 export const publishLimitsOf = ({ connection }: Settings): PublishLimits => ({
-  maximumTopicAlias: connection.topicAliasMaximum,
+  maximumTopicAlias: acceptedTopicAliases(connection),
   maximumTopicLevels: connection.maxTopicLevels,
   maximumTopicLength: connection.maxTopicLength,
   refusesControl: connection.refusesControl

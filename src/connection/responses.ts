@@ -1,5 +1,6 @@
 // The responses to a client: CONNACK, SUBACK, UNSUBACK and DISCONNECT. CONNACK and DISCONNECT lose their texts if they
 // would exceed the client's Maximum Packet Size. Plain functions.
+import { announcedReceiveMaximum, offeredTopicAliases } from "../config/sections/connection.ts"
 import type { Settings } from "../config/Settings.ts"
 import { connectVersion } from "../mqtt/decodeControl.ts"
 import { type Connack, encodeConnack, encodeDisconnect } from "../mqtt/encodeControl.ts"
@@ -19,14 +20,15 @@ export const acceptance = (
   sessionPresent,
   reasonCode: ReasonCode.Success,
   sessionExpiryInterval: expiryMillis < expiryAsked(connect) ? Math.ceil(expiryMillis / 1000) : undefined,
-  receiveMaximum: connection.receiveMaximum < 65_535 ? connection.receiveMaximum : undefined,
+  receiveMaximum: connection.receiveMaximum < 65_535 ? announcedReceiveMaximum(connection) : undefined,
   // [MQTT5-3.2.2-9]
   maximumQoS: connection.maximumQoS < 2 ? connection.maximumQoS : undefined,
   retainAvailable: connection.retainAvailable ? undefined : false,
   maximumPacketSize: connection.maxPacketSize,
   // [MQTT5-3.2.2-16] only where the server has chosen it
   assignedClientIdentifier: connect.clientId === "" ? clientId : undefined,
-  topicAliasMaximum: connection.topicAliasMaximum > 0 ? connection.topicAliasMaximum : undefined,
+  // Without Clean Start a client repeats its messages, even if its session has ended with the connection.
+  topicAliasMaximum: offeredTopicAliases(connection, expiryMillis > 0 || !connect.cleanStart) || undefined,
   wildcardSubscriptionAvailable: connection.wildcardAvailable ? undefined : false,
   sharedSubscriptionAvailable: connection.sharedAvailable ? undefined : false,
   // [MQTT5-3.2.2-21]

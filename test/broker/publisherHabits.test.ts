@@ -11,7 +11,7 @@ import { engineWith } from "../support/engineWith.ts"
 import { eventually } from "../support/eventually.ts"
 import { publishBytes } from "../support/packets.ts"
 import { stopClock } from "../support/stopClock.ts"
-import type { TestClient } from "../support/TestClient.ts"
+import type { ConnectOptions, TestClient } from "../support/TestClient.ts"
 
 let broker: DurableBroker
 afterEach(() => broker.stop())
@@ -150,7 +150,44 @@ it("in a store without digests, DUP tells a repeat from a new message", async ()
   await expectOnly(watcher, [fresh(2)])
 })
 
+describe("topic aliases", () => {
+  const offered = async (options: ConnectOptions) =>
+    (await broker.connect(5, { clientId: "service", ...options })).connack.properties?.topicAliasMaximum
+  const persistent = [{ clean: false }, { clean: true, properties: { sessionExpiryInterval: 60 } }]
+
+  it("are not offered to a persistent session by default, but 64 are accepted", async () => {
+    await start()
+    expect(await offered({ clean: true })).toBe(64)
+    for (const options of persistent) expect(await offered(options)).toBeUndefined()
+    const client = await broker.durable(5, "service")
+    client.send(publishBytes(5, 0x32, "t", { messageId: 1, properties: ["23 0040"] }))
+    await client.receive("puback")
+    client.send(publishBytes(5, 0x32, "t", { messageId: 2, properties: ["23 0041"] }))
+    await client.expectRefused(0x94)
+  })
+
+  it("are offered to all clients if the setting is explicit", async () => {
+    await start({ topicAliasMaximum: 64 })
+    for (const options of persistent) expect(await offered(options)).toBe(64)
+  })
+})
+
 describe("Receive Maximum", () => {
+  it.each([0, 600])(
+    "may be exceeded by default, with the PUBRELs behind the backlog (expiry %i)",
+    async (sessionExpiryInterval) => {
+      await start()
+      const watcher = await watch()
+      const client = await broker.durable(5, "service", { properties: { sessionExpiryInterval } })
+      expect(client.connack.properties?.receiveMaximum).toBe(100)
+      const backlog = numbers(broker.broker.services.settings.store.maxHeldAnswers + 500)
+      await begin(client, first, backlog, fresh)
+      client.send(...backlog.map((messageId) => ({ cmd: "pubrel", messageId }) as const))
+      for (const messageId of backlog) await client.receive("pubcomp", { messageId, reasonCode: 0 })
+      await expectOnly(watcher, backlog.map(fresh))
+    }
+  )
+
   it("[MQTT5-4.9.0-1] starts afresh with each connection, and an explicit one holds", async () => {
     await start({ receiveMaximum: 3 })
     await begin(await broker.durable(5, "service"), first, [11, 12, 13], old)

@@ -42,10 +42,11 @@ export const connection = section({
       Whether the broker refuses control characters, such as a tab, and Unicode noncharacters in topic names,
       properties of messages and client ids. Strict subscribers disconnect at them. The publisher gets DISCONNECT 0x90
       Topic Name invalid, or 0x81 for a property (3.x: closed).`,
-    topicAliasMaximum: setting("topic_alias_maximum", "Incoming topic aliases", integer(0, 65_535), 64)`
-      Topic aliases that an MQTT 5 client may set, {range}. The client is told this value. A higher alias gets
-      DISCONNECT 0x94 Topic Alias invalid. Raise it for gateways that publish to many long topics. Each alias in use
-      needs about 100 bytes.`,
+    topicAliasMaximum: setting("topic_alias_maximum", "Incoming topic aliases", integer(-1, 65_535), -1)`
+      Topic aliases that an MQTT 5 client may set, {range}. 0 = none. -1 = automatic: 64 are accepted, but not offered
+      to a client with a persistent session, because Paho for Java repeats messages with the aliases of its old
+      connection. Any other value is offered to all clients. A higher alias gets DISCONNECT 0x94 Topic Alias invalid.
+      Raise it for gateways that publish to many long topics. Each alias in use needs about 100 bytes.`,
     outgoingTopicAliasMaximum: setting(
       "outgoing_topic_alias_maximum",
       "Outgoing topic aliases",
@@ -54,10 +55,11 @@ export const connection = section({
     )`
       Topic aliases that the broker uses for messages to a client, {range}, but never more than the client allows. 0 =
       none.`,
-    receiveMaximum: setting("receive_maximum", "Receive maximum", integer(1, 65_535), 100)`
+    receiveMaximum: setting("receive_maximum", "Receive maximum", integer(0, 65_535), 0)`
       Unfinished QoS 1 and 2 messages that an MQTT 5 client may have sent, {range}, and at most
       session.max_awaiting_pubrel. The client is told this value. A client that sends more gets DISCONNECT 0x93 Receive
-      Maximum exceeded. Raise both settings for bridges that publish with QoS 2 over slow links.`,
+      Maximum exceeded. 0 = automatic: the client is told 100, and may exceed that up to session.max_awaiting_pubrel, as
+      Paho for Python does after a reconnect. Raise it for bridges that publish with QoS 2 over slow links.`,
     writeHighWatermarkBytes: setting("write_high_watermark", "Send buffer", size("0B", "1GiB"), "0B")`
       Bytes that may wait in the socket of a slow client, {range}. Above it QoS 0 messages for this client are dropped
       and counted, and QoS 1 and 2 messages stay in its queue. Slow clients can use this amount of memory each. "0B" =
@@ -86,3 +88,13 @@ export const connection = section({
 })
 
 export type ConnectionSettings = typeof connection.defaults
+
+/** The Receive Maximum that clients and remote brokers are told. */
+export const announcedReceiveMaximum = ({ receiveMaximum }: ConnectionSettings): number => receiveMaximum || 100
+
+export const acceptedTopicAliases = ({ topicAliasMaximum }: ConnectionSettings): number =>
+  topicAliasMaximum < 0 ? 64 : topicAliasMaximum
+
+/** The Topic Alias Maximum of CONNACK. */
+export const offeredTopicAliases = (settings: ConnectionSettings, isPersistent: boolean): number =>
+  isPersistent && settings.topicAliasMaximum < 0 ? 0 : acceptedTopicAliases(settings)

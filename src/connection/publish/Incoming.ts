@@ -4,6 +4,7 @@
 // Acknowledgements leave in the order of the packets that they acknowledge [MQTT-4.6.0-2] [MQTT-4.6.0-3].
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
+import { announcedReceiveMaximum } from "../../config/sections/connection.ts"
 import type { LimitsSettings } from "../../config/Settings.ts"
 import type { PublishTimes } from "../../metrics/PublishTimes.ts"
 import { writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
@@ -308,9 +309,17 @@ export class Incoming implements PublishHandler, RateOwner {
     return this.gate !== null
   }
 
+  /**
+   * By default a client may exceed Receive Maximum, as clients of MQTT 3 may. A full AckGate slows it down. The broker
+   * must not stop reading until PUBRELs arrive, because these stand behind the PUBLISH packets.
+   */
+  private get enforcesReceiveMaximum(): boolean {
+    return this.version === 5 && this.services.settings.connection.receiveMaximum > 0
+  }
+
   private get maxExchanges(): number {
     const { connection, session } = this.services.settings
-    return this.version === 5
+    return this.enforcesReceiveMaximum
       ? Math.min(connection.receiveMaximum, session.maxAwaitingPubrel)
       : session.maxAwaitingPubrel
   }
@@ -342,7 +351,7 @@ export class Incoming implements PublishHandler, RateOwner {
     counters.pubrel_timed_out_total += awaitingPubrel.expire(scheduler.now - settings.session.awaitPubrelTimeoutMillis)
     if (awaitingPubrel.open < bound) return true
     // [MQTT5-3.3.4-7] The client has too many unfinished QoS 2 exchanges.
-    const setting = this.version === 5 ? "connection.receive_maximum" : "session.max_awaiting_pubrel"
+    const setting = this.enforcesReceiveMaximum ? "connection.receive_maximum" : "session.max_awaiting_pubrel"
     throw new ProtocolError(
       ReasonCode.ReceiveMaximumExceeded,
       "MQTT5-3.3.4-7",
@@ -376,7 +385,7 @@ export class Incoming implements PublishHandler, RateOwner {
     const { owner, services: { log, settings }, session: { awaitingPubrel } } = this
     this.repeatsRefused ||= this.dup || (this.refusals === 0 && awaitingPubrel.isRefused(packetIdentifier))
     awaitingPubrel.refuse(packetIdentifier)
-    if (++this.refusals !== settings.connection.receiveMaximum) return
+    if (++this.refusals !== announcedReceiveMaximum(settings.connection)) return
     const reason = `as many QoS 2 messages refused as Receive Maximum allows at a time (${this.refusals})`
     log.history.record(owner.sessionId, { event: "publish_denied", reason, advice: leakedWindowAdvice })
   }

@@ -7,17 +7,23 @@ import type { Message } from "../../mqtt/Message.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { propertiesStart } from "../../mqtt/publishLayout.ts"
 import { skipPublishProperty } from "../../mqtt/publishProperties.ts"
+import type { TopicName } from "../../mqtt/TopicTable.ts"
 import { unknownDigest } from "../../session/AwaitingPubrel.ts"
 import { fnv1a } from "../../std/hash.ts"
 
 /** From this size on, the runtime's CRC-32 makes up for the cost of its call. */
 const nativeFrom = 512
 
+/** Publishers repeat their topic, and their packets come in batches. */
+let lastName: TopicName | undefined
+let lastHash = 0
+
 /** Covers topic, RETAIN, properties and payload. A repeat may have another topic alias, and a lower expiry. */
 export const messageDigest = (message: Message): number => {
-  const { buffer, end } = message
+  const { buffer, end, topicName } = message
   const payload = end - message.payloadLength
-  let digest = step(fnv1a(message.topic), message.retain ? 1 : 0)
+  if (topicName !== lastName) lastHash = fnv1a((lastName = topicName).text) | 0
+  let digest = step(lastHash, message.retain ? 1 : 0)
   for (let at = propertiesStart(message), next = at; at < payload; at = next) {
     next = skipPublishProperty(buffer, at)
     if (buffer[at] === Property.TopicAlias || buffer[at] === Property.MessageExpiryInterval) continue
