@@ -183,8 +183,7 @@ bench-more: $(READY) #: measure further rows beside other brokers, into docs/ref
 bench-fleet: build #: measure a fleet that returns after a restart, into docs/reference/benchmarks.md (RUNS=3 DEVICES=10000 ONLY=fleet,tls-fleet,chosen-fleet)
 	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/bench.ts fleet
 
-bench-check: $(READY) #: compare the speed of dist/emqttd with another build: BASE=/path/to/emqttd (ONLY=qos0 ROUNDS=15)
-	@test -n "$$BASE" || { echo 'bench: say what to compare with: make bench WHAT=check BASE=/path/to/released/emqttd' >&2; exit 2; }
+bench-check: $(READY) #: compare the speed of dist/emqttd with the last release (ONLY=qos0 ROUNDS=15; BASE=/path/to/emqttd adds another build)
 	@test -n "$$NEW" || $(MAKE) --no-print-directory build
 	@$(BUN) scripts/bench/benchCheck.ts
 

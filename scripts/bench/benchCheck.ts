@@ -1,12 +1,13 @@
-// Compares the speed of two builds of emqttd on one machine: make bench WHAT=check BASE=/path/to/released/emqttd. On a
-// shared machine, single runs differ by 30 %. So both builds run at the same time and take turns under the same load,
-// and only the ratio within a round counts. The exit code is 1 if the whole confidence interval of a median ratio is
-// below the bar, or if the new build lost messages. Environment: BASE, NEW=dist/emqttd, ONLY=qos0,churn, ROUNDS=15,
-// BAR=0.97, and in seconds of the broker's CPU WARMUP=3 for each worker, TURN=0.2. With SCRAPE=1, the metrics of the
-// new build are read every second.
+// Compares the speed of this build with the last release on one machine: make bench WHAT=check. On a shared machine,
+// single runs differ by 30 %. So both builds run at the same time and take turns under the same load, and only the
+// ratio within a round counts. The exit code is 1 if the whole confidence interval of a median ratio is below the bar,
+// or if the new build lost messages. Environment: NEW=dist/emqttd, ONLY=qos0,churn, ROUNDS=15, BAR=0.97, and in seconds
+// of the broker's CPU WARMUP=3 for each worker, TURN=0.2. BASE=path also compares with that build. With SCRAPE=1, the
+// metrics of the new build are read every second.
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { freePort, projectRoot, type RunningBroker, startEmqttd } from "./brokers.ts"
+import { lastRelease } from "./lastRelease.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
 import { medianInterval, showsLoss } from "./medianInterval.ts"
 import { errorKeys, type Scenario, scenarioNamed } from "./scenarios.ts"
@@ -17,9 +18,9 @@ const numberFrom = (name: string, otherwise: number): number => {
   return value
 }
 
-const programFrom = (name: string, otherwise?: string): string => {
-  const given = process.env[name] || otherwise
-  if (given === undefined) throw new Error(`${name} is missing: make bench WHAT=check ${name}=/path/to/released/emqttd`)
+const programFrom = (name: string): string | undefined => {
+  const given = process.env[name]
+  if (!given) return undefined
   const file = path.resolve(given)
   if (!fs.existsSync(file)) throw new Error(`${name}=${given}: this file does not exist`)
   return file
@@ -33,23 +34,25 @@ const warmup = numberFrom("WARMUP", 3)
 /** The just-in-time compiler optimizes differently in each process, so the rounds use several processes. */
 const roundsPerProcess = 5
 
-const isConnecting = (scenario: Scenario): boolean => scenario.load[0] === "churn"
+const defaultRows = "qos0,qos1,qos2,fanout,churn,workers-qos1,durable,subscriptions,retained,drain"
 
 let turns = 0
 
 const run = (scenario: Scenario, broker: RunningBroker, secs: number): Promise<Result> => {
-  const warm = isConnecting(scenario) ? [] : ["--warmup", "0.1"]
+  const warm = scenario.load[0] === "pubsub" ? ["--warmup", "0.1"] : []
   // The durable sessions of earlier turns stay, and would queue the messages of their topics.
   const topics = scenario.load.includes("--persistent") ? ["--prefix", `lg${turns++}`] : []
   return runLoadGenerator([...scenario.load, "--secs", String(secs), ...warm, ...topics], broker)
 }
 
 /**
- * Returns the broker's CPU seconds for one message, or for one client that connects, subscribes and disconnects.
- * Returns Infinity if no message arrived.
+ * Returns the broker's CPU seconds for one message, one subscription, or one client that connects, subscribes and
+ * disconnects. Returns Infinity if no message arrived.
  */
-const costOf = (scenario: Scenario, result: Result): number =>
-  1 / (Number(result[isConnecting(scenario) ? "cycles_per_broker_cpu_s" : "msgs_per_broker_cpu_s"]) || 0)
+const costOf = ({ load: [mode] }: Scenario, result: Result): number =>
+  mode === "subs"
+    ? Number(result["subscribe_broker_cpu_s"]) / Number(result["subscriptions"])
+    : 1 / (Number(result[mode === "churn" ? "cycles_per_broker_cpu_s" : "msgs_per_broker_cpu_s"]) || 0)
 
 /** Runs one turn. On a busy machine, a broker may get no processor during a turn. Then the turn is repeated. */
 const takeTurn = async (scenario: Scenario, broker: RunningBroker, seconds: number): Promise<Result> => {
@@ -159,13 +162,8 @@ const measureProcesses = async (
   }
 }
 
-const main = async (): Promise<number> => {
-  const base = programFrom("BASE")
-  const next = programFrom("NEW", path.join(projectRoot, "dist/emqttd"))
-  const chosen = (process.env["ONLY"] || "qos0,qos1,qos2,fanout,churn,workers-qos1,durable").split(",").map(
-    scenarioNamed
-  )
-  buildLoadGenerator()
+/** Returns the number of scenarios that fail. */
+const compare = async (base: string, next: string, chosen: ReadonlyArray<Scenario>): Promise<number> => {
   console.log(`${next} against ${base}: work per second of the broker's CPU, ${rounds} rounds`)
   let failures = 0
   for (const scenario of chosen) {
@@ -180,12 +178,22 @@ const main = async (): Promise<number> => {
     if (isLoss || errors.length > 0) failures++
     const verdict = isLoss ? `LOSS: below ${bar}` : interval.low < bar && interval.median < bar ? "not certain" : "ok"
     console.log(
-      `${scenario.id.padEnd(12)} median ${interval.median.toFixed(3)}  ` +
+      `${scenario.id.padEnd(13)} median ${interval.median.toFixed(3)}  ` +
         `${Math.round(100 * interval.confidence)} % interval ${interval.low.toFixed(3)} to ${
           interval.high.toFixed(3)
         }  ${[verdict, ...errors].join(", ")}`
     )
   }
+  return failures
+}
+
+const main = async (): Promise<number> => {
+  const next = programFrom("NEW") ?? path.join(projectRoot, "dist/emqttd")
+  const other = programFrom("BASE")
+  const chosen = (process.env["ONLY"] || defaultRows).split(",").map(scenarioNamed)
+  buildLoadGenerator()
+  let failures = await compare(lastRelease(), next, chosen)
+  if (other !== undefined) failures += await compare(other, next, chosen)
   return failures > 0 ? 1 : 0
 }
 

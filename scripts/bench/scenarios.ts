@@ -356,6 +356,21 @@ const single: ReadonlyArray<Scenario> = [
     ]
   },
   {
+    id: "subscriptions",
+    title: "100,000 subscriptions, 10 in a packet",
+    load: ["subs", ..."--count 100000 --conns 100 --batch 10 --wild 20 --secs 0.1".split(" ")],
+    timed: false,
+    figures: [{ key: "subscribe_per_s", title: "added per second", better: "higher", unit: "", bar: times(0.8) }]
+  },
+  {
+    id: "drain",
+    title: "1,000 clients return to 100 messages each",
+    keeping: "kept",
+    load: ["offline", ..."--conns 1000 --count 100 --qos 1 --window 100".split(" ")],
+    timed: false,
+    figures: [{ key: "drain_per_s", title: "delivered per second", better: "higher", unit: "" }]
+  },
+  {
     id: "retained",
     title: "100,000 retained messages",
     load: ["retain", "--count", "100000", "--qos", "1", "--sub-qos", "0", "--window", "100"],

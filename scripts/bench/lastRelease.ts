@@ -1,0 +1,29 @@
+// Builds the executable of the last release from this repository's history, once. Comparing each change with it, and
+// not with the change before, keeps small losses from adding up.
+import { execFileSync } from "node:child_process"
+import * as fs from "node:fs"
+import * as path from "node:path"
+import { cacheFolder } from "../../test/support/serverProcess.ts"
+import { projectRoot } from "./brokers.ts"
+
+/** 0.3.0. Set it to the new commit after each release. */
+const commit = "c9556edf"
+
+export const lastRelease = (): string => {
+  const program = path.join(cacheFolder(), "releases", `emqttd-${commit}`)
+  if (fs.existsSync(program)) return program
+  console.log(`building the last release (${commit}) into ${program}`)
+  fs.mkdirSync(path.dirname(program), { recursive: true })
+  const folder = fs.mkdtempSync(`${program}-`)
+  const run = (command: string, cwd: string, ...args: ReadonlyArray<string>) =>
+    execFileSync(command, args, { cwd, stdio: "inherit", env: { ...process.env, MAKEFLAGS: "" } })
+  try {
+    run("git", projectRoot, "archive", "--output", path.join(folder, "source.tar"), commit)
+    run("tar", folder, "-xf", "source.tar")
+    run("make", folder, "-s", "build")
+    fs.renameSync(path.join(folder, "dist/emqttd"), program)
+  } finally {
+    fs.rmSync(folder, { recursive: true })
+  }
+  return program
+}
