@@ -311,7 +311,7 @@ export interface BrokerSettings {
       readonly persistent_expiry?: string | number | undefined
       /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
       readonly max_expiry?: string | number | undefined
-      /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 1 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. */
+      /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. */
       readonly max_inflight?: number | undefined
       /** QoS 2 messages of one client between PUBREC and PUBREL, 1 to 65,535. MQTT 3.x has no such limit, so the default allows all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded. */
       readonly max_awaiting_pubrel?: number | undefined
@@ -1043,7 +1043,7 @@ export interface BrokerSettings {
     readonly persistent_expiry?: string | number | undefined
     /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
     readonly max_expiry?: string | number | undefined
-    /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 1 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. */
+    /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. */
     readonly max_inflight?: number | undefined
     /** QoS 2 messages of one client between PUBREC and PUBREL, 1 to 65,535. MQTT 3.x has no such limit, so the default allows all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded. */
     readonly max_awaiting_pubrel?: number | undefined

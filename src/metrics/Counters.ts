@@ -142,7 +142,7 @@ export class Counters {
   deliveries_dropped_queue_full_total = 0
   /** How often a session left its messages on disk because queue.max_memory was reached. */
   queues_left_on_disk_total = 0
-  /** QoS 0 messages dropped because the client's socket holds more than its high watermark. */
+  /** QoS 0 messages dropped because the client's socket holds more than connection.write_high_watermark, if that is set. */
   deliveries_dropped_congested_total = 0
   /** QoS 0 messages dropped because the client is offline and its queue does not keep QoS 0. */
   deliveries_dropped_offline_qos0_total = 0

@@ -196,7 +196,7 @@ describe("emqttd check", () => {
     const file = write("bad.toml", "[listeners.tcp]\nport = 70000\nprot = 1\n\n[log]\nlevel = 5\n")
     const { code, stderr, stdout } = await run(["check", "--config", file, "--port", "x"], {
       cwd: directory,
-      environment: { EMQTTD_SESSION__MAX_INFLIGHT: "0", EMQTTD_CTL_URL: "no setting" }
+      environment: { EMQTTD_SESSION__MAX_INFLIGHT: "-1", EMQTTD_CTL_URL: "no setting" }
     })
     assert.strictEqual(code, 78)
     assert.strictEqual(stdout, "")
@@ -204,7 +204,7 @@ describe("emqttd check", () => {
       "bad.toml:3: listeners.tcp.prot: unknown key; did you mean listeners.tcp.port?",
       `bad.toml:6: log.level: expected "trace", "debug", "info", "warning" or "error", got 5`,
       `--port: listeners.tcp.port: expected a whole number from 0 to 65,535, got "x"`,
-      `EMQTTD_SESSION__MAX_INFLIGHT: session.max_inflight: expected a whole number from 1 to 65,535, got "0"`
+      `EMQTTD_SESSION__MAX_INFLIGHT: session.max_inflight: expected a whole number from 0 to 65,535, got "-1"`
     ])
   })
 

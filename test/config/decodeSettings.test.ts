@@ -180,7 +180,7 @@ describe("the order of sources", () => {
 
   it("reports a variable that sets a table as a value, or a value as a table", () => {
     assert.deepStrictEqual(errors({ toml, environment: { EMQTTD_SESSION__MAX_INFLIGHT__X: "1" } }), [
-      "EMQTTD_SESSION__MAX_INFLIGHT__X: session.max_inflight: expected a whole number from 1 to 65,535, got a table"
+      "EMQTTD_SESSION__MAX_INFLIGHT__X: session.max_inflight: expected a whole number from 0 to 65,535, got a table"
     ])
     assert.deepStrictEqual(errors({ toml, environment: { EMQTTD_LISTENERS__TCP: "1883" } }), [
       `EMQTTD_LISTENERS__TCP: listeners.tcp: expected a table, got "1883"`
@@ -262,7 +262,7 @@ session:
       "emqttd.yaml:8: listeners.tcp.port: expected a whole number from 0 to 65,535, got 70000",
       "emqttd.yaml:9: listeners.second: expected a table, got 3",
       "emqttd.yaml:10: log: expected a table, got 3",
-      "emqttd.yaml:12: session.max_inflight: expected a whole number from 1 to 65,535, got nothing"
+      "emqttd.yaml:12: session.max_inflight: expected a whole number from 0 to 65,535, got nothing"
     ])
   })
 

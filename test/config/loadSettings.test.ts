@@ -38,7 +38,7 @@ describe("the settings file", () => {
       const there = { "/etc/emqttd/emqttd.toml": inflight(2) }
       const named = { "env.toml": inflight(3), "flag.yml": "session: { max_inflight: 4 }" }
       const environment = { EMQTTD_CONFIG: "env.toml" }
-      assert.deepStrictEqual(yield* load({}), [undefined, 32])
+      assert.deepStrictEqual(yield* load({}), [undefined, 0])
       assert.deepStrictEqual(yield* load(there), ["/etc/emqttd/emqttd.toml", 2])
       assert.deepStrictEqual(yield* load({ ...here, ...there }), ["emqttd.toml", 1])
       assert.deepStrictEqual(yield* load({ ...here, ...named }, { environment }), ["env.toml", 3])
@@ -68,7 +68,7 @@ describe("the settings file", () => {
       ])
       assert.deepStrictEqual(yield* load({ "emqttd.toml": "[node]\nx = 1" }, { environment }), [
         "emqttd.toml:2: node.x: unknown key",
-        `EMQTTD_SESSION__MAX_INFLIGHT: session.max_inflight: expected a whole number from 1 to 65,535, got "x"`
+        `EMQTTD_SESSION__MAX_INFLIGHT: session.max_inflight: expected a whole number from 0 to 65,535, got "x"`
       ])
     }))
 })

@@ -75,6 +75,28 @@ describe("Outgoing: the window", () => {
     assert.deepStrictEqual(described(client.turn()), ["d qos1 #4"])
   })
 
+  it.each([[65_535, 32], [20, 20], [100, 100], [65_534, 1_024]])(
+    "by default, a Receive Maximum of %i gives a window of %i",
+    (receiveMaximum, window) => {
+      const client = receivingClient({ receiveMaximum })
+      for (let index = 0; index < 1_100; index++) client.deliver("a", 1)
+      assert.lengthOf(client.turn(), window)
+    }
+  )
+
+  it("a large window releases its slots when it is empty, and works afterwards", () => {
+    const client = receivingClient({ receiveMaximum: 100 })
+    for (let index = 0; index < 100; index++) client.deliver("a", 1)
+    client.turn()
+    client.memory.tick(0)
+    assert.strictEqual(client.memory.largeWindows.size, 1)
+    for (let identifier = 1; identifier <= 100; identifier++) client.acknowledge("puback", identifier)
+    client.memory.tick(60_000)
+    assert.deepStrictEqual([client.memory.largeWindows.size, client.outgoing.owed], [0, 0])
+    client.deliver("b", 1)
+    assert.deepStrictEqual(described(client.turn()), ["b qos1 #101"])
+  })
+
   it("session.max_inflight holds where the client would take more", () => {
     const client = receivingClient({ session: { maxInflight: 1 } })
     client.deliver("a", 2)

@@ -24,10 +24,11 @@ export const session = section({
     )`
       The longest Session Expiry Interval for an MQTT 5 client, {range} or "never" (any). A client that requests more
       gets this value.`,
-    maxInflight: setting("max_inflight", "Maximum messages in flight", integer(1, 65_535), 32)`
+    maxInflight: setting("max_inflight", "Maximum messages in flight", integer(0, 65_535), 0)`
       QoS 1 and 2 messages sent to one client and not yet acknowledged, {range}, or its own Receive Maximum if that is
       smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight /
-      round trip time.`,
+      round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so
+      do those that send no Receive Maximum, or 65,535.`,
     maxAwaitingPubrel: setting("max_awaiting_pubrel", "Maximum open QoS 2 messages", integer(1, 65_535), 65_535)`
       QoS 2 messages of one client between PUBREC and PUBREL, {range}. MQTT 3.x has no such limit, so the default allows
       all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect

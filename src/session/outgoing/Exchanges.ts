@@ -17,6 +17,16 @@ import type { PacketWriter } from "./PacketWriter.ts"
 
 const { Puback, Pubcomp, Pubrec } = PacketType
 
+const smallWindow = 32
+const largeWindow = 1_024
+
+/**
+ * The window if `session.max_inflight` is 0. 65,535 stands for MQTT 3 and for a missing Receive Maximum. Such a client
+ * may be a small device.
+ */
+const automaticWindow = ({ receiveMaximum }: ClientConnection): number =>
+  receiveMaximum === 65_535 ? smallWindow : Math.max(smallWindow, Math.min(receiveMaximum, largeWindow))
+
 const noEntries: ReadonlyArray<InflightEntry> = []
 
 /** In a cluster, a client can have two sessions with the same QoS 2 message. Only one of them may deliver it. */
@@ -52,7 +62,7 @@ export class Exchanges {
     this.journal = services.journal
     this.session = session
     this.writer = writer
-    this.inflight = new InflightWindow(services.settings.session.maxInflight, services.memory)
+    this.inflight = new InflightWindow(services.settings.session.maxInflight || smallWindow, services.memory)
   }
 
   // --- the connection comes and goes -------------------------------------------------------------------------------
@@ -63,7 +73,7 @@ export class Exchanges {
    */
   attach(connection: ClientConnection): void {
     this.connection = connection
-    this.inflight.limit(this.services.settings.session.maxInflight)
+    this.inflight.limit(this.services.settings.session.maxInflight || automaticWindow(connection))
     // [MQTT5-4.9.0-1]
     this.window = Math.min(connection.receiveMaximum, this.inflight.capacity)
     this.outstanding = 0

@@ -38,6 +38,8 @@ export class InflightEntry {
 }
 
 const initialSlots = 8
+/** A window with more slots releases them when it is idle. */
+const keptSlots = 64
 /** Shared by windows without exchanges. Nothing is ever written to it. */
 const noSlots: Array<InflightEntry> = []
 
@@ -186,9 +188,16 @@ export class InflightWindow {
     return entries.sort((a, b) => a.order - b.order)
   }
 
+  /** Returns true if the window was empty, and has released its slots. */
+  shrink(): boolean {
+    if (this.size === 0) this.slots = noSlots
+    return this.size === 0
+  }
+
   private grow(): void {
     const old = this.slots
     const length = Math.max(initialSlots, old.length * 2)
+    if (length > keptSlots) this.memory.largeWindows.add(this)
     const mask = length - 1
     const slots: Array<InflightEntry | undefined> = new Array(length).fill(undefined)
     for (const entry of old) {

@@ -25,6 +25,8 @@ const stepShare = 1 / 16
 /** Whenever the memory has grown by this many bytes, the sessions of absent clients leave their messages on disk. */
 const restingGrowth = 64 * 1024 * 1024
 
+const shrinkEveryMillis = 10_000
+
 /** Memory that was given back stays garbage until the runtime collects it. */
 export interface Collector {
   /** Much memory was given back. */
@@ -41,6 +43,8 @@ export class QueuedMemory {
   /** The lowest value of `bytes` that `watch` has seen since the sessions last rested. */
   private lowest = 0
   readonly holders = new Set<MemoryHolder>()
+  /** Inflight windows that have grown for a burst. */
+  readonly largeWindows = new Set<{ shrink(): boolean }>()
   /** Sessions that were asked and have not had their turn. */
   private readonly asked = new Set<MemoryHolder>()
 
@@ -52,6 +56,7 @@ export class QueuedMemory {
   /** The sum of `bytes` and `unsent` at the last review of the backpressure. */
   private reviewedAt = 0
   private nextSecondAt = 0
+  private nextShrinkAt = 0
 
   constructor(limit: number, collector?: Collector) {
     this.limit = limit
@@ -147,9 +152,15 @@ export class QueuedMemory {
     if (now < this.nextSecondAt) return
     this.nextSecondAt = now + 1_000
     this.backpressure.onSecond()
+    if (now >= this.nextShrinkAt) this.shrinkWindows(now)
     // Clients may have left messages in flight. So a pass follows within four seconds, even without growth.
     this.reclaimedAt = Math.max(0, this.reclaimedAt - this.limit * stepShare / 4)
     if (this.isFull) this.reclaim()
+  }
+
+  private shrinkWindows(now: number): void {
+    this.nextShrinkAt = now + shrinkEveryMillis
+    for (const window of this.largeWindows) if (window.shrink()) this.largeWindows.delete(window)
   }
 
   /** A holder calls this when it holds more than before. */

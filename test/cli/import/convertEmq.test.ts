@@ -131,6 +131,14 @@ describe("settings of the original and its successors", () => {
     })
   })
 
+  it.each([["1000", 0], ["5000", 5_000], ["infinity", 10_000_000]])(
+    "a queue length of %s becomes %i",
+    (length, capacity) => {
+      const { tree } = converted("emqx.conf", flattenHocon(hocon(`mqtt.max_mqueue_len = ${length}`)))
+      assert.deepInclude(tree.queue, { capacity })
+    }
+  )
+
   it("EMQX 5", () => {
     const text = `# EMQX\nnode { name = "emqx@10.0.0.1", cookie = "x" }
       listeners.tcp.default { bind = "0.0.0.0:1883", max_connections = 100 }

@@ -27,6 +27,9 @@ export const rate = limit((value) => {
   return Number.isFinite(perSecond) ? Math.max(1, Math.floor(perSecond)) : value
 }, 0)
 
+/** The files that these brokers ship have 1000. The automatic capacity holds at least as many. */
+const queueLength = limit((value) => value === "1000" ? 0 : number(value))
+
 export const items = (value: string): ReadonlyArray<string> =>
   value.split(",").map((one) => one.trim()).filter((one) => one !== "")
 
@@ -73,7 +76,7 @@ export const brokerKeys = new KeyTable([
   converted("await_rel_timeout", "session.await_pubrel_timeout", duration),
   converted("session_expiry_interval expiry_interval expired_after", "session.persistent_expiry", duration),
   converted("max_session_expiry_interval", "session.max_expiry", duration),
-  converted("max_mqueue_len mqueue.max_length queue.max_length", "queue.capacity", limit(number)),
+  converted("max_mqueue_len mqueue.max_length queue.max_length", "queue.capacity", queueLength),
   converted("mqueue_store_qos0 mqueue.store_qos0 queue.*qos0", "queue.store_qos0", flag),
   converted(
     "shared_subscription_strategy",
