@@ -44,7 +44,7 @@ groups:
           description: Raise the limit with ulimit -n, or with LimitNOFILE= in the systemd unit.
 
       - alert: EmqttdMemoryNearLimit
-        expr: emqttd_memory_resident_bytes / emqttd_memory_limit_bytes > 0.9
+        expr: emqttd_memory_unreclaimable_bytes / emqttd_memory_limit_bytes > 0.9
         for: 5m
         labels: { severity: warning }
         annotations:

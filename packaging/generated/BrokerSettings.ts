@@ -17,7 +17,7 @@ export interface BrokerSettings {
     readonly shutdown_delay?: string | number | undefined
     /** If the event loop hangs for this time, the broker logs which actor was running and kills itself, so that its service manager starts it again. "1s" to "1h", or "never" for use with a debugger. */
     readonly watchdog?: string | number | undefined
-    /** The share of memory above which the broker takes no new clients. It is a share of the memory that this process may use: the container's limit, or the machine's memory. Above it new clients get CONNACK 0x89 Server busy (3.x: 3), and connected clients stay. 0 to 1; 0 = off. Lower it if other programs need memory on the same machine. With workers it applies to the sum of their memory. */
+    /** The share of memory above which the broker takes no new clients. It is a share of the memory that this process may use: the container's limit, or the machine's memory. Above it new clients get CONNACK 0x89 Server busy (3.x: 3). Connected clients stay, and clients may resume their sessions. 0 to 1; 0 = off. Lower it if other programs need memory on the same machine. On Linux, mapped files such as the executable do not count. With workers it applies to the sum of their memory. */
     readonly memory_high_watermark?: number | undefined
     /** Number of processes that share the same ports, 1 to 256: one for each core that may serve clients. They are nodes of one cluster. They communicate over sockets in data_dir, or, if the cluster uses the network, over cluster.listen and the ports above it. The first uses data_dir itself, the others data_dir/worker-2 and so on. If one ends, it is started again. Each listener needs a fixed port, not 0. */
     readonly workers?: number | undefined

@@ -13,8 +13,7 @@ import { Actor } from "../otp/Actor.ts"
 import { Scheduler, type Task } from "../otp/Scheduler.ts"
 import { SteadyClock } from "../otp/SteadyClock.ts"
 import type { CrashReport } from "../otp/Supervisor.ts"
-import { collectGarbage } from "../platform/collectGarbage.ts"
-import { memoryGuard, ownMemory, SumCheck } from "../session/memoryGuard.ts"
+import { memoryGuard, processMemory, SumCheck } from "../session/memoryGuard.ts"
 import { Session } from "../session/Session.ts"
 
 export type Foundation = Readonly<Effect.Success<ReturnType<typeof makeFoundation>>>
@@ -32,9 +31,8 @@ export const makeFoundation = Effect.fnUntraced(function* (settings: Settings) {
     slowMillis,
     onSlow: (task, millis) => slowActors.report(task, millis)
   })
-  const memory = { limit: ownMemory(settings.node), rss: () => process.memoryUsage.rss(), collect: collectGarbage }
-  const memoryIsHigh = memoryGuard(settings.node.memoryHighWatermark, memory, yield* SumCheck)
-  const overload = new Overload({ settings, counters, log, memoryIsHigh })
+  const memoryLevel = memoryGuard(settings.node.memoryHighWatermark, processMemory(settings.node), yield* SumCheck)
+  const overload = new Overload({ settings, counters, log, memoryLevel })
   yield* Effect.addFinalizer(() => Effect.sync(() => scheduler.close()))
   return {
     settings,

@@ -96,6 +96,7 @@ export const startCore = Effect.fn("startCore")(function* (
   const sparkplug = () => parts.access.builtIn.settings().sparkplug
   services.publish.hooks.births = new SparkplugBirths({ ...services, settings: sparkplug })
   const sessions: Sessions = new Sessions(services, sessionSupervisor)
+  sessions.admission.overload = overload
   const ruleSessions = new RuleSessions(sessions)
   const identity = bridgeIdentity(foundation.settings, sessions.bridges)
   sessions.bridges.follow(() => marks.renamed())

@@ -6,6 +6,8 @@ import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { networkKey } from "../platform/addresses.ts"
+import type { NodeOverload } from "../session/Admission.ts"
+import type { MemoryLevel } from "../session/memoryGuard.ts"
 import { evictOldest } from "../std/BoundedMap.ts"
 import { increment } from "../std/collections.ts"
 import { TokenBucket } from "../std/TokenBucket.ts"
@@ -15,8 +17,8 @@ export interface OverloadOptions {
   readonly settings: Settings
   readonly counters: Counters
   readonly log: EventLog
-  /** True if the node uses more memory than node.memory_high_watermark allows. */
-  readonly memoryIsHigh: (now: number) => boolean
+  /** Compares the node's memory with node.memory_high_watermark. */
+  readonly memoryLevel: (now: number) => MemoryLevel
 }
 
 interface Entered {
@@ -47,7 +49,7 @@ export const nodeLimits: ReadonlyArray<string> = [
 ]
 const conditions: ReadonlySet<string> = new Set([memoryLimit, lagLimit])
 
-export class Overload {
+export class Overload implements NodeOverload {
   /** Open connections of all listeners, without refused ones. The listeners count them. */
   connections = 0
   /**
@@ -63,6 +65,7 @@ export class Overload {
   readonly addressRates = new AddressRates()
   /** The smoothed delay of the event loop, in ms. */
   eventLoopLagMillis = 0
+  private memoryLevel: MemoryLevel = "normal"
   private settings: Settings
   private readonly options: OverloadOptions
   private readonly entered = new Map<string, Entered>()
@@ -95,7 +98,8 @@ export class Overload {
    */
   checkLimits(now: number, network: string): Refusal | undefined {
     const { QuotaExceeded, ServerBusy } = ReasonCode
-    if (this.entered.has(memoryLimit)) return this.refused(memoryLimit, ServerBusy)
+    // Below this level the registry of sessions decides, because only authentication shows who resumes a session.
+    if (this.memoryLevel === "critical") return this.refuseForMemory()
     if (this.entered.has(lagLimit)) return this.refused(lagLimit, ServerBusy)
     if (this.hasNoSlot) return this.refuse(now, "overload.max_connections", QuotaExceeded)
     if (this.hasNoFile) return this.refuse(now, openFileLimit, QuotaExceeded)
@@ -141,7 +145,8 @@ export class Overload {
     const most = maxEventLoopLagMillis > 0 ? maxEventLoopLagMillis * 4 : Infinity
     this.eventLoopLagMillis += (Math.min(Math.max(0, late), most) - this.eventLoopLagMillis) / 4
     if (maxEventLoopLagMillis > 0 && this.eventLoopLagMillis > maxEventLoopLagMillis) this.reached(now, lagLimit)
-    if (this.options.memoryIsHigh(now)) this.reached(now, memoryLimit)
+    this.memoryLevel = this.options.memoryLevel(now)
+    if (this.memoryLevel !== "normal") this.reached(now, memoryLimit)
     for (const [setting, limit] of this.entered) {
       const calm = conditions.has(setting) ? conditionCalmMillis : calmMillis
       if (now - limit.reachedAt < calm) continue
@@ -157,6 +162,14 @@ export class Overload {
   /** The limits that currently keep new clients out. */
   get reachedLimits() {
     return [...this.entered].map(([setting, { refused, since }]) => ({ setting, since, refused }))
+  }
+
+  get isMemoryHigh(): boolean {
+    return this.entered.has(memoryLimit)
+  }
+
+  refuseForMemory(): Refusal {
+    return this.refused(memoryLimit, ReasonCode.ServerBusy)
   }
 
   get isFull(): boolean {

@@ -1,10 +1,10 @@
-// Decides whether a CONNECT gets a session: by the store, the user of the session, the quotas and the node's limit. A
-// part of the registry, in its turns.
+// Decides whether a CONNECT gets a session: by the store, the user of the session, the quotas, the node's limit and
+// its memory. A part of the registry, in its turns.
 // Limits and quotas are checked before the claim, because a claim ends or moves the session on another node.
 import { isOfClient } from "../config/sessionIds.ts"
 import { noOwner, type Owner, ownerOf } from "../ledger/Owner.ts"
 import type { Connect } from "../mqtt/Packet.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import type { Session } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
@@ -30,7 +30,7 @@ export interface OpenRequest {
   readonly expiryMillis: number
   /** The request comes again, and has passed the limits and quotas before. */
   readonly isAdmitted?: boolean
-  /** The owner is at its quota, so the peers were asked about this client id. */
+  /** A limit or a quota is reached, so the peers were asked about this client id. */
   readonly found?: Found
 }
 
@@ -53,7 +53,19 @@ export interface AdmittingRegistry {
   request(request: OpenRequest): boolean
 }
 
+/** The node's admission control, as the registry sees it. `listener/Overload.ts` implements it. */
+export interface NodeOverload {
+  /** True above the watermark. Then a client gets in only if it resumes its own session. */
+  readonly isMemoryHigh: boolean
+  /** Counts a refusal, and returns it. */
+  refuseForMemory(): Refusal
+  /** Counts a refusal at another limit, and shows that limit to the operator. */
+  refuse(now: number, setting: string, reasonCode: number): Refusal
+}
+
 export class Admission {
+  /** Set before the broker listens. */
+  overload: NodeOverload | null = null
   /** Null: there are no other nodes. */
   remote: RemoteUsage | null = null
   private readonly registry: AdmittingRegistry
@@ -78,6 +90,11 @@ export class Admission {
     return { owner, connections: isOwn ? 1 - present.connections : 1, sessions: isOwn ? 0 : 1, subscriptions: 0 }
   }
 
+  /** A clean start resumes nothing. So it is refused before its password check, which takes memory too. */
+  refusalBeforeLogin({ cleanStart }: Connect): Refusal | undefined {
+    return cleanStart && this.overload?.isMemoryHigh === true ? this.overload.refuseForMemory() : undefined
+  }
+
   /** Returns true if it has refused the CONNECT. These reasons hold even after a claim. */
   refusesSession(request: OpenRequest): boolean {
     const { clientId, connection, expiryMillis } = request
@@ -99,24 +116,55 @@ export class Admission {
   }
 
   private stopsAtLimit(request: OpenRequest, owner: Owner, present: SessionUsage | undefined): boolean {
-    const { claiming, services: { journal, ledger: { hasQuota }, log, tallies } } = this.registry
+    const { claiming, services: { journal, ledger: { hasQuota }, log, scheduler, tallies } } = this.registry
     const { clientId, expiryMillis } = request
     const isNew = present === undefined
     tallies.relax()
     // A flood of new client ids must not use up the reserve of a full disk.
     if (isNew && journal.isReserveLow && expiryMillis > 0) return refuse(request, storeIsClosed)
-    const isFull = isNew && !tallies.admitsSession(owner) && claiming.chargedOwner(clientId) === undefined
+    const { overload } = this
+    if (overload?.isMemoryHigh === true && !this.resumes(request, owner)) {
+      if (!this.looksUp(request, owner)) refuseWith(request, overload.refuseForMemory())
+      return true
+    }
+    let isFull = isNew && !tallies.admitsSession(owner) && claiming.chargedOwner(clientId) === undefined
+    if (isFull && tallies.admitsResumedSession) {
+      if (this.looksUp(request, owner)) return true
+      isFull = !this.resumes(request, owner)
+    }
     const limit = isFull ? "session.max_sessions" : present && tallies.takeoverLimit(owner, present)
     if (limit !== undefined) {
       log.warning("connection refused: too many sessions", { client_id: clientId, limit, owner })
+      if (isFull) overload?.refuse(scheduler.now, limit, ReasonCode.QuotaExceeded)
       return refuse(request, "too many sessions")
     }
     return (hasQuota.connections || hasQuota.sessions) && this.stopsAtQuota(request, owner)
   }
 
+  /** The owner is what authentication has verified. So the client id alone gives no right. */
+  private resumes({ clientId, connect, found }: OpenRequest, owner: Owner): boolean {
+    return !connect.cleanStart && (found?.sessions === true || this.ownPartOf(clientId, owner).sessions)
+  }
+
+  /** Returns true if it asks the peers for the session that the client wants to resume. */
+  private looksUp(request: OpenRequest, owner: Owner): boolean {
+    return !request.connect.cleanStart && this.askPeers(request, owner, () => refuseWith(request, busy))
+  }
+
+  /** Returns false if there is nobody left to ask. Otherwise the request comes again, or `onDropped` is called. */
+  private askPeers(request: OpenRequest, owner: Owner, onDropped: () => void): boolean {
+    const { registry, remote } = this
+    if (remote === null || request.found !== undefined) return false
+    remote.find(request.clientId, owner, (found) => {
+      // A client that has given up may have a later connection by now.
+      if (request.connection.hasClosed === true || !registry.request({ ...request, found })) onDropped()
+    })
+    return true
+  }
+
   private stopsAtQuota(request: OpenRequest, owner: Owner): boolean {
-    const { registry, registry: { services: { counters, log, tallies } }, remote } = this
-    const { clientId, connection, found } = request
+    const { registry: { services: { counters, log, tallies } }, remote } = this
+    const { clientId, found } = request
     const own = this.ownPartOf(clientId, owner)
     const exceeded = (resource: ClusterResource) =>
       own[resource] || found?.[resource] === true
@@ -129,20 +177,20 @@ export class Admission {
       log.about(owner, "warning", "connection refused: quota exceeded", { client_id: clientId, limit, owner })
       return refuse(request, `quota exceeded (${limit})`)
     }
-    if (remote === null || found !== undefined) return refuseAtQuota()
-    remote.find(clientId, owner, (result) => {
-      // A client that has given up may have a later connection by now.
-      if (connection.hasClosed === true || !registry.request({ ...request, found: result })) refuseAtQuota()
-    })
-    return true
+    return this.askPeers(request, owner, refuseAtQuota) || refuseAtQuota()
   }
 }
 
 const storeIsClosed = "the store takes no changes: no session can be kept"
 
-const refuse = ({ connection }: OpenRequest, reason: string): true => {
-  connection.services.counters.sessions_refused_total++
-  connection.post({ _tag: "Refused", reasonCode: ReasonCode.QuotaExceeded, reason })
+const busy: Refusal = { reasonCode: ReasonCode.ServerBusy, reason: "the registry of sessions is overloaded" }
+
+const refuseWith = ({ connection }: OpenRequest, { reason, reasonCode }: Refusal): void =>
+  connection.post({ _tag: "Refused", reasonCode, reason })
+
+const refuse = (request: OpenRequest, reason: string): true => {
+  request.connection.services.counters.sessions_refused_total++
+  refuseWith(request, { reasonCode: ReasonCode.QuotaExceeded, reason })
   return true
 }
 

@@ -9,6 +9,8 @@ import type { Tally } from "../ledger/Tally.ts"
 /** The limits for all sessions together. All zones share this object, and a change of the settings updates it. */
 export interface NodeLimits {
   sessions: number
+  /** Below this number of sessions, a client may still bring its own session from another node. */
+  resumedSessions: number
   subscriptions: number
 }
 
@@ -103,10 +105,14 @@ export class SessionTallies {
     return this.counts.sessions.total < limit || this.tallyOf("sessions").admits(owner, 1, limit)
   }
 
+  get admitsResumedSession(): boolean {
+    return this.counts.sessions.total < this.limits.resumedSessions
+  }
+
   /** Without this check, an owner at a limit could use the reserve again and again through a second owner. */
   takeoverLimit(owner: Owner, taken: SessionUsage): string | undefined {
     if (taken.owner === owner || taken.owner === noOwner) return undefined
-    const exceeds = (resource: keyof NodeLimits) => {
+    const exceeds = (resource: "sessions" | "subscriptions") => {
       const limit = this.limits[resource]
       const held = this.counts[resource].total > limit ? this.tallyOf(resource).of(owner) : 0
       return held > 0 && taken[resource] > 0 && held + taken[resource] > limit

@@ -2,13 +2,14 @@
 // connected clients keep their service.
 import { Context } from "effect"
 import type { Settings } from "../config/Settings.ts"
-import { collectAll, collectGarbage } from "../platform/collectGarbage.ts"
+import { collectAll, collectGarbage, forceCollection } from "../platform/collectGarbage.ts"
 import { memoryLimit } from "../platform/memoryLimit.ts"
+import { freeHeap, usedMemory } from "../platform/usedMemory.ts"
 import type { RetainLimits } from "../retain/Retainer.ts"
 import type { Collector } from "./outgoing/QueuedMemory.ts"
 import type { NodeLimits } from "./SessionTallies.ts"
 
-/** Reading the resident size costs a system call, and reading the limit several files. */
+/** Reading the used memory costs a system call, and reading the limit several files. */
 const readEveryMillis = 1_000
 
 /** Five parts ask for the limit during a start. */
@@ -25,41 +26,80 @@ export const ownMemory = ({ workers }: Settings["node"]): number => {
 export const watermarkShare = (node: Settings["node"]): number =>
   node.memoryHighWatermark === 0 ? Infinity : Math.floor(ownMemory(node) * node.memoryHighWatermark)
 
-/** Takes the resident size of this process. Says whether all workers together exceed the watermark, if that is known. */
-export type SumCheck = (residentBytes: number) => boolean | undefined
+/** Takes the used memory of this process. Says whether all workers together exceed the watermark, if that is known. */
+export type SumCheck = (usedBytes: number) => boolean | undefined
 
 /** Only a worker has one. */
 export const SumCheck = Context.Reference<SumCheck | undefined>("emqttd/SumCheck", { defaultValue: () => undefined })
 
+/** Sizes are in bytes. */
 export interface ProcessMemory {
-  readonly limit: number
-  readonly rss: () => number
+  readonly limit: () => number
+  readonly used: () => number
+  /** The part of `used` that is free for new objects. */
+  readonly reusable: () => number
+  /** Starts a collection of garbage, and does not wait for it. */
+  readonly collectSoon: () => void
   readonly collect: () => void
 }
+
+export const processMemory = (node: Settings["node"]): ProcessMemory => ({
+  limit: () => ownMemory(node),
+  used: usedMemory,
+  reusable: freeHeap,
+  collectSoon: collectGarbage,
+  collect: forceCollection
+})
+
+/** "high" is above the watermark. "critical" is also above the middle between the watermark and the limit. */
+export type MemoryLevel = "normal" | "high" | "critical"
+
+/** While memory is high, garbage is collected at most this often, and for at most a hundredth of the time. */
+const collectEveryMillis = 5_000
 
 /** `share` is the part of the memory that the process may use while the sum is unknown. 0 turns the check off. */
 export const memoryGuard = (
   share: number,
-  { collect, limit, rss }: ProcessMemory,
-  isSumHigh?: SumCheck
-): (now: number) => boolean => {
-  if (share === 0) return () => false
+  memory: ProcessMemory,
+  isSumHigh?: SumCheck,
+  stopwatch = () => performance.now()
+): (now: number) => MemoryLevel => {
+  if (share === 0) return () => "normal"
+  let limit = memory.limit()
   let readAt = -Infinity
   let isHigh = false
-  let over = false
+  let level: MemoryLevel = "normal"
+  let collectedAt = 0
+  let pauseMillis = collectEveryMillis
+  /** The heap keeps a page while one object on it lives. The rest of such pages has room for new clients. */
+  let reusable = 0
   return (now) => {
-    if (now - readAt >= readEveryMillis) {
-      readAt = now
-      const wasHigh = isHigh
-      const resident = rss()
-      const isLarge = resident > limit * share
-      isHigh = isSumHigh?.(resident) ?? isLarge
-      // The excess may be only garbage. So the guard collects garbage first, and the next reading decides.
-      // Small workers do not collect, so that not all workers pause at once.
-      if (isHigh && !wasHigh && isLarge) collect()
-      over = isHigh && wasHigh
+    if (now - readAt < readEveryMillis) return level
+    readAt = now
+    const wasHigh = isHigh
+    // A process that refuses clients allocates too little to cause a collection. So what has ended would stay counted.
+    // Small workers wait longer, because their garbage is less likely to be the cause.
+    if (wasHigh && now - collectedAt >= pauseMillis * (memory.used() > limit * share ? 1 : 6)) {
+      const startedAt = stopwatch()
+      memory.collect()
+      pauseMillis = Math.max(collectEveryMillis, (stopwatch() - startedAt) * 100)
+      collectedAt = now
+      reusable = memory.reusable()
+    } else if (reusable > 0) reusable = Math.min(reusable, memory.reusable())
+    // The operator may have enlarged the container.
+    if (wasHigh) limit = memory.limit()
+    const used = memory.used()
+    const margin = limit * (1 - share) / 2
+    const counted = used - Math.min(reusable, margin)
+    const isLarge = counted > limit * share
+    isHigh = isSumHigh?.(counted) ?? isLarge
+    // The excess may be only garbage. So the guard collects garbage first, and the next reading decides.
+    // Small workers do not collect, so that not all workers pause at once.
+    if (isHigh && !wasHigh) {
+      collectedAt = now
+      if (isLarge) memory.collectSoon()
     }
-    return over
+    return level = !isHigh || !wasHigh ? "normal" : used > limit - margin ? "critical" : "high"
   }
 }
 
@@ -71,27 +111,26 @@ const checkEveryMillis = 5
  */
 export const messageCollector = (
   { node }: Settings,
-  { collect, limit, rss }: ProcessMemory = {
-    collect: collectAll,
-    limit: ownMemory(node),
-    rss: process.memoryUsage.rss
+  { collect, limit, used }: Pick<ProcessMemory, "collect" | "limit" | "used"> = {
+    ...processMemory(node),
+    collect: collectAll
   },
   now = () => performance.now()
 ): Collector => {
-  const watermark = limit * (node.memoryHighWatermark || 1)
+  const watermark = limit() * (node.memoryHighWatermark || 1)
   let notBefore = 0
   let share = 0.6
-  /** The lowest resident size since the last collection. Without growth there is nothing to collect. */
+  /** The lowest use of memory since the last collection. Without growth there is nothing to collect. */
   let lowest = 0
   const check = () => {
     const startedAt = now()
     if (startedAt < notBefore) return
     notBefore = startedAt + checkEveryMillis
-    const resident = rss()
-    lowest = Math.min(lowest, resident)
-    if (resident < Math.max(watermark * share, lowest + watermark / 64)) return
+    const bytes = used()
+    lowest = Math.min(lowest, bytes)
+    if (bytes < Math.max(watermark * share, lowest + watermark / 64)) return
     collect()
-    lowest = rss()
+    lowest = used()
     const millis = now() - startedAt
     notBefore = startedAt + millis * 3
     share = millis > 500 ? 0.9 : 0.6
@@ -120,7 +159,24 @@ export const maxSubscriptions = ({ node, router }: Settings): number =>
     ? router.maxSubscriptions
     : Math.floor(ownMemory(node) * (node.memoryHighWatermark || 1) / 2 / bytesOfSubscription)
 
-export const nodeLimitsOf = (settings: Settings): NodeLimits => ({
-  sessions: settings.session.maxSessions,
-  subscriptions: maxSubscriptions(settings)
-})
+/** A process takes about this much without its clients, once it has compiled its code. */
+const idleBytes = 64 * 2 ** 20
+/** A session with one subscription takes two thirds of this. The rest is for garbage, messages and the reserves. */
+const bytesOfSession = 9 * 1_024
+const leastSessions = 1_000
+
+/** Returns the limit for sessions. By default, sessions alone cannot take the node to its watermark. */
+const maxSessions = ({ node, session }: Settings): number => {
+  if (session.maxSessions > 0) return session.maxSessions
+  const room = ownMemory(node) * (node.memoryHighWatermark || 1) - idleBytes
+  return Math.max(leastSessions, Math.floor(room / bytesOfSession))
+}
+
+export const nodeLimitsOf = (settings: Settings): NodeLimits => {
+  const sessions = maxSessions(settings)
+  return {
+    sessions,
+    resumedSessions: settings.session.maxSessions || Math.floor(sessions * 1.2),
+    subscriptions: maxSubscriptions(settings)
+  }
+}

@@ -5,11 +5,12 @@ import { Handshakes, Overload } from "../../src/listener/Overload.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 import { networkKey } from "../../src/platform/addresses.ts"
+import type { MemoryLevel } from "../../src/session/memoryGuard.ts"
 
 const setup = (overload: Partial<Settings["overload"]> = {}, serverReference = "") => {
   const lines: Array<string> = []
   const counters = new Counters()
-  const memory = { high: false }
+  const memory = { level: "normal" as MemoryLevel }
   const limiter = new Overload({
     settings: {
       ...defaultSettings,
@@ -22,7 +23,7 @@ const setup = (overload: Partial<Settings["overload"]> = {}, serverReference = "
       () => 0,
       0
     ),
-    memoryIsHigh: () => memory.high
+    memoryLevel: () => memory.level
   })
   return { overload: limiter, counters, lines, memory }
 }
@@ -76,19 +77,22 @@ describe("Overload", () => {
     assert.deepInclude(counters.snapshot(), { overload_entered_total: 1, overload_refused_total: 3 })
   })
 
-  it("memory: refuses clients while it is high and a second longer, however many try", () => {
+  it("memory: refuses sockets only while it is critical, and counts as high for a second longer", () => {
     const { overload, memory } = setup()
-    memory.high = true
+    memory.level = "high"
+    overload.tick(0, 0)
+    assert.deepStrictEqual([overload.isMemoryHigh, overload.checkLimits(0, "a")], [true, undefined])
+    memory.level = "critical"
     overload.tick(0, 0)
     assert.deepStrictEqual(overload.checkLimits(0, "a"), {
       reasonCode: 0x89,
       reason: "node.memory_high_watermark reached"
     })
-    memory.high = false
+    memory.level = "normal"
     overload.tick(999, 0)
-    assert.isDefined(overload.checkLimits(999, "a"))
+    assert.isTrue(overload.isMemoryHigh)
     overload.tick(1_000, 0)
-    assert.isUndefined(overload.checkLimits(1_000, "a"))
+    assert.deepStrictEqual([overload.isMemoryHigh, overload.checkLimits(1_000, "a")], [false, undefined])
   })
 
   it("event loop: repeated delays are an overload, but a single pause or a changed clock is not", () => {

@@ -1,4 +1,4 @@
-// Applies node.memory_high_watermark to the sum of all workers. A worker reports its resident size when that has changed.
+// Applies node.memory_high_watermark to the sum of all workers. A worker reports its used memory when that has changed.
 // The parent responds whether the sum is above the watermark, and tells all workers when this changes. So idle workers
 // send nothing, and a busy one sends at most one report a second.
 import { Predicate } from "effect"

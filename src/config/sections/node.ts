@@ -29,8 +29,9 @@ export const node = section({
     memoryHighWatermark: setting("memory_high_watermark", "Memory limit", decimal(0, 1), 0.8)`
       The share of memory above which the broker takes no new clients. It is a share of the memory that this process
       may use: the container's limit, or the machine's memory. Above it new clients get CONNACK 0x89 Server busy (3.x:
-      3), and connected clients stay. {range}; 0 = off. Lower it if other programs need memory on the same machine.
-      With workers it applies to the sum of their memory.`,
+      3). Connected clients stay, and clients may resume their sessions. {range}; 0 = off. Lower it if other programs
+      need memory on the same machine. On Linux, mapped files such as the executable do not count. With workers it
+      applies to the sum of their memory.`,
     workers: setting("workers", "Workers", integer(1, 256), 1)`
       Number of processes that share the same ports, {range}: one for each core that may serve clients. They are nodes
       of one cluster. They communicate over sockets in data_dir, or, if the cluster uses the network, over

@@ -317,7 +317,9 @@ export interface ConnectingClient extends ClientConnection {
 
 /** Runs the checks until one refuses the client, one has to wait, or all have passed. */
 export const goOnConnecting = (connection: ConnectingClient, attempt: ConnectAttempt, sessions: Sessions): void => {
-  const result = checkConnect(attempt)
+  const isFirstCall = attempt.passed === 0 && attempt.connection.refusal === undefined
+  const result = (isFirstCall ? sessions.admission.refusalBeforeLogin(attempt.connect) : undefined) ??
+    checkConnect(attempt)
   if (result === undefined) return requestSession(connection, attempt, sessions)
   if ("reasonCode" in result) return connection.refuse(result)
   if (result._tag === "Awaited") {

@@ -9,6 +9,7 @@ import { type Family, gauge, type Labels } from "../../metrics/Family.ts"
 import { openFileCount } from "../../platform/openFileCount.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { runtimeName } from "../../platform/runtimeName.ts"
+import { usedMemory } from "../../platform/usedMemory.ts"
 import { watermarkShare } from "../../session/memoryGuard.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ProcessMetrics } from "./api.ts"
@@ -41,7 +42,8 @@ export const processMetrics = (broker: ManagedNode) => {
         gauge("open_files", "Files and sockets that the process has open.", files ?? []),
         gauge("open_files_limit", "Limit of the system for open files.", finite(fileLimit)),
         gauge("memory_resident_bytes", "Memory that the process uses.", process.memoryUsage.rss()),
-        gauge("memory_limit_bytes", "Above this memory, the broker refuses clients.", finite(memoryMark)),
+        gauge("memory_unreclaimable_bytes", "Resident memory without mapped files on Linux.", usedMemory()),
+        gauge("memory_limit_bytes", "Above this unreclaimable memory, the broker refuses clients.", finite(memoryMark)),
         ...timeFamilies(counters),
         ...counterFamilies(counters.snapshot())
       ]

@@ -18,7 +18,7 @@ const figures: ReadonlyArray<readonly [series: string, well: number | string, il
   [`emqttd_connections_limit{listener="tcp"}`, 100, 100],
   ["emqttd_open_files", 80, 95],
   ["emqttd_open_files_limit", 100, 100],
-  ["emqttd_memory_resident_bytes", 80, 95],
+  ["emqttd_memory_unreclaimable_bytes", 80, 95],
   ["emqttd_memory_limit_bytes", 100, 100],
   ["emqttd_queued_bytes", 80, 95],
   ["emqttd_queued_limit_bytes", 100, 100],
