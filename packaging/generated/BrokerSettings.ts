@@ -1053,7 +1053,7 @@ export interface BrokerSettings {
     readonly retry_interval?: string | number | undefined
     /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
     readonly max_subscriptions?: number | undefined
-    /** Sessions of this node, with and without a connected client, 1 to 100,000,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). A tenth more is reserved for owners that hold little (docs/reference/limits.md). */
+    /** Sessions of this node, with and without a connected client, 0 to 100,000,000. 0 = as many as fit into the memory that node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). A tenth more is reserved for owners that hold little (docs/reference/limits.md). */
     readonly max_sessions?: number | undefined
     /** Messages that were passed to a session and not yet handled, 512 to 1,048,576. At this number the session runs before any further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive within one turn of the event loop. Raise the limit if the counter increases. */
     readonly mailbox_capacity?: number | undefined

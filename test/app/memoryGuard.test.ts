@@ -114,6 +114,7 @@ describe("sessions", () => {
   }
 
   it("are as many as memory has room for, or as the setting says", () => {
+    assert.strictEqual(defaultSettings.session.maxSessions, 0)
     assert.deepInclude(limitsAt(200), { sessions: 15_473, resumedSessions: 18_567 })
     assert.strictEqual(limitsAt(10).sessions, 1_000)
     assert.deepInclude(limitsAt(200, 50_000), { sessions: 50_000, resumedSessions: 50_000 })

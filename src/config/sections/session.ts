@@ -49,10 +49,11 @@ export const session = section({
       "uniform"
     )`
       Subscriptions of one session, {range}. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80).`,
-    maxSessions: setting("max_sessions", "Maximum sessions", integer(1, 100_000_000), 1_000_000)`
-      Sessions of this node, with and without a connected client, {range}. At this limit, a client that needs a new
-      session gets CONNACK 0x97 Quota exceeded (3.x: 3). A tenth more is reserved for owners that hold little
-      (docs/reference/limits.md).`,
+    maxSessions: setting("max_sessions", "Maximum sessions", integer(0, 100_000_000), 0)`
+      Sessions of this node, with and without a connected client, {range}. 0 = as many as fit into the memory that
+      node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a
+      client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). A tenth more is reserved for owners
+      that hold little (docs/reference/limits.md).`,
     mailboxCapacity: setting("mailbox_capacity", "Mailbox capacity", integer(512, 1_048_576), 4_096)`
       Messages that were passed to a session and not yet handled, {range}. At this number the session runs before any
       further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive
