@@ -96,7 +96,7 @@ export class AdmissionQueue {
   /** Calls `begin` or `refuse`, now or later. Returns a function that leaves the queue. It does not stop begun work. */
   enter(request: AdmissionRequest): () => void {
     const { applicant } = request
-    if (this.running < this.limits.slots && this.waiters.length + this.returning.size === 0) {
+    if (this.hasFreeSlot) {
       this.begin(request)
       return stay
     }
@@ -111,6 +111,18 @@ export class AdmissionQueue {
     this.add(waiter)
     if (displaced !== undefined) this.expel(displaced, why)
     return () => this.leave(waiter)
+  }
+
+  /** Returns why `enter` would refuse this new applicant, and counts that. So a caller need not prepare the work. */
+  refusalOf(applicant: Applicant): Busy | undefined {
+    const why = this.hasFreeSlot ? undefined : this.limitFor(applicant)
+    if (why === undefined || this.greedierThan(applicant, why) !== undefined) return undefined
+    this.onRefused(why)
+    return why
+  }
+
+  private get hasFreeSlot(): boolean {
+    return this.running < this.limits.slots && this.waiters.length + this.returning.size === 0
   }
 
   private limitFor({ maxWaitMillis, parties: [address = ""], pastWaitMillis }: Applicant): Busy | undefined {

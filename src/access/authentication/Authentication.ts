@@ -193,10 +193,13 @@ export class Authentication {
         refuse(ReasonCode.ServerBusy, "authentication.max_waiting clients wait already")
       )
     }
+    const applicant = applicantOf(credentials, loginWaitMillis(timeoutMillis))
+    const authenticator = this.authenticators[first.index]
+    const busy = authenticator?.refusalOf?.(applicant)
+    if (busy !== undefined) return this.conclude(credentials, { ...busy, by: authenticator?.name ?? "" })
     this.waiting++
     this.load.waiting++
     const { forgotten } = this
-    const applicant = applicantOf(credentials, loginWaitMillis(timeoutMillis))
     const inquiry: Inquiry = { applicant, done: undefined, key: undefined, isOver: false, stop: () => {} }
     const awaited = this.attend(inquiry, credentials, done)
     const asking = Effect.provideService(this.askRest(first, credentials, applicant), CurrentApplicant, applicant)

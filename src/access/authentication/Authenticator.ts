@@ -2,6 +2,7 @@
 // ignore. The folder `authenticators` has a file for each type. A failure or a time-out never counts as an allow.
 import type { Effect } from "effect"
 import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
+import type { Applicant } from "../../otp/AdmissionQueue.ts"
 import type { RuleFile } from "../rules/Rule.ts"
 
 /** The claims of a client in its CONNECT, and what the listener knows about it. */
@@ -111,6 +112,11 @@ export interface Authenticator {
   readonly cacheable: boolean
   /** Returns at once, or with an Effect if it takes time. Never throws. */
   check(credentials: Credentials): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure>
+  /**
+   * Says whether the Effect of `check` would be refused by its queue. The refusal then needs no fiber, which leaves the
+   * CPU to the checks.
+   */
+  readonly refusalOf?: (applicant: Applicant) => Deny | undefined
   /**
    * Called after a reload for each client that this type of authenticator has allowed. Returns true if the client may
    * stay with the same rights. It must return at once, without the password. Without this method, all clients stay.

@@ -45,6 +45,7 @@ export const dynamicSecurityAuthenticator = (
       const result = byPassword.check(credentials)
       return Effect.isEffect(result) ? Effect.map(result, restrict) : restrict(result)
     },
+    refusalOf: passwords.refusalOf,
     stillAllows: ({ clientId, userName }) => {
       const client = userName === undefined ? undefined : clients.get(userName)
       return client?.hash !== undefined && refusalOf(client, clientId) === undefined

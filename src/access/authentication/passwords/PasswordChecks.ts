@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import type { AuthenticationSettings } from "../../../config/Settings.ts"
 import type { Counters } from "../../../metrics/Counters.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
-import { type AdmissionLimits, AdmissionQueue, type Busy } from "../../../otp/AdmissionQueue.ts"
+import { type AdmissionLimits, AdmissionQueue, type Applicant, type Busy } from "../../../otp/AdmissionQueue.ts"
 import { whenAdmitted } from "../../whenAdmitted.ts"
 import type { AuthenticatorFailure, AuthResult, Deny } from "../Authenticator.ts"
 import { type HashCapacity, weightOf } from "./hashCapacity.ts"
@@ -80,6 +80,11 @@ export class PasswordChecks {
     if (isRight !== undefined) return resultFor(isRight)
     const checked = this.checkInTurn(hash, password)
     return Effect.map(checked, (result) => typeof result === "string" ? tooBusy(result) : resultFor(result))
+  }
+
+  readonly refusalOf = (applicant: Applicant): Deny | undefined => {
+    const why = this.queue.refusalOf(applicant)
+    return why && tooBusy(why)
   }
 
   /** `work` has to run beside the event loop. */
