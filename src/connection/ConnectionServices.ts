@@ -70,8 +70,11 @@ export const outletFor = (
  * them (plugin/Plugins.ts).
  */
 export interface ClientHooks {
-  /** Calls `done` exactly once, now or later. Null: no plugin has this hook. */
-  connecting: ((client: Subject, done: (refusal: Refusal | undefined) => void) => void) | null
+  /**
+   * Calls `done` once, now or later. The returned function takes a client out of the queue, if it still waits there.
+   * Null: no plugin has this hook.
+   */
+  connecting: ((client: Subject, done: (refusal: Refusal | undefined) => void) => () => void) | null
   /** Null: no plugin has this hook. */
   subscribing: SubscribingHook | null
 }

@@ -4,6 +4,7 @@
 import { Clock, Data, Effect } from "effect"
 import type { AccessSettings, ListenerSettings } from "../config/Settings.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
+import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { tcp } from "../platform/runtimeTcp.ts"
 import type { Tcp, TcpSocket } from "../platform/Tcp.ts"
 import { makeTls } from "../platform/Tls.ts"
@@ -125,6 +126,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
         log.history.recordByAddress("", peer, info)
       },
       onRefused: (peer) => {
+        overload.refuse(services.scheduler.refresh(), `listeners.${name}.max_handshakes`, ReasonCode.ServerBusy)
         counters.tls_handshakes_refused_total++
         log.warning("TLS handshake refused: too many at the same time", {
           listener: name,

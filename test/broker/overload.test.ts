@@ -143,6 +143,7 @@ describe("overload", () => {
     })
     assert.strictEqual(overload.reachedLimits[0]?.setting, "overload.max_event_loop_lag")
     assert.isAbove(overload.eventLoopLagMillis, 10)
+    assert.isFalse(overload.beginBelow(scheduler.now, {}, "127.0.0.1"), "a TLS handshake would add to the lag")
   })
 
   it("a CONNECT that comes byte by byte has its slot for connect_timeout and not longer, though it does not read or close", async () => {

@@ -382,6 +382,7 @@ describe.skipIf(opensslMissing !== undefined)("handshakes under way", () => {
     const [fourth] = await silent(broker, 1)
     await fourth?.until(() => fourth.closed || fourth.ended)
     assert.strictEqual(broker.broker.counters.tls_handshakes_refused_total, 1)
+    assert.match(broker.lines.join("\n"), /new clients are refused .*listeners\.\w+\.max_handshakes/)
     assert.isTrue(waiting.every((one) => !one.closed && !one.ended))
     await client.ping()
     for (const one of waiting) one.socket.destroy()

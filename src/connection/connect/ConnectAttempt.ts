@@ -92,7 +92,7 @@ export class ConnectAttempt {
     if (this.asked === undefined) {
       if (clientHooks.connecting === null) return undefined
       const asked: AskedPlugins = this.asked = { waits: false, hasResult: false, refusal: undefined }
-      clientHooks.connecting(this.subject, (refusal) => {
+      asked.cancel = clientHooks.connecting(this.subject, (refusal) => {
         asked.refusal = refusal
         asked.hasResult = true
         if (asked.waits) this.connection.wake()

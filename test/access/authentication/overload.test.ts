@@ -5,17 +5,22 @@ import type { AddressInfo } from "node:net"
 import { hashCapacity, weightOf } from "../../../src/access/authentication/passwords/hashCapacity.ts"
 import { templateFor } from "../../../src/access/authentication/passwords/PasswordHash.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
+import { withPlugins } from "../../plugin/support.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
+import { stopAllClocks } from "../../support/stopClock.ts"
 import type { TestClient } from "../../support/TestClient.ts"
 
 let inner: InnerBroker | undefined
 let server: Server | undefined
+/** With stopped clocks no waiter runs out of time, however busy the machine is. */
+let startClocks: (() => void) | undefined
 afterEach(async () => {
+  startClocks?.()
   await inner?.stop()
   server?.closeAllConnections()
   server?.close()
-  inner = server = undefined
+  inner = server = startClocks = undefined
 })
 
 const until = async (condition: () => boolean): Promise<void> => {
@@ -55,6 +60,7 @@ const withService = async (authentication: Partial<Settings["authentication"]> =
       timeoutMillis: 60_000
     }
   }))
+  startClocks = stopAllClocks()
   const { chain } = broker.broker.services.authentication
   return {
     asked,
@@ -92,7 +98,11 @@ describe("logins under overload", { timeout: 120_000 }, () => {
     const before = counters.password_checks_total
     const device = async (number: number): Promise<void> => {
       // Some devices time out at their first attempt.
-      if (number % 3 === 0) (await begin(broker, `d${number}`, "fleet")).end()
+      if (number % 3 === 0) {
+        const client = await begin(broker, `d${number}`, "fleet")
+        client.end()
+        while (await client.nextOrClosed() !== undefined);
+      }
       for (;;) {
         await new Promise((resolve) => setTimeout(resolve, 50))
         const code = await codeOf(await begin(broker, `d${number}`, "fleet"))
@@ -165,6 +175,38 @@ describe("logins under overload", { timeout: 120_000 }, () => {
       assert.strictEqual(await codeOf(client), code)
     }
   })
+
+  it("wait for their turn at a plugin, which is not asked about a client that has left", () =>
+    withPlugins({
+      files: {
+        "gate.js": `import { existsSync } from "node:fs"
+        export default { api: 1, hooks: { async onConnect() {
+          while (!existsSync(new URL("open", import.meta.url))) await new Promise((go) => setTimeout(go, 5))
+        } } }`
+      },
+      plugins: { connectsAtATime: 1 },
+      change: (settings) => ({
+        ...settings,
+        authentication: { ...settings.authentication, maxWaiting: 1, timeoutMillis: 60_000 }
+      })
+    }, async (at) => {
+      startClocks = stopAllClocks()
+      const queue = at.broker.plugins.current?.["connects"]
+      const first = await begin(at, "first")
+      await until(() => queue?.["running"] === 1)
+      const second = await begin(at, "second")
+      await until(() => queue?.["waiters"].length === 1)
+      assert.strictEqual(await codeOf(await begin(at, "third")), 0x89)
+      assert.deepStrictEqual(limitsOf(at), ["plugins.connects_at_a_time"])
+      second.drop()
+      await until(() => queue?.["waiters"].length === 0)
+      at.write("open", "")
+      assert.strictEqual(await codeOf(first), 0)
+      assert.strictEqual(at.broker.services.counters.authentications_busy_total, 1)
+      startClocks()
+      startClocks = undefined
+      assert.strictEqual(queue?.["running"], 0)
+    }))
 })
 
 describe("the capacity for hashes", () => {
