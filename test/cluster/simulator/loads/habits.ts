@@ -9,7 +9,7 @@ export const habits = (run: Run): Load => {
   const { history, world } = run
   const [forgetful] = run.addClients("forgetful", 1)
   const [eager] = run.addClients("eager", 1)
-  const [reader] = run.addClients("reader", 1)
+  const [reader] = run.addClients("collector", 1)
   reader.topicFilter = "habits/+"
   eager.window = Infinity
   let published = 0
@@ -25,15 +25,21 @@ export const habits = (run: Run): Load => {
       publish(forgetful, 8, () => 2)
       world.after(world.spread(0.5, 30), restart)
     })
-  const burst = () => {
+  const burst = (count: number) => {
     history.count("load", "bursts")
-    publish(eager, 160, () => world.chance(0.8) ? 2 : 1)
+    publish(eager, count, () => world.chance(0.8) ? 2 : 1)
   }
   return {
     begin: async () => restart(),
     beforeFault: (millis) => {
       killWithin(millis)
-      if (world.chance(0.3)) world.after(world.between(0, millis), burst)
+      if (world.chance(0.3)) world.after(world.between(0, millis), () => burst(160))
+    },
+    // This one overflows a queue of 1,000 messages. It costs as much as the rest of a run, so few runs have it.
+    end: async () => {
+      if (!world.chance(0.15)) return
+      burst(1_300)
+      await run.rest()
     },
     check: () => [
       ...[forgetful, eager, reader].flatMap((client) => checkSession(run, client)),
