@@ -4,18 +4,37 @@ import { parser } from "mqtt-packet"
 import { once } from "node:events"
 import * as net from "node:net"
 
-const trace = (socket: net.Socket, label: string, protocolVersion: number): void => {
-  const packets = parser({ protocolVersion }).on("packet", (packet) => {
-    const { cmd, dup, messageId, payload, properties, reasonCode } = packet as unknown as Record<string, unknown>
-    const fields = [label, cmd, messageId, dup && "dup", payload, reasonCode, JSON.stringify(properties)]
-    console.log(fields.filter(Boolean).join(" "))
-  })
-  socket.on("data", (chunk: Buffer) => packets.parse(chunk))
+/** One direction of the link, through all its connections. */
+class Direction {
+  /** QoS 2 messages that were sent again after their PUBREL. No receiver can recognize those. */
+  repeatsAfterPubrel = 0
+  private readonly payloads = new Map<number | undefined, string>()
+  private readonly released = new Set<string | undefined>()
+
+  watch(socket: net.Socket, label: string, protocolVersion: number): void {
+    const packets = parser({ protocolVersion }).on("packet", (packet) => {
+      if (process.env["TRACE"] === "1") trace(label, packet)
+      if (packet.cmd === "pubrel") this.released.add(this.payloads.get(packet.messageId))
+      if (packet.cmd !== "publish") return
+      if (this.released.has(`${packet.payload}`)) this.repeatsAfterPubrel++
+      this.payloads.set(packet.messageId, `${packet.payload}`)
+    })
+    socket.on("data", (chunk: Buffer) => packets.parse(chunk))
+  }
+}
+
+const trace = (label: string, packet: object): void => {
+  const { cmd, dup, messageId, payload, properties, reasonCode } = packet as Record<string, unknown>
+  const fields = [label, cmd, messageId, dup && "dup", payload, reasonCode, JSON.stringify(properties)]
+  process.stdout.write(`${fields.filter(Boolean).join(" ")}\n`)
 }
 
 export class Link {
   /** Those that the broker has accepted. */
   connections = 0
+  isConnected = false
+  readonly toBroker = new Direction()
+  readonly toClient = new Direction()
   private readonly server: net.Server
   private readonly sockets = new Set<net.Socket>()
   private loss: { bytesLeft: number; readonly begins: () => void } | undefined
@@ -29,13 +48,15 @@ export class Link {
       }
       client.pipe(broker)
       broker.once("data", (connack: Buffer) => {
-        if (connack[3] === 0) this.connections++
+        if (connack[3] !== 0) return
+        this.connections++
+        this.isConnected = true
         this.loss = undefined
+        broker.once("close", () => this.isConnected = false)
       })
       broker.on("data", (chunk: Buffer) => client.write(this.whatArrivesOf(chunk)))
-      if (process.env["TRACE"] !== "1") return
-      trace(client, `${name} >`, version)
-      trace(broker, `${name} <`, version)
+      this.toBroker.watch(client, `${name} >`, version)
+      this.toClient.watch(broker, `${name} <`, version)
     })
   }
 

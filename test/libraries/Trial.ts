@@ -13,6 +13,8 @@ export interface Counts {
   readonly lost: number
   readonly doubled: number
   readonly outOfOrder: number
+  /** Sent by the publisher, or by the broker to the subscriber. These copies do not count as doubled. */
+  readonly repeatsAfterPubrel: number
   /** Beyond those that the test has caused. */
   readonly reconnects: number
 }
@@ -25,8 +27,8 @@ sources = [{ type = "inline", rules = ['{deny, all, publish, ["${deniedTopic}"]}
 `
 /** A client with this many connections is in a loop, so waiting for it is useless. */
 const loop = 10
-/** Ends only a trial that loses messages. It exceeds the back-off of each library. */
-const silenceMillis = 45_000
+/** These end only a trial that loses messages. The second exceeds the back-off of each library. */
+const silenceMillis = { connected: 45_000, reconnecting: 150_000 }
 
 const countsOf = (sent: ReadonlyArray<string>, received: ReadonlyArray<string>) => {
   const places = new Map(sent.map((payload, place) => [payload, place]))
@@ -118,13 +120,16 @@ export class Trial {
 
   /** Waits until all has arrived, or nothing more comes. Returns whether the witness has it all. */
   private async settle(): Promise<boolean> {
-    let [missing, since] = [Infinity, 0]
+    const { publisher, subscriber, witness } = this.links
+    let [state, since] = ["", 0]
     for (;; await delay(100)) {
-      const { publisher, subscriber } = this.links
+      const links = subscriber.connections < loop ? [publisher, subscriber, witness] : [publisher, witness]
       const atWitness = countsOf(this.sent, this.witnessed).lost
-      const now = atWitness + (subscriber.connections < loop ? countsOf(this.sent, this.subscriber.received).lost : 0)
-      if (now < missing) [missing, since] = [now, performance.now()]
-      if (now === 0 || publisher.connections >= loop || performance.now() - since > silenceMillis) {
+      const now = atWitness + (links.includes(subscriber) ? countsOf(this.sent, this.subscriber.received).lost : 0)
+      const connections = links.reduce((sum, link) => sum + link.connections, 0)
+      if (`${now} ${connections}` !== state) [state, since] = [`${now} ${connections}`, performance.now()]
+      const patience = silenceMillis[links.every((link) => link.isConnected) ? "connected" : "reconnecting"]
+      if (now === 0 || publisher.connections >= loop || performance.now() - since > patience) {
         return atWitness === 0
       }
     }
@@ -140,12 +145,19 @@ export class Trial {
     const published = countsOf(this.sent, this.witnessed)
     const received = countsOf(this.sent, this.subscriber.received)
     const added = (kind: keyof typeof received) => Math.max(0, received[kind] - published[kind])
+    const repeats = this.links.publisher.toBroker.repeatsAfterPubrel
     return {
-      publisher: { ...published, reconnects: reconnects("publisher") },
+      publisher: {
+        ...published,
+        doubled: Math.max(0, published.doubled - repeats),
+        repeatsAfterPubrel: repeats,
+        reconnects: reconnects("publisher")
+      },
       subscriber: {
         lost: added("lost"),
         doubled: added("doubled"),
         outOfOrder: added("outOfOrder"),
+        repeatsAfterPubrel: Math.max(0, this.links.subscriber.toClient.repeatsAfterPubrel - repeats),
         reconnects: reconnects("subscriber")
       }
     }

@@ -13,4 +13,56 @@ interface Defect {
   readonly excuses: ReadonlyArray<`${"publisher" | "subscriber"} ${keyof Counts}` | "unreported">
 }
 
-export const defects: ReadonlyArray<Defect> = []
+const restarts = ["SIGTERM", "SIGKILL"] as const
+
+export const defects: ReadonlyArray<Defect> = [
+  {
+    cause: "It passes a message on at its PUBLISH, and does not recognize the repeat on the next connection",
+    variants: ["Paho Java 5", "Paho Go 3", "rumqttc 3", "rumqttc 5", "gmqtt 5"],
+    situations: restarts,
+    qos: [2],
+    excuses: ["subscriber doubled"]
+  },
+  {
+    cause: "It forgets incoming exchanges at a reconnect, and closes each connection at the repeated PUBREL",
+    variants: ["rumqttc 3", "rumqttc 5"],
+    situations: restarts,
+    qos: [2],
+    excuses: ["subscriber reconnects", "subscriber lost"]
+  },
+  {
+    cause: "It resends in the order of a map, beside new messages",
+    variants: ["Paho Go 3"],
+    situations: restarts,
+    qos: [1, 2],
+    excuses: ["publisher outOfOrder"]
+  },
+  {
+    cause: "A second attempt to connect turns a waiting PUBREL back into a PUBLISH",
+    variants: ["Paho Python 3", "Paho Python 5", "aiomqtt 3"],
+    situations: restarts,
+    qos: [2],
+    excuses: ["publisher repeatsAfterPubrel"]
+  },
+  {
+    cause: "It closes the connection at a refusing PUBREC, and resends the message",
+    variants: ["Paho Java 5"],
+    situations: ["denied publish"],
+    qos: [2],
+    excuses: ["publisher reconnects", "publisher lost", "unreported"]
+  },
+  {
+    cause: "A refusing PUBREC does not free the message's place in the window",
+    variants: ["rumqttc 5"],
+    situations: ["denied publish"],
+    qos: [2],
+    excuses: ["publisher lost", "unreported"]
+  },
+  {
+    cause: "gmqtt and the queue of autopaho have no callback for the result of a publish",
+    variants: ["gmqtt 5", "autopaho 5"],
+    situations: ["denied publish"],
+    qos: [1, 2],
+    excuses: ["unreported"]
+  }
+]

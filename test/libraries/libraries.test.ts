@@ -29,7 +29,7 @@ const situations: Record<Situation, (trial: Trial) => void | Promise<void>> = {
     trial.publish(700)
   },
   "denied publish": (trial) => {
-    trial.publisher.publish(deniedTopic, Array.from({ length: denials }, () => deniedTopic))
+    trial.publisher.publish(deniedTopic, Array.from({ length: denials }, (_, index) => `denied-${index}`))
     trial.publish(50)
   }
 }
@@ -64,7 +64,7 @@ describe.each(Object.keys(variants) as Array<Variant>)("%s", { concurrent: true,
       if (qos === 1 && situation.startsWith("SIG")) excused.push("publisher doubled", "subscriber doubled")
       const unexcused = found.filter(([kind]) => !excused.includes(kind))
       assert.isEmpty(unexcused, `${unexcused.flat().join(" ")}\n${trial.logs}`)
-      assert.notInclude(trial.witnessed, deniedTopic)
+      assert.notMatch(trial.witnessed.join(), /denied/)
     })
   }
 })
