@@ -71,7 +71,7 @@ export class HomeAssistant {
   /** It then connects again. */
   async setDiscoveryQos(qos: number): Promise<void> {
     const status = "homeassistant/status"
-    const options = { discovery_qos: qos, birth_topic: status, will_topic: status }
+    const options = { discovery_qos: qos, birth_topic: status, birth_payload: "online", will_topic: status }
     await this.submit("/api/config/config_entries/options/flow", this.entry, options)
   }
 
