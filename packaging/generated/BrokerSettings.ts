@@ -313,9 +313,9 @@ export interface BrokerSettings {
       readonly max_expiry?: string | number | undefined
       /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. */
       readonly max_inflight?: number | undefined
-      /** QoS 2 messages of one client between PUBREC and PUBREL, 1 to 65,535. MQTT 3.x has no such limit, so the default allows all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded. */
+      /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. The exchanges of earlier connections do not count. If a session has more than this at a reconnect, those that its last connection has not resumed are dropped and counted. */
       readonly max_awaiting_pubrel?: number | undefined
-      /** When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that reconnect late. */
+      /** When a connection has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that repeat late. */
       readonly await_pubrel_timeout?: string | number | undefined
       /** The time after which an unacknowledged message is sent again. "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
       readonly retry_interval?: string | number | undefined
@@ -1045,9 +1045,9 @@ export interface BrokerSettings {
     readonly max_expiry?: string | number | undefined
     /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. */
     readonly max_inflight?: number | undefined
-    /** QoS 2 messages of one client between PUBREC and PUBREL, 1 to 65,535. MQTT 3.x has no such limit, so the default allows all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded. */
+    /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. The exchanges of earlier connections do not count. If a session has more than this at a reconnect, those that its last connection has not resumed are dropped and counted. */
     readonly max_awaiting_pubrel?: number | undefined
-    /** When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that reconnect late. */
+    /** When a connection has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that repeat late. */
     readonly await_pubrel_timeout?: string | number | undefined
     /** The time after which an unacknowledged message is sent again. "0s": an unacknowledged message is sent again only when its client reconnects, as MQTT 5 requires. "1s" to "1h": 3.1 and 3.1.1 clients get it again on the same connection after this time. Use this only for old clients that lose messages. */
     readonly retry_interval?: string | number | undefined

@@ -21,6 +21,7 @@ import { SparkplugBirths } from "../publish/SparkplugBirths.ts"
 import { TopicRewriter } from "../publish/TopicRewriter.ts"
 import { Retainer } from "../retain/Retainer.ts"
 import { Router, type RouterOptions } from "../router/Router.ts"
+import { DigestBudget } from "../session/AwaitingPubrel.ts"
 import { GroupQueues } from "../session/groups/GroupQueues.ts"
 import { messageCollector, nodeLimitsOf, queueMemory, retainWithin } from "../session/memoryGuard.ts"
 import { Arena } from "../session/outgoing/Outlet.ts"
@@ -224,6 +225,7 @@ const makeServices = (
     zoneDrops: new ZoneDrops(),
     drops: undefined,
     cluster: { reconciler: null },
+    digestBudget: new DigestBudget(counters),
     pendingEnds: new PendingEnds(scheduler, made.wheel),
     clientHooks: { connecting: null, subscribing: null },
     presence: sys.presence

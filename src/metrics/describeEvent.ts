@@ -35,7 +35,8 @@ export const briefRefusal = ({ cause, reason = "", userName }: EventInfo): strin
 
 /** The reason of the log follows if it names the settings to check. */
 export const describeRefusal = (info: EventInfo): string => {
-  const { cause, reason = "" } = info
+  const { cause, event, reason = "" } = info
+  if (event === "disconnected" && info.reason === undefined) return `the client sent DISCONNECT${advised(info)}`
   const isSaid = cause === undefined || ["no_password", "wrong_password", "no_scram_keys"].includes(cause)
   return (isSaid ? briefRefusal(info) : `${briefRefusal(info)} (${reason})`) + advised(info)
 }

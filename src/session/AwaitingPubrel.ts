@@ -44,7 +44,7 @@ export class AwaitingPubrel {
   /** The batch of the store that has the last change of this set. 0: there was none. */
   changedIn = 0
 
-  constructor(durable: DurableState | null, budget = new DigestBudget({ pubrel_digests_dropped_total: 0 })) {
+  constructor(durable: DurableState | null, budget: DigestBudget) {
     this.durable = durable
     this.budget = budget
   }

@@ -168,7 +168,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   }
 
   get awaitingPubrel(): AwaitingPubrel {
-    return this.lazyAwaitingPubrel ??= new AwaitingPubrel(this.durable)
+    return this.lazyAwaitingPubrel ??= new AwaitingPubrel(this.durable, this.services.digestBudget)
   }
 
   /** Only the code that moves sessions between nodes uses this. */
@@ -798,6 +798,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     const late = this.inbox.takeCommands()
     if (late !== null) this.leaveUnhandled(late)
     this.movedMessages?.runDeferred()
+    this.lazyAwaitingPubrel?.close()
     this.services.groups.sessionEnded(this)
     this.services.groups.takeBack(this, () => this.dropMessages())
     if (this.subscriptions !== null) {

@@ -18,6 +18,7 @@ import type { Journal } from "../store/Journal.ts"
 import type { SpaceBudget } from "../store/SpaceBudget.ts"
 import type { StoreReads } from "../store/StoreReads.ts"
 import type { Streams } from "../stream/Streams.ts"
+import type { DigestBudget } from "./AwaitingPubrel.ts"
 import type { Groups } from "./groups/Groups.ts"
 import type { Reconciler } from "./move/RemoteSessions.ts"
 import type { QueuedMemory } from "./outgoing/QueuedMemory.ts"
@@ -59,6 +60,7 @@ export interface SessionServices {
   /** The cluster puts its part here before the broker listens. */
   readonly cluster: { reconciler: Reconciler | null }
   readonly pendingEnds: PendingEnds
+  readonly digestBudget: DigestBudget
   /** Counts the messages that the sessions of bridges have dropped. */
   readonly zoneDrops: ZoneDrops
   /** The part of `zoneDrops` for this zone. Undefined in a zone of clients. */

@@ -150,6 +150,17 @@ it("in a store without digests, DUP tells a repeat from a new message", async ()
   await expectOnly(watcher, [fresh(2)])
 })
 
+it("a session that ends gives back the memory of its digests", async () => {
+  await start()
+  const pagesLeft = (): unknown => Reflect.get(broker.broker.services.digestBudget, "pagesLeft")
+  const before = pagesLeft()
+  const client = await broker.connect(4, { clientId: "service" })
+  await begin(client, first, numbers(600), old)
+  expect(pagesLeft()).not.toBe(before)
+  client.drop()
+  await eventually("the pages are back", () => pagesLeft() === before)
+})
+
 describe("topic aliases", () => {
   const offered = async (options: ConnectOptions) =>
     (await broker.connect(5, { clientId: "service", ...options })).connack.properties?.topicAliasMaximum

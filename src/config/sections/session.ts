@@ -30,12 +30,13 @@ export const session = section({
       round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so
       do those that send no Receive Maximum, or 65,535.`,
     maxAwaitingPubrel: setting("max_awaiting_pubrel", "Maximum open QoS 2 messages", integer(1, 65_535), 65_535)`
-      QoS 2 messages of one client between PUBREC and PUBREL, {range}. MQTT 3.x has no such limit, so the default allows
-      all. With a lower value, a client that exceeds it is disconnected. MQTT 5 clients must respect
-      connection.receive_maximum, which cannot be higher than this: DISCONNECT 0x93 Receive Maximum exceeded.`,
+      QoS 2 messages of one connection between PUBREC and PUBREL, {range}. The default allows all. With a lower value, a
+      client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot
+      be higher than this. The exchanges of earlier connections do not count. If a session has more than this at a
+      reconnect, those that its last connection has not resumed are dropped and counted.`,
     awaitPubrelTimeoutMillis: setting("await_pubrel_timeout", "Time limit for PUBREL", duration("1s", "24h"), "5m")`
-      When a client has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL
-      longer than this time, {range}. Each is counted. Short values weaken "exactly once" for clients that reconnect
+      When a connection has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for
+      PUBREL longer than this time, {range}. Each is counted. Short values weaken "exactly once" for clients that repeat
       late.`,
     retryIntervalMillis: setting("retry_interval", "Retry interval", duration("1s", "1h", "0s"), "0s")`
       The time after which an unacknowledged message is sent again. "0s": an unacknowledged message is sent again only
