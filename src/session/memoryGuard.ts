@@ -71,7 +71,10 @@ export const memoryGuard = (
   let level: MemoryLevel = "normal"
   let collectedAt = 0
   let pauseMillis = collectEveryMillis
-  /** The heap keeps a page while one object on it lives. The rest of such pages has room for new clients. */
+  /**
+   * The heap keeps a page while one object on it lives. The rest of such pages has room for new clients. This is its
+   * size after the last collection.
+   */
   let reusable = 0
   return (now) => {
     if (now - readAt < readEveryMillis) return level
@@ -85,12 +88,12 @@ export const memoryGuard = (
       pauseMillis = Math.max(collectEveryMillis, (stopwatch() - startedAt) * 100)
       collectedAt = now
       reusable = memory.reusable()
-    } else if (reusable > 0) reusable = Math.min(reusable, memory.reusable())
+    }
     // The operator may have enlarged the container.
     if (wasHigh) limit = memory.limit()
     const used = memory.used()
     const margin = limit * (1 - share) / 2
-    const counted = used - Math.min(reusable, margin)
+    const counted = used - (reusable === 0 ? 0 : Math.min(reusable, memory.reusable(), margin))
     const isLarge = counted > limit * share
     isHigh = isSumHigh?.(counted) ?? isLarge
     // The excess may be only garbage. So the guard collects garbage first, and the next reading decides.

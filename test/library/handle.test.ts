@@ -3,8 +3,11 @@ import { assert, it } from "@effect/vitest"
 import { once } from "node:events"
 import { type AddressInfo, createServer } from "node:net"
 import { Duplex } from "node:stream"
+import { createServer as createTlsServer } from "node:tls"
 import { onTestFinished } from "vitest"
 import type { Broker, UpgradeRequest } from "../../src/library/index.ts"
+import { certificates, opensslMissing } from "../support/certificates.ts"
+import { publishBytes } from "../support/packets.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { connect, refusalOf, Seen, start } from "./withBroker.ts"
 
@@ -41,6 +44,23 @@ it("serves the sockets of a TCP server with the settings of the listener `handle
   assert.strictEqual(await refusalOf(connect(url)), 0x97)
   await Promise.all([broker.close(), new Promise<void>((resolve) => client.once("close", () => resolve()))])
 })
+
+it.skipIf(opensslMissing !== undefined)(
+  "serves the sockets of a TLS server, also with several packets in a write",
+  async () => {
+    const broker = await start({ authenticate: () => true })
+    const { certificate: cert, key } = certificates().pair("server")
+    const server = createTlsServer({ cert, key }, broker.handle).listen(0, "127.0.0.1")
+    onTestFinished(() => void server.close())
+    await once(server, "listening")
+    const client = await (await TestClient.open((server.address() as AddressInfo).port, 4, "tls")).connect()
+    onTestFinished(() => client.drop())
+    await client.subscribe("t")
+    const packets = [10, 40_000, 600, 10].map((size) => publishBytes(4, 0x30, "t", { payload: "x".repeat(size) }))
+    client.send(Buffer.concat(packets))
+    for (const packet of packets) assert.isTrue(packet.equals(await client.nextFrame()))
+  }
+)
 
 it("counts a client as local only if that is certain", async () => {
   const addresses = new Seen<string>()
