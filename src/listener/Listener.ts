@@ -97,6 +97,8 @@ export class Listener implements TcpHandlers<SocketOwner | null>, ListenerHandle
     return `listeners.${this.settings.name}.${key}`
   }
 
+  readonly afterQueuedWork = (run: () => void): void => this.services.scheduler.enqueue({ run })
+
   admits(address: string): boolean {
     return this.guard?.(address) ?? true
   }

@@ -10,7 +10,7 @@ import { ListenerFailed, type Transport } from "./transport.ts"
 const everyIpv4 = "0.0.0.0"
 const localhostIpv6 = "::1"
 
-export interface Accepting<S> extends TcpHandlers<S> {
+export interface Accepting<S> extends TcpHandlers<S>, Pick<TcpListenOptions, "afterQueuedWork"> {
   /** Called when a connection was closed because it has no valid PROXY header. */
   readonly onPrefaceFailed: (reason: string, remoteAddress: string) => void
 }
@@ -40,7 +40,8 @@ export const bind = Effect.fnUntraced(function* <S>(
     keepAliveMillis,
     unixMode: Number.parseInt(unixMode, 8),
     preface,
-    reusePort
+    reusePort,
+    afterQueuedWork: listener.afterQueuedWork
   }
   const bound = yield* Scope.provide(transport.tcp.listen(options, listener), boundScope).pipe(
     Effect.mapError((failure) => new ListenerFailed({ listener: name, detail: failure.message, exitCode: 69 })),

@@ -149,6 +149,11 @@ export interface TcpListenOptions {
   readonly preface?: Preface | undefined
   /** True if other processes listen on the same port (SO_REUSEPORT). The system then distributes the connections. */
   readonly reusePort?: boolean | undefined
+  /**
+   * Calls `run` after the work that waits now. Until then only a few sockets are accepted (AcceptGate.ts). The default
+   * is the end of the event loop's turn.
+   */
+  readonly afterQueuedWork?: ((run: () => void) => void) | undefined
 }
 
 export interface TcpListener {

@@ -7,6 +7,7 @@ import { Effect } from "effect"
 import type { Socket as NodeSocket } from "node:net"
 import { setImmediate } from "node:timers"
 import { errorMessage } from "../std/errors.ts"
+import { AcceptGate } from "./AcceptGate.ts"
 import { withPreface } from "./Preface.ts"
 import { listenFailed, type Tcp, type TcpHandlers, type TcpListenOptions, type TcpSocket, unixPath } from "./Tcp.ts"
 import { tuneListener } from "./tuneListener.ts"
@@ -230,10 +231,12 @@ export const acceptOnBun = <S>(
 
 const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port: number; stop(): void } => {
   const path = unixPath(options.address)
+  let gate: AcceptGate | undefined
   const common: Omit<UnixSocketOptions<BunSocket<S> | undefined>, "unix"> = {
     socket: {
       ...bunHandlers<S>(errorMessage),
       open(socket) {
+        gate?.count()
         // A Unix socket has no remote address. The client is on this machine.
         socket.data = path === undefined
           ? new BunSocket(socket, handlers)
@@ -258,7 +261,12 @@ const listen = <S>(options: TcpListenOptions, handlers: TcpHandlers<S>): { port:
     ...(options.reusePort === true ? { reusePort: true } : {})
   })
   tuneListener(listener, options)
-  return { port: listener.port, stop: () => listener.stop(false) }
+  gate = new AcceptGate(listener, options)
+  const stop = () => {
+    gate.remove()
+    listener.stop(false)
+  }
+  return { port: listener.port, stop }
 }
 
 export const tcpBun: Tcp = {

@@ -6,7 +6,9 @@
 import { Effect } from "effect"
 import { createServer, type Server, type Socket } from "node:net"
 import type { Duplex } from "node:stream"
+import { AcceptGate } from "./AcceptGate.ts"
 import { withPreface } from "./Preface.ts"
+import { runtime } from "./runtimeName.ts"
 import {
   type ListenFailed,
   listenFailed,
@@ -110,11 +112,13 @@ export const accept = <S>(
   })
 }
 
+const handleOf = (server: Server): object | undefined =>
+  "_handle" in server && typeof server._handle === "object" ? server._handle ?? undefined : undefined
+
 const tune = (server: Server, options: TcpListenOptions): void => {
   const { address, keepAliveMillis = 0 } = options
   if (unixPath(address) !== undefined) return
-  const handle = "_handle" in server && typeof server._handle === "object" ? server._handle : undefined
-  if (tuneListener(handle ?? undefined, options) || keepAliveMillis === 0) return
+  if (tuneListener(handleOf(server), options) || keepAliveMillis === 0) return
   // Deno needs this for each connection. The system sets the time between probes.
   server.on("connection", (socket: Socket) => socket.setKeepAlive(true, keepAliveMillis))
 }
@@ -148,9 +152,17 @@ const portOf = (server: Server): number => {
   return typeof address === "object" && address !== null ? address.port : 0
 }
 
+/** Only Bun shows the descriptor that the gate needs. */
+const withGate = (server: Server, options: TcpListenOptions) => {
+  const gate = new AcceptGate(runtime === "bun" ? handleOf(server) : undefined, options)
+  server.prependListener("connection", () => gate.count())
+  return { gate, server }
+}
+
 /** Does not wait: the callback of `close` comes only after the last connection has ended, and connections stay open. */
-const stop = (server: Server) =>
+const stop = ({ gate, server }: ReturnType<typeof withGate>) =>
   Effect.sync(() => {
+    gate.remove()
     if (server.listening) server.close()
   })
 
@@ -159,8 +171,14 @@ export const serve = (options: TcpListenOptions, make: () => Server) =>
   onUnixPath(
     options,
     Effect.map(
-      Effect.acquireRelease(Effect.suspend(() => listenServer(make(), options)), stop, { interruptible: true }),
-      (server): TcpListener => ({ address: options.address, port: portOf(server), stop: stop(server) })
+      Effect.acquireRelease(
+        Effect.suspend(() => Effect.map(listenServer(make(), options), (server) => withGate(server, options))),
+        stop,
+        {
+          interruptible: true
+        }
+      ),
+      (gated): TcpListener => ({ address: options.address, port: portOf(gated.server), stop: stop(gated) })
     )
   )
 

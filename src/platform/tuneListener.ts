@@ -2,6 +2,7 @@
 // Accepted sockets inherit the keep alive.
 // If this fails, the listener still works without these options.
 import { bunFfi } from "./bunFfi.ts"
+import { openLibc } from "./openLibc.ts"
 import type { TcpListenOptions } from "./Tcp.ts"
 
 /** SOL_SOCKET and SO_KEEPALIVE, then TCP's idle time, interval and number of probes, for macOS and Linux. */
@@ -9,28 +10,9 @@ const names = process.platform === "darwin"
   ? { level: 0xffff, keepAlive: 0x8, idle: 0x10, interval: 0x101, count: 0x102 }
   : { level: 1, keepAlive: 9, idle: 4, interval: 5, count: 6 }
 const IPPROTO_TCP = 6
-/** Other systems have other numbers. Windows would also search the working directory for these names. */
-const libraries = new Map([
-  ["darwin", ["libc.dylib"]],
-  ["linux", ["libc.so.6", "libc.musl-x86_64.so.1", "libc.musl-aarch64.so.1"]]
-]).get(process.platform) ?? []
 
 /** Number of probes after the idle time. Together they take as long as the idle time. */
 const probes = 5
-
-const openLibc = (ffi: typeof import("bun:ffi")) => {
-  for (const library of libraries) {
-    try {
-      return ffi.dlopen(library, {
-        listen: { args: ["i32", "i32"], returns: "i32" },
-        setsockopt: { args: ["i32", "i32", "i32", "ptr", "u32"], returns: "i32" }
-      })
-    } catch {
-      // This is not the system's C library. Try the next one.
-    }
-  }
-  return undefined
-}
 
 /** `listener` is Bun's listener with its descriptor. Returns false if the options could not be set. */
 export const tuneListener = (
@@ -41,7 +23,10 @@ export const tuneListener = (
   if (listener === undefined || !("fd" in listener) || typeof listener.fd !== "number" || ffi === undefined) {
     return false
   }
-  const libc = openLibc(ffi)
+  const libc = openLibc({
+    listen: { args: ["i32", "i32"], returns: "i32" },
+    setsockopt: { args: ["i32", "i32", "i32", "ptr", "u32"], returns: "i32" }
+  })
   if (libc === undefined) return false
   const { fd } = listener
   const set = (level: number, name: number, value: number) => {
