@@ -85,14 +85,16 @@ export const measureFleet = async (scenario: Scenario, broker: Broker, restarted
     if (broker.id === "mosquitto") { for (const one of [folder, fleet.data]) fs.chmodSync(one, 0o777) }
     const isOurs = broker.id === "emqttd" || broker.id === "base"
     writeUsers(folder, isOurs ? generatedLogin : sharedLogin([mosquittoPasswd()], folder))
-    const errors = errorsOf(await run(broker, 120, "--at-once", "200"))
+    const errors = errorsOf(await run(broker, 120, "--at-once", "100", "--per-conn", "1"))
     if (errors.length > 0) throw new Error(`the devices did not get their sessions: ${errors.join(", ")}`)
 
     const isChosen = scenario.users === "costly"
     if (isChosen) writeUsers(folder, sharedLogin([...emqttdCommand(), "passwd"], folder))
     const hashesMillis = isChosen ? await hashesAloneMillis() : 0
     const limit = Math.ceil(60 + 1.5 * hashesMillis / 1_000)
-    const result = await run(restarted, limit, "--spread", String(spreadSeconds), "--at-once", String(fleetDevices))
+    // With more handshakes at a time, the load generator itself would cause the time-outs.
+    const atOnce = scenario.transport === "tls" ? 500 : fleetDevices
+    const result = await run(restarted, limit, "--spread", String(spreadSeconds), "--at-once", String(atOnce))
     const figure = (key: string): number => Number(result[key])
     return {
       ...result,

@@ -12,6 +12,12 @@ import type { TcpListenOptions } from "./Tcp.ts"
 /** A new client costs 0.1 ms, or 1 ms with TLS. */
 export const acceptsAtATime = 32
 
+/**
+ * Clients must not time out in the backlog. So if it has not been empty for this long, the listener takes all of it, and
+ * the overload limits refuse what is too much.
+ */
+export const longestWaitMillis = 2_000
+
 /** SOCK_CLOEXEC has the value of O_CLOEXEC. */
 const [AF_UNIX, SOCK_STREAM, O_CLOEXEC] = [1, 1, 0x80000]
 
@@ -31,10 +37,15 @@ export class AcceptGate {
   /** The duplicate of the listening socket, while the gate is closed. */
   private duplicate: number | undefined = undefined
   private accepts = 0
+  private limit = acceptsAtATime
+  /** The sockets in the backlog have arrived after this time. Undefined if the last accepts have emptied it. */
+  private waitingSince: number | undefined = undefined
+  private readonly backlog: number
   private readonly afterQueuedWork: (run: () => void) => void
 
   /** `listener` is Bun's listener with its descriptor. */
-  constructor(listener: object | undefined, { afterQueuedWork }: Pick<TcpListenOptions, "afterQueuedWork">) {
+  constructor(listener: object | undefined, { afterQueuedWork, backlog }: TcpListenOptions) {
+    this.backlog = backlog
     this.afterQueuedWork = afterQueuedWork ?? ((run) => void setImmediate(run))
     this.descriptor = listener !== undefined && "fd" in listener && typeof listener.fd === "number"
       ? listener.fd
@@ -45,7 +56,7 @@ export class AcceptGate {
   count(): void {
     if (this.descriptor === undefined) return
     if (this.accepts++ === 0) this.afterQueuedWork(this.reopen)
-    if (this.accepts === acceptsAtATime) this.close(this.descriptor)
+    if (this.accepts === this.limit) this.close(this.descriptor)
   }
 
   /** Call this before the listener stops. */
@@ -58,6 +69,7 @@ export class AcceptGate {
   private close(descriptor: number): void {
     const { calls } = libc ??= { calls: open() }
     if (calls === undefined) return
+    this.waitingSince ??= performance.now()
     const newSocket = () => calls.socket(AF_UNIX, SOCK_STREAM | O_CLOEXEC, 0)
     // dup(2) would let child processes inherit the duplicate, and dup3 needs a descriptor to replace.
     const [duplicate, other] = [newSocket(), newSocket()]
@@ -71,7 +83,16 @@ export class AcceptGate {
   private readonly reopen = (): void => {
     const { descriptor, duplicate } = this
     this.accepts = 0
-    if (descriptor === undefined || duplicate === undefined) return
+    this.limit = acceptsAtATime
+    if (descriptor === undefined || duplicate === undefined) {
+      this.waitingSince = undefined
+      return
+    }
+    const now = performance.now()
+    if (now - (this.waitingSince ?? now) >= longestWaitMillis) {
+      this.limit = Math.max(acceptsAtATime, this.backlog)
+      this.waitingSince = now
+    }
     this.duplicate = undefined
     libc?.calls?.dup3(duplicate, descriptor, O_CLOEXEC)
     libc?.calls?.close(duplicate)

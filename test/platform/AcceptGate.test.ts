@@ -5,8 +5,8 @@ import { spawnSync } from "node:child_process"
 import { once } from "node:events"
 import { connect } from "node:net"
 import { setImmediate as nextTurn } from "node:timers/promises"
-import { onTestFinished } from "vitest"
-import { acceptsAtATime } from "../../src/platform/AcceptGate.ts"
+import { onTestFinished, vi } from "vitest"
+import { acceptsAtATime, longestWaitMillis } from "../../src/platform/AcceptGate.ts"
 import { runtime } from "../../src/platform/runtimeName.ts"
 import type { Tcp } from "../../src/platform/Tcp.ts"
 import { tcpBun } from "../../src/platform/TcpBun.ts"
@@ -21,6 +21,11 @@ const clients = 300
 const fillBacklog = (port: number): void => {
   const script = `for ((n = 0; n < ${clients}; n++)); do : <>/dev/tcp/127.0.0.1/${port} || exit; done`
   assert.strictEqual(spawnSync("bash", ["-c", script]).status, 0)
+}
+
+const stopClockAt = (millis: number): void => {
+  const clock = vi.spyOn(performance, "now").mockReturnValue(millis)
+  onTestFinished(() => clock.mockRestore())
 }
 
 const tls = (accepted: () => void): Tcp =>
@@ -42,6 +47,7 @@ describe.each(Object.entries(transports))(
   onlyIf(runtime === "bun" && process.platform === "linux"),
   (_, make) => {
     const listen = async (accepted: () => void, afterQueuedWork?: (run: () => void) => void) => {
+      stopClockAt(0)
       const scope = Scope.makeUnsafe()
       onTestFinished(() => Effect.runPromise(Scope.close(scope, Exit.void)))
       const handlers = { open: accepted, data() {}, drain() {}, close() {} }
@@ -61,7 +67,7 @@ describe.each(Object.entries(transports))(
       }
     })
 
-    it("accepts no more until the queued work has run", async () => {
+    it("accepts no more until the queued work has run, and everything after a long wait", async () => {
       let accepted = 0
       const queued: Array<() => void> = []
       fillBacklog((await listen(() => void accepted++, (run) => queued.push(run))).port)
@@ -69,8 +75,10 @@ describe.each(Object.entries(transports))(
         while (accepted < expected) await nextTurn()
         for (let turn = 0; turn < 20; turn++) await nextTurn()
         assert.strictEqual(accepted, expected)
+        if (expected > acceptsAtATime) stopClockAt(longestWaitMillis)
         queued.shift()?.()
       }
+      while (accepted < clients) await nextTurn()
     })
 
     it("frees its port if it stops in a turn that has reached the limit", async () => {

@@ -119,12 +119,11 @@ static void on_back(struct worker *w, struct conn *c)
 
 static void on_up(struct worker *w, struct conn *c)
 {
-    if (c->session_present) {
+    absent += !c->session_present;
+    if (c->session_present && !opt.per_conn)
         on_back(w, c);
-    } else {
-        absent++;
+    else
         subscribe_own(w, c);
-    }
 }
 
 static void retry_later(struct worker *w, struct conn *c)
