@@ -1208,9 +1208,9 @@ export interface BrokerSettings {
     readonly key?: string | undefined
     /** A PEM file with the CAs that sign the certificates of nodes. */
     readonly ca?: string | undefined
-    /** What happens while this node can reach no more than half of the members: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). */
+    /** What happens while this node can reach no more than half of the nodes: "serve" (it continues, and synchronises later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). The workers of a node count as one. */
     readonly minority?: "serve" | "refuse" | undefined
-    /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". */
+    /** How long a dead member is remembered, with the messages that wait for it. "1m" to "3650d". The workers of a node never forget each other. */
     readonly forget_after?: string | number | undefined
     /** Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides, so a client keeps its session when its node is lost. All nodes then use the same store.url (docs/reference/cluster.md). */
     readonly ownership?: "gossip" | "database" | undefined
@@ -1238,7 +1238,7 @@ export interface BrokerSettings {
     readonly takeover_timeout?: string | number | undefined
     /** After SIGTERM and the end of its connections, a node stays in the cluster for at most this time. So its sessions can move to the nodes to which their clients reconnect. It ends earlier if all have moved. "0s" to "5m". */
     readonly drain_timeout?: string | number | undefined
-    /** How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only with ownership = "gossip". */
+    /** How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. "0s" to "1d"; "0s" = a new session at once. Only with ownership = "gossip". The workers of a node wait for each other's sessions without a time limit. At the start, they keep their listeners closed for up to this time while one reads its store. */
     readonly restart_timeout?: string | number | undefined
     /** Whether clients also wait for a node that has crashed or is cut off; up to restart_timeout. Nobody knows the sessions of such a node, so new clients without a clean start wait too. false = a new session at once. */
     readonly wait_after_crash?: boolean | undefined

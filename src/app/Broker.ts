@@ -34,6 +34,7 @@ import { lockReason, type Losses } from "../store/Losses.ts"
 import { type NodeState, recordState } from "../store/StoredState.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
+import { AwaitWorkers, meetWorkers } from "./cluster/meetWorkers.ts"
 import { type Extensions, listExtensions, startExtensions } from "./extensions.ts"
 import { HttpListeners, lazySite } from "./http/HttpListeners.ts"
 import { loadKeysFile } from "./http/loadKeysFile.ts"
@@ -245,6 +246,7 @@ export class Broker {
       const needs = { store, replicated, started: () => started }
       const clusteredNode = prepared && (yield* (yield* loadCluster).makeClusteredNode(prepared, core, needs))
       const parts = { ...coreParts, clusteredNode, catchUp: new CatchUp(clusteredNode, store) }
+      if (settings.node.worker > 0) yield* (yield* AwaitWorkers)(settings)
       if (clusteredNode !== undefined) yield* clusteredNode.connect
       const outboxes = clusteredNode?.outboxes ?? recordState(store, {})
       const state: NodeState = { ...recovery.state, outboxes, settings: stored.state, access: access.builtIn.state }
@@ -274,6 +276,7 @@ export class Broker {
         yield* curves.restore(store.engine, store.journal)
       }
       shutdown.onBegin = () => clusteredNode?.state !== "left" && curves.save()
+      if (clusteredNode !== undefined) yield* meetWorkers(clusteredNode, settings)
       yield* broker.catchUp.run(broker)
       yield* listeners.startAll
       store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))

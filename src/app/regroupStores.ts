@@ -3,9 +3,9 @@
 // Invariant: a store is emptied only if other stores have all that was in it. Otherwise the next start tries again.
 import { Clock, Effect } from "effect"
 import { join } from "node:path"
-import { clusterListensOn } from "../config/nodeAddresses.ts"
+import { clusterListensOn, isOnNetwork } from "../config/nodeAddresses.ts"
 import type { Settings } from "../config/Settings.ts"
-import { isOnNetwork, storeOfWorker, workerDirectory, workerSettings } from "../config/workerSettings.ts"
+import { storeOfWorker, workerDirectory, workerSettings } from "../config/workerSettings.ts"
 import { type ClusteredNode, describeHeld, type HeldState } from "../manage/cluster/ClusteredNode.ts"
 import { recordersOf } from "../manage/server/recorders.ts"
 import { deadLetterKind } from "../messageRules/DeadLetters.ts"
@@ -169,7 +169,7 @@ const exchange = Effect.fnUntraced(function* (
     for (const { broker } of all) broker.services.journal.deleteRecord(memberStoreKind, member.name)
   }
   // Without other nodes, no message for a former name is left now. So the workers can forget these names.
-  const renamed = isOnNetwork(settings.cluster) ? [] : staying.filter(({ name, nextName }) => name !== nextName)
+  const renamed = isOnNetwork(settings) ? [] : staying.filter(({ name, nextName }) => name !== nextName)
   yield* forgetNames(staying, renamed, leaving)
   yield* Effect.forEach(all, ({ stop }) => stop, { concurrency: "unbounded", discard: true })
   return results.map(({ leftovers, member: { name, nextName, node, worker } }) => ({

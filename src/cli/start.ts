@@ -4,6 +4,7 @@
 // process at once.
 import { Deferred, Effect, type Scope } from "effect"
 import type { Broker } from "../app/Broker.ts"
+import { AwaitWorkers } from "../app/cluster/meetWorkers.ts"
 import { serviceEnvironment } from "../config/environment.ts"
 import type { LoadedSettings, SettingsInvalid } from "../config/loadSettings.ts"
 import { hasSecret, nodeNameOf } from "../config/nodeAddresses.ts"
@@ -25,7 +26,13 @@ import { previewReload, reloadSettings } from "./reloadSettings.ts"
 import { systemd } from "./systemd.ts"
 import { fitStoresToWorkers } from "./workers/fitStoresToWorkers.ts"
 import { reportMemory } from "./workers/memorySum.ts"
-import { askParentToRestart, endWithParent, hearOfAllWorkers, tellParent } from "./workers/WorkerProcess.ts"
+import {
+  askParentToRestart,
+  awaitOtherWorkers,
+  endWithParent,
+  hearOfAllWorkers,
+  tellParent
+} from "./workers/WorkerProcess.ts"
 
 /** The running broker as this file needs it. app/Broker.ts implements it. */
 export interface RunningBroker {
@@ -90,7 +97,8 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onRe
     const directory = yield* claimDataDirectory(settings.node.dataDir, isWorker)
     if (!isWorker) yield* fitStoresToWorkers(loaded)
     const broker = yield* orExit(startBroker(loaded, (offered) => shutdown = offered)).pipe(
-      Effect.provideService(SumCheck, isSumHigh)
+      Effect.provideService(SumCheck, isSumHigh),
+      Effect.provideService(AwaitWorkers, awaitOtherWorkers)
     )
     const { nodeSettings } = broker
     changeLogLevel(broker.currentSettings.log.level)

@@ -2,6 +2,7 @@
 // cold. So they do regular work less often, and wait longer for each other. Plain functions of the settings of one
 // worker. All members of a cluster have the same slowdown. So a node with members on other machines is not slowed down.
 import { availableParallelism } from "node:os"
+import { hasOnlyWorkers } from "./nodeAddresses.ts"
 import type { Settings } from "./Settings.ts"
 
 const workersPerStep = 3
@@ -10,11 +11,8 @@ export const tickMillis = 100
 const longestTickMillis = 500
 
 /** The factor is 1 with up to five workers for each core, 2 with six, 3 with nine, and so on. */
-export const slowdownOf = ({ cluster, node }: Settings, cores = availableParallelism()): number => {
-  const hasOnlyWorkers = node.worker > 0 && cluster.listen.startsWith("unix:") && cluster.advertise === "" &&
-    cluster.discovery === "" && cluster.peers.length === node.workers - 1
-  return hasOnlyWorkers ? Math.max(1, Math.floor(node.workers / cores / workersPerStep)) : 1
-}
+export const slowdownOf = (settings: Settings, cores = availableParallelism()): number =>
+  hasOnlyWorkers(settings) ? Math.max(1, Math.floor(settings.node.workers / cores / workersPerStep)) : 1
 
 export const tickMillisAt = (slowdown: number): number => Math.min(longestTickMillis, tickMillis * slowdown)
 

@@ -13,6 +13,18 @@ export const hasToken = ({ token, tokenFile }: ClusterSettings): boolean => toke
 export const isLoopback = (host: string): boolean =>
   host.startsWith("unix:") || /^(?:::ffff:)?127\./i.test(host) || host === "::1" || host === "localhost"
 
+/** True for the settings of a worker whose only peers are the other workers of its node. */
+export const hasOnlyWorkers = ({ cluster, node }: Pick<Settings, "cluster" | "node">): boolean =>
+  node.worker > 0 && cluster.listen.startsWith("unix:") && cluster.advertise === "" && cluster.discovery === "" &&
+  cluster.peers.length === node.workers - 1
+
+/** False if the node's cluster can only consist of its own workers. */
+export const isOnNetwork = (settings: Pick<Settings, "cluster" | "node">): boolean => {
+  const { advertise, discovery, listen, peers } = settings.cluster
+  if (hasOnlyWorkers(settings)) return false
+  return advertise !== "" || discovery !== "" || peers.length > 0 || (listen !== "" && !listen.startsWith("unix:"))
+}
+
 export const isEverywhere = (host: string): boolean => host === "0.0.0.0" || host === "::"
 
 export const clusterListensOn = (settings: ClusterSettings): NodeAddress =>

@@ -5,7 +5,7 @@
 import * as path from "node:path"
 import { isWindows } from "../platform/windows/isWindows.ts"
 import { withPatience } from "./crowding.ts"
-import { clusterListensOn, nodeNameOf } from "./nodeAddresses.ts"
+import { clusterListensOn, isOnNetwork, nodeNameOf } from "./nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
 import { schemaOf, withSchema } from "./storeUrl.ts"
@@ -34,14 +34,10 @@ export const nodeOfWorker = (name: string): string | undefined => {
 
 /** The names of the other workers, from the settings of one worker. None without workers. */
 export const otherWorkers = ({ node: { name, worker, workers } }: Pick<Settings, "node">): ReadonlyArray<string> => {
-  const node = worker === 0 ? undefined : nodeOfWorker(name)
+  const node = worker === 0 || workers === 1 ? undefined : nodeOfWorker(name)
   if (node === undefined) return []
   return Array.from({ length: workers }, (_, index) => nameOf(node, index + 1)).filter((one) => one !== name)
 }
-
-/** False if the node's cluster can only consist of its own workers. In a worker's settings, those are peers too. */
-export const isOnNetwork = ({ advertise, discovery, listen, peers }: ClusterSettings): boolean =>
-  advertise !== "" || discovery !== "" || peers.length > 0 || (listen !== "" && !listen.startsWith("unix:"))
 
 /** Worker n uses the port of the first worker plus n - 1, or its own socket file next to the first one. */
 const addressOfWorker = ({ host, port }: NodeAddress, worker: number): string => {
@@ -51,7 +47,10 @@ const addressOfWorker = ({ host, port }: NodeAddress, worker: number): string =>
 
 /** If the cluster uses the network, each worker has its own port. Otherwise it uses a socket in its data directory. */
 const listenOf = ({ cluster, node }: Settings, worker: number): string => {
-  if (!isOnNetwork(cluster)) return `unix:${path.join(workerDirectory(node.dataDir, worker), "cluster.sock")}`
+  // These are still the settings of the node, without the other workers among its peers.
+  if (!isOnNetwork({ cluster, node: { ...node, worker: 0 } })) {
+    return `unix:${path.join(workerDirectory(node.dataDir, worker), "cluster.sock")}`
+  }
   return addressOfWorker(clusterListensOn(cluster), worker)
 }
 
@@ -74,7 +73,7 @@ export const workersError = ({ cluster, listeners, node }: Settings): string | u
   if (anyPort !== undefined) {
     return `node.workers: listeners.${anyPort.name}.port = 0 does not work with several processes; choose a port`
   }
-  if (!isOnNetwork(cluster)) return undefined
+  if (!isOnNetwork({ cluster, node })) return undefined
   const addresses = { listen: clusterListensOn(cluster), advertise: nodeAddressOf(cluster.advertise) }
   for (const [key, address] of Object.entries(addresses)) {
     if (address === undefined || address.host.startsWith("unix:")) continue

@@ -259,7 +259,7 @@ export const texts = {
     alone: "This node is in no cluster.",
     add: "Add a node",
     invite: "Run this command on the machine of this node. It prints a line that you paste on the new machine.",
-    noMajority: "This node sees at most half of the members.",
+    noMajority: "This node sees at most half of the nodes.",
     unreachable: (address: string, reason: string) => `This node cannot reach ${address}: ${reason}`
   },
   log: {

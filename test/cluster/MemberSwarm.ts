@@ -10,6 +10,8 @@ export interface SwarmOptions {
   readonly suspicionTimeoutMillis?: number
   readonly forgetAfterMillis?: number
   readonly maxMembers?: number
+  readonly hostOf?: (name: string) => string
+  readonly workersOf?: (name: string) => ReadonlyArray<string>
 }
 
 const redialMillis = 500
@@ -30,7 +32,8 @@ export class Swarmer {
     this.membership = new Membership({
       tickMillis: 100,
       bus: this.node,
-      address: `${name}:4370`,
+      address: `${options.hostOf?.(name) ?? name}:4370`,
+      workers: options.workersOf?.(name) ?? [],
       now: network.now,
       probeIntervalMillis: 1_000,
       probeTimeoutMillis: 500,

@@ -18,6 +18,35 @@ const joined = (members: number, given: Partial<ConstructorParameters<typeof Mem
 
 const eventsOf = (swarm: MemberSwarm, name: string): ReadonlyArray<string> => swarm.members.get(name)?.events ?? []
 
+describe("the machines of a cluster", () => {
+  const workers = ["n-1@plant", "n-2@plant", "n-3@plant"]
+  const withMembers = (given: Parameters<typeof joined>[1]): MemberSwarm => {
+    const swarm = new MemberSwarm({ members: 2, ...given })
+    for (const name of workers) swarm.start(name)
+    swarm.seedAll()
+    assert.isDefined(swarm.until(() => swarm.converged && swarm.isMesh, 10_000))
+    return swarm
+  }
+
+  it.each([
+    ["workers on one host have one vote", (name: string) => workers.includes(name) ? "big" : name, [true, false]],
+    ["nodes with the names of workers have a vote each", (name: string) => name.split("@")[0], [false, true]]
+  ])("%s", (_, hostOf, expected) => {
+    const swarm = withMembers({ hostOf })
+    swarm.split([a, b], workers)
+    swarm.advance(30_000)
+    assert.deepStrictEqual([a, workers[0]].map((name) => swarm.members.get(name)?.membership.seesMajority), expected)
+  })
+
+  it("only other machines forget a dead worker", () => {
+    const workersOf = (name: string) => workers.includes(name) ? workers.filter((one) => one !== name) : []
+    const swarm = withMembers({ hostOf: () => "host", workersOf, forgetAfterMillis: 60_000 })
+    swarm.kill(workers[2])
+    swarm.advance(120_000)
+    assert.deepStrictEqual([a, workers[0]].map((name) => swarm.statusSeenBy(name, workers[2])), [undefined, "dead"])
+  })
+})
+
 describe("Membership", () => {
   it("a node that knows one member finds all, and all of them connect", () => {
     const swarm = joined(5)

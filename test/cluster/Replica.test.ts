@@ -35,6 +35,7 @@ class Kept implements LocalRetainer {
 
 class Node {
   readonly kept = new Kept()
+  keepsTombstones = false
   readonly name: string
   readonly records: Map<string, Uint8Array>
   readonly replica: RetainedReplica
@@ -69,6 +70,7 @@ class Node {
       now,
       digestMillis: 10_000,
       rememberMillis,
+      keepsTombstones: () => this.keepsTombstones,
       wake: () => {}
     })
     this.kept.replica = this.replica
@@ -187,6 +189,18 @@ describe("RetainedReplica", () => {
       assert.strictEqual(node.records.size, 0)
     }
     assert.strictEqual(retainedTimeKind, "cluster_retained")
+  })
+
+  it("a worker gets the deletions of an absence of any length", () => {
+    const network = new MemoryNetwork()
+    const nodes = ["a", "b"].map((name) => Object.assign(new Node(network, name), { keepsTombstones: true }))
+    for (const node of nodes) node.publish("t", "1")
+    network.advance(100)
+    nodes[0]?.publish("t", "")
+    network.advance(rememberMillis + 100_000)
+    network.connectAll()
+    network.advance(1_000)
+    assert.deepStrictEqual(nodes.map(({ kept }) => kept.messages.size), [0, 0])
   })
 
   it.each([1, 2, 3, 4, 5])("all nodes are equal in the end, after random events (%i)", (seed) => {

@@ -3,6 +3,7 @@
 import { describe, expect, it } from "vitest"
 import { FrameKind } from "../../src/cluster/Bus.ts"
 import { HybridClock } from "../../src/cluster/HybridClock.ts"
+import { Machines } from "../../src/cluster/membership/Machines.ts"
 import { ConnectionRecords } from "../../src/cluster/sessions/reconcile/ConnectionRecords.ts"
 import { WillBackup } from "../../src/cluster/sessions/reconcile/WillBackup.ts"
 import { WillCopies } from "../../src/cluster/sessions/reconcile/WillCopies.ts"
@@ -22,10 +23,10 @@ const journalOf = (rows: Map<string, Uint8Array>) => ({
 })
 
 describe("ConnectionRecords", () => {
-  const nodeOf = (network: MemoryNetwork, name: string, maxRecords = 100_000) => {
+  const nodeOf = (network: MemoryNetwork, name: string, maxRecords = 100_000, keeps = false) => {
     const [bus, rows, counts] = [busOf(network, name), new Map(), new Counters()]
     const clock = new HybridClock(() => network.now)
-    const quiet = { post: () => {}, onNews: () => {} }
+    const quiet = { keepsTombstones: () => keeps, post: () => {}, onNews: () => {} }
     const records = new ConnectionRecords({
       bus,
       clock,
@@ -61,6 +62,14 @@ describe("ConnectionRecords", () => {
     network.advance(2_000)
     expect([rows.size, records.get("z").endedBefore]).toEqual([0, 0])
   })
+
+  it("do not age while a worker is absent", () => {
+    const network = new MemoryNetwork({ delayMillis: 1 })
+    const { records } = nodeOf(network, "a", 2, true)
+    records.record("x", { endedBefore: 5 })
+    network.advance(120_000)
+    expect(records.get("x").endedBefore).toBe(5)
+  })
 })
 
 describe("DedupWindow", () => {
@@ -87,7 +96,7 @@ describe("a new client with a will", () => {
       requests: { send: (_kind, _peer, _request, done) => result && done(result) },
       now: () => network.now,
       post: () => {},
-      isOwnWorker: () => isOwnWorker,
+      machines: new Machines("a", isOwnWorker ? ["b"] : []),
       runsHere: () => false
     })
     bus.add(copies)
@@ -119,6 +128,31 @@ describe("a new client with a will", () => {
   })
 })
 
+it("the backup node of a worker is on another machine, also if all names have one host", () => {
+  const network = new MemoryNetwork({ delayMillis: 1 })
+  const [self, ...workers] = Array.from({ length: 9 }, (_, index) => `n-${index + 1}@plant`)
+  const bus = busOf(network, self)
+  const will = { token: 1, packet: Buffer.from("last words"), by: "", isArmed: false, delayMillis: 0 }
+  const lastFrames = new Map<string, Buffer>()
+  for (const name of [...workers, "other@plant"]) {
+    const receive = (_peer, _kind, body) => lastFrames.set(name, Buffer.from(body))
+    busOf(network, name).add({ kinds: [FrameKind.Wills], receive })
+  }
+  bus.add(
+    new WillCopies({
+      bus,
+      sessions: { clientIds: () => ["device"], get: () => ({ move: { willCopy: will } }) },
+      post: () => {},
+      machines: new Machines(self, workers),
+      runsHere: () => false
+    })
+  )
+  network.connectAll()
+  network.advance(500)
+  expect([...lastFrames].filter(([, frame]) => frame.includes("last words")).map(([name]) => name))
+    .toEqual(["other@plant"])
+})
+
 describe("an inherited will", () => {
   it.each([["a backup node", { response: undefined }, 1], ["none of an earlier release", { error: "unsupported" }, 0]])(
     "goes to %s",
@@ -130,7 +164,7 @@ describe("an inherited will", () => {
         sessions: { clientIds: () => [], get: () => undefined },
         requests: { send: (_kind, _peer, _request, done) => done(result) },
         post: () => {},
-        isOwnWorker: () => false,
+        machines: new Machines("a"),
         runsHere: () => false
       })
       const will = { token: 1, packet: Buffer.from("last words"), by: "", isArmed: true, delayMillis: 0 }
@@ -158,7 +192,7 @@ describe("the backup node of a dead node", () => {
       bus: a,
       sessions: { clientIds: () => wills.keys(), get: (id) => ({ move: { willCopy: wills.get(id) } }) },
       post: () => {},
-      isOwnWorker: () => false,
+      machines: new Machines("a"),
       runsHere: () => false
     })
     const published: Array<string> = []
@@ -171,6 +205,7 @@ describe("the backup node of a dead node", () => {
       new WillBackup({
         bus: b,
         members: { status: () => "dead" },
+        machines: new Machines("b"),
         absences: { absent },
         copies: { inheritanceChanged: () => {}, willChanged: () => {} },
         requests: { serveAtOnce: () => {} },
@@ -196,7 +231,11 @@ describe("the backup node of a dead node", () => {
     ], []])
   })
 
-  it("waits while it sees less than half of the members", () => {
+  it("counts the workers of a lost node as one machine", () => {
+    expect(afterDeath(new Set(["n-1@big", "n-2@big", "n-3@big"]))(11_000)).toEqual(["plain"])
+  })
+
+  it("waits while it sees less than half of the machines", () => {
     const absent = new Set(["a", "c"])
     const after = afterDeath(absent)
     expect(after(30_000)).toEqual([])

@@ -136,7 +136,9 @@ describe("health checks", () => {
 
   it("wait for all workers at the start, and not after a crash", onlyIf(process.platform === "linux"), async () => {
     const port = await freePort()
-    const node = await WorkerNode.begin("--set", "http.enabled=true", "--set", `http.port=${port}`)
+    const node = await WorkerNode.begin(
+      ...["http.enabled=true", `http.port=${port}`, "cluster.restart_timeout=0s"].flatMap((one) => ["--set", one])
+    )
     try {
       const second = () =>
         node.processes.find((pid) => fs.readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("node.worker=2"))

@@ -49,6 +49,7 @@ export const makeClusterRoutes = (
     slowdown: slowdownOf(settings),
     post: (task) => void cluster.post(task),
     forgetAfterMillis: settings.cluster.forgetAfterMillis,
+    workers: membership.machines.workers,
     journal,
     topics,
     now: () => scheduler.now,
@@ -92,10 +93,13 @@ export const makeClusterRoutes = (
   })
   const parts = [routes.routes, routes.forwarder, routes.filler, routes.gaps, routes.holders, routes.absent]
   for (const part of [...parts, routes.loads]) membership.listen(part)
+  const { machines } = membership
+  const remember = machines.onHost = (name) =>
+    void journal.putRecordLazily(memberKind, name, Buffer.from(`\0${machines.hostOf(name)}`))
   membership.listen({
     memberChanged: (name, status) => {
       if (status === "left" || status === "forgotten") journal.deleteRecordLazily(memberKind, name)
-      else if (name !== membership.self) journal.putRecordLazily(memberKind, name, new Uint8Array(1))
+      else if (name !== membership.self) remember(name)
     }
   })
   cluster.add(routes.stores, routes.otherMembers, routes.loads, routes, ...parts, routes.backlogs, routes.redelivery)
@@ -148,7 +152,7 @@ export const expectMembers = (
 }
 
 /** The messages that wait for other nodes, and how far this node has read the streams of those nodes. */
-export const outboxState = (store: RecordSource, routes: ClusterRoutes): StoredState => {
+export const outboxState = (store: RecordSource, { membership, routes }: PreparedNode): StoredState => {
   const { forwarder } = routes
   const byKey = (take: (key: string) => void) => loader((key) => key, take)
   return {
@@ -160,7 +164,11 @@ export const outboxState = (store: RecordSource, routes: ClusterRoutes): StoredS
       [listedKind]: byKey((key) => routes.holders.restore(key)),
       [peerKind]: byKey((key) => routes.expect(key)),
       [groupKind]: byKey((key) => routes.expectGroup(key)),
-      [memberKind]: byKey((key) => routes.expectMember(key))
+      [memberKind]: ({ key, value }) => {
+        routes.expectMember(key)
+        membership.machines.setHost(key, Buffer.from(value.subarray(1)).toString())
+        return true
+      }
     }),
     size: Effect.sync(() => forwarder.owedBytes)
   }

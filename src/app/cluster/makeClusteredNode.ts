@@ -25,6 +25,7 @@ import { Leaving, type StartedBroker } from "./handOver/Leaving.ts"
 import { queueHandOvers } from "./handOver/queueHandOvers.ts"
 import { replicaHandOvers } from "./handOver/replicaHandOvers.ts"
 import { expectMembers, outboxState } from "./makeClusterRoutes.ts"
+import { serveWorkers } from "./meetWorkers.ts"
 import { warnOfProtocol1 } from "./prepareNode.ts"
 import { prepareStop } from "./prepareStop.ts"
 import { shareStreams } from "./shareStreams.ts"
@@ -60,7 +61,10 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const handOvers = { ...records, delayed, ...queueHandOvers(node, core, started), retained, streams }
   const leaving = new Leaving(node, services, handOvers, started)
   if (lease !== undefined) expectMembers(prepared, Array.from(lease.watch.members, ({ name }) => name), services.log)
-  const outboxes = outboxState(store, routes)
+  // The record that names a worker with durable sessions may not have reached the disk before a crash.
+  else for (const name of membership.machines.workers) routes.expect(name)
+  serveWorkers(node)
+  const outboxes = outboxState(store, prepared)
   yield* outboxes.restore
   core.live.beforeChange(({ isReload, next, refuse }) =>
     isReload

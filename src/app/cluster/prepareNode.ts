@@ -17,12 +17,13 @@ import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
+import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import { formatDuration } from "../../config/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { bridgeClientId } from "../../config/sessionIds.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
 import { uniformSettings } from "../../config/uniformSettings.ts"
-import { isOnNetwork } from "../../config/workerSettings.ts"
+import { otherWorkers } from "../../config/workerSettings.ts"
 import { type Lifecycle, type PreparedNode, RecoveryDetails } from "../../manage/cluster/ClusteredNode.ts"
 import { otherNodes, serveOtherNodes } from "../../manage/server/requestsBetweenNodes.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -107,6 +108,7 @@ const makeParts = Effect.fnUntraced(function* (
     ...settings.cluster,
     bus: links,
     address: "",
+    workers: otherWorkers(settings),
     now: scheduler.refresh(),
     tickMillis: tickMillisAt(slowdownOf(settings)),
     random: Math.random,
@@ -135,10 +137,9 @@ const makeParts = Effect.fnUntraced(function* (
     memberChanged: (node, status) => {
       // The workers of a node stop together, which is no reason for a warning.
       if (status === "dead" && !lifecycle.isStopping) {
-        log.warning("cluster: member is dead", {
-          node,
-          forget_after: formatDuration(settings.cluster.forgetAfterMillis)
-        })
+        const isWorker = membership.machines.workers.has(node)
+        const forget_after = isWorker ? "never" : formatDuration(settings.cluster.forgetAfterMillis)
+        log.warning("cluster: member is dead", { node, forget_after })
       } else log.info(`cluster: member ${status === "left" ? "has left" : `is ${status}`}`, { node })
     }
   })
@@ -152,7 +153,7 @@ const makeParts = Effect.fnUntraced(function* (
   membership.listen(introductions)
   // The bound protects against the wrong clock of another machine. Without one, or if the own clock is not set, it would
   // only make new changes lose against stored ones.
-  const isBounded = () => isOnNetwork(settings.cluster) && scheduler.clock.isSystemSet
+  const isBounded = () => isOnNetwork(settings) && scheduler.clock.isSystemSet
   const time: ClusterTime = new ClusterTime({
     bus: links,
     system: Date.now,

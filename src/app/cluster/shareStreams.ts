@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { LogCatalog } from "../../cluster/streams/LogCatalog.ts"
 import { LogHandOver } from "../../cluster/streams/LogHandOver.ts"
 import { StreamRequests } from "../../cluster/streams/StreamRequests.ts"
-import { isOnNetwork } from "../../config/workerSettings.ts"
+import { isOnNetwork } from "../../config/nodeAddresses.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import { until } from "../../otp/until.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
@@ -43,8 +43,8 @@ export const shareStreams = Effect.fnUntraced(function* (
   store: RecordSource
 ) {
   const { cluster, introductions, links, membership, otherNodes, routes } = node
-  // A node without peers follows its system clock back.
-  if (isOnNetwork(settings.cluster)) {
+  // A node without other machines follows its system clock back.
+  if (isOnNetwork(settings)) {
     const latest = streams.parts.now() + maxStoredLeadMillis
     for (const { segments } of streams.all().flatMap(({ logs }) => [...logs.values()])) {
       node.time.follow(segments.findLast(({ lastTime }) => lastTime < latest)?.lastTime ?? 0)

@@ -25,7 +25,7 @@ export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 
 export const makeReplicas = (
   { cluster, links, tokens }: PreparedNode,
-  { bans, journal, retainer, scheduler, settings, topics }: ConnectionServices,
+  { bans, cluster: services, journal, retainer, scheduler, settings, topics }: ConnectionServices,
   replicated: ReplicatedParts,
   bridges: BridgeRegister
 ) => {
@@ -37,7 +37,8 @@ export const makeReplicas = (
     clock: tokens,
     now,
     digestMillis,
-    rememberMillis: settings.cluster.forgetAfterMillis
+    rememberMillis: settings.cluster.forgetAfterMillis,
+    keepsTombstones: () => services.reconciler?.keepsTombstones === true
   }
   const retained: RetainedReplica = new RetainedReplica({
     ...shared,

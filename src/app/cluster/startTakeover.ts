@@ -31,6 +31,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     bus: links,
     requests,
     members: membership,
+    machines: membership.machines,
     sessions,
     journal,
     clock: tokens,

@@ -2,7 +2,6 @@
 // No check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
 // nodes out of service.
 import type { Settings } from "../../config/Settings.ts"
-import { nodeOfWorker } from "../../config/workerSettings.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { renewMillis } from "../../store/shared/LeaseWatch.ts"
@@ -54,9 +53,8 @@ export class NodeHealth implements HealthChecks {
    * no details, because health checks need no credentials.
    */
   watchStores({ engine, journal }: DurableStore, node: ClusteredNode | undefined, settings: Settings): void {
-    const { name, worker } = settings.node
     const lease = leaseOf(engine)
-    const isOwnWorker = (peer: string) => worker > 0 && nodeOfWorker(peer) === nodeOfWorker(name)
+    const isOwnWorker = (peer: string) => node?.membership.machines.workers.has(peer)
     this.storeError = () => {
       if (lease !== undefined && lease.age >= Math.max(settings.store.refuseAfterMillis, 4 * renewMillis)) {
         return "the database does not respond"

@@ -1,19 +1,23 @@
 // Both ends of the channel between a worker process and its parent (runWorkers.ts). The worker reports over this
-// channel that it listens. When the channel closes, the worker stops, even during its start, so a killed parent leaves
+// channel that it has read its store, and that it listens. When the channel closes, the worker stops, even during its start, so a killed parent leaves
 // no workers running. `ended` is called exactly once.
-import { Predicate } from "effect"
+import { Effect, Predicate } from "effect"
 import { type ChildProcess, spawn } from "node:child_process"
 import { availableParallelism } from "node:os"
 import { workerEnvironment } from "../../config/environment.ts"
+import type { Settings } from "../../config/Settings.ts"
+import { until } from "../../otp/until.ts"
 import { compilerEnvironment } from "../../platform/compiler.ts"
 import { memoryEnvironment } from "../../platform/memoryEnvironment.ts"
 import { selfCommand } from "../../platform/selfCommand.ts"
 
 export const readyMessage = "emqttd: ready"
+const loadedMessage = "emqttd: the store is read"
 const allReadyMessage = "emqttd: all workers are ready"
 const restartMessage = "emqttd: restart all workers"
 
 export interface WorkerEvents {
+  readonly loaded: () => void
   readonly ready: () => void
   readonly asksToRestart: () => void
   readonly reportedMemory: () => void
@@ -21,6 +25,8 @@ export interface WorkerEvents {
 }
 
 export class WorkerProcess {
+  /** True once the worker has read its store. */
+  isLoaded = false
   isReady = false
   residentBytes: number | undefined
   /** True if a SIGHUP arrived before the worker could handle one. */
@@ -51,6 +57,11 @@ export class WorkerProcess {
         return events.reportedMemory()
       }
       if (message === restartMessage) return events.asksToRestart()
+      // A worker of an earlier release only says that it is ready.
+      if (!this.isLoaded && (message === loadedMessage || message === readyMessage)) {
+        this.isLoaded = true
+        events.loaded()
+      }
       if (message !== readyMessage || this.isReady) return
       this.isReady = true
       if (this.isOwedHangUp) this.signal("SIGHUP")
@@ -71,6 +82,11 @@ export class WorkerProcess {
 
   tellAllReady(): void {
     this.send(allReadyMessage)
+  }
+
+  /** Names the workers that still read their stores. */
+  tellLoading(workers: ReadonlyArray<number>): void {
+    this.send({ loading: workers.join(", ") })
   }
 
   tellMemory(isHigh: boolean): void {
@@ -109,6 +125,30 @@ export const hearOfAllWorkers = (): () => boolean => {
   })
   return () => areReady
 }
+
+/** The parent of an earlier release does not respond. In ms. */
+const responseMillis = 3_000
+const reminderMillis = 10_000
+
+/** Runs in the worker when it has read its store. Waits for the others, up to `cluster.restart_timeout`. */
+export const awaitOtherWorkers = Effect.fnUntraced(function* ({ cluster }: Settings) {
+  if (process.send === undefined) return
+  let loading: string | undefined
+  process.on("message", (message) => {
+    if (Predicate.hasProperty(message, "loading")) loading = String(message.loading)
+  })
+  // Without a callback, a closed channel would crash the worker.
+  process.send(loadedMessage, () => {})
+  yield* Effect.timeoutOption(until(() => loading !== undefined), responseMillis)
+  const remind = Effect.suspend(() => Effect.logWarning("waiting for other workers to start", { workers: loading }))
+  const waiting = Effect.raceFirst(until(() => !loading), Effect.forever(Effect.delay(remind, reminderMillis)))
+  yield* Effect.timeoutOption(waiting, cluster.restartTimeoutMillis)
+  if (!loading) return
+  yield* Effect.logError("other workers have not started in time, and their clients are refused", {
+    workers: loading,
+    limit: "cluster.restart_timeout"
+  })
+})
 
 /** Runs in the worker. */
 export const askParentToRestart = (): void => {

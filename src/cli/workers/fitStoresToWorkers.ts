@@ -4,24 +4,23 @@
 import { Effect } from "effect"
 import type { Regrouping, StoreOwner } from "../../app/regroupStores.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { nodeNameOf } from "../../config/nodeAddresses.ts"
+import { isOnNetwork, nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { isOnNetwork, nameAsWorker, nodeOfWorker } from "../../config/workerSettings.ts"
+import { nameAsWorker, nodeOfWorker } from "../../config/workerSettings.ts"
 import { readStoredMember } from "../../store/workers/storedMember.ts"
 import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, mayHaveData, openReader } from "../../store/workers/workerStores.ts"
 import { orExit } from "../../terminal/Exit.ts"
 
-/** Returns the workers that have data afterwards. */
 export const fitStores = Effect.fnUntraced(
   function* (loaded: LoadedSettings) {
     const { settings } = loaded
     // If the database owns the sessions, the other members adopt the store of a missing worker.
-    if (keepsNothing(settings) || settings.cluster.ownership === "database") return []
+    if (keepsNothing(settings) || settings.cluster.ownership === "database") return
     const { workers } = settings.node
     let stores = yield* storesWithData(settings)
     const [first] = stores
-    if (first?.worker === 1 && isOnNetwork(settings.cluster) && differsByWorker(first.name, nameAtStart(settings, 1))) {
+    if (first?.worker === 1 && isOnNetwork(settings) && differsByWorker(first.name, nameAtStart(settings, 1))) {
       // Other nodes keep messages for the former name. So that member leaves, and the first store begins anew.
       const keeps = (worker: number) => worker >= 2 && worker <= Math.max(2, workers)
       yield* regroup(loaded, groupsOf(settings, stores, keeps))
@@ -29,10 +28,9 @@ export const fitStores = Effect.fnUntraced(
     }
     const hasSurplus = stores.some(({ worker }) => worker > workers)
     const isRenamed = stores.some(({ name, worker }) => worker > 1 && name !== nameAtStart(settings, worker))
-    if (hasSurplus || (isRenamed && !isOnNetwork(settings.cluster))) {
+    if (hasSurplus || (isRenamed && !isOnNetwork(settings))) {
       yield* regroup(loaded, groupsOf(settings, stores, (worker) => worker <= workers))
     }
-    return stores.map(({ worker }) => worker).filter((worker) => worker <= workers)
   }
 )
 

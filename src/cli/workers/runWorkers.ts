@@ -51,10 +51,7 @@ export const runWorkers = (
     const error = workersError(settings)
     if (error !== undefined) return yield* exitWith(ExitCode.Configuration, [`emqttd: ${error}`])
     yield* claimDataDirectory(dataDir)
-    const withData = yield* fitStoresToWorkers(loaded)
-    // A new worker does not know that the others have sessions. It would not wait until they have read their stores.
-    const numbers = Array.from({ length: workers }, (_, index) => index + 1)
-    const newWorkers = withData.length === 0 ? [] : numbers.filter((worker) => !withData.includes(worker))
+    yield* fitStoresToWorkers(loaded)
     const manager = yield* systemd(serviceEnvironment())
     const pool = new Map<number, WorkerProcess>()
     const reviewMemory = memorySum(pool, workers, watermarkShare(settings.node))
@@ -66,12 +63,18 @@ export const runWorkers = (
     /** All workers have been ready at the same time. A later crash does not change this. */
     let isComplete = false
 
+    /** A worker in its back-off is not awaited, because it may never start. */
+    const tellLoading = () => {
+      const loading = [...pool].flatMap(([worker, { isLoaded }]) => isLoaded ? [] : [worker])
+      for (const one of pool.values()) if (one.isLoaded && !one.isReady) one.tellLoading(loading)
+    }
+
     const start = (worker: number) => {
       restarts.started(worker, performance.now())
       const one: WorkerProcess = new WorkerProcess(worker, workers, args, {
+        loaded: tellLoading,
         ready: () => {
           reviewMemory()
-          if (!isStopping && [...pool.values()].every(({ isReady }) => isReady)) newWorkers.splice(0).forEach(start)
           const all = [...pool.values()]
           if (all.length === workers && all.every(({ isReady }) => isReady)) {
             isComplete = true
@@ -84,6 +87,7 @@ export const runWorkers = (
         ended: (how) => {
           if (pool.get(worker) === one) pool.delete(worker)
           reviewMemory()
+          if (isComplete && !isStopping) tellLoading()
           Queue.offerUnsafe(endings, { worker, ...how })
         }
       })
@@ -133,7 +137,7 @@ export const runWorkers = (
 
     return yield* Effect.gen(function* () {
       writeWorkersFile(dataDir, workers)
-      for (const worker of numbers) if (!newWorkers.includes(worker)) start(worker)
+      for (let worker = 1; worker <= workers; worker++) start(worker)
       yield* Effect.forkScoped(Effect.forever(Effect.map(hangUp, () => pool.forEach((one) => one.hangUp()))))
       const failed = yield* Effect.raceFirst(
         Effect.as(Deferred.await(allReady), undefined),

@@ -14,6 +14,7 @@ import {
   type Peer
 } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
+import { Machines } from "./Machines.ts"
 import {
   type Change,
   isPresent,
@@ -29,6 +30,8 @@ export interface MembershipOptions {
   readonly bus: Bus
   /** host:port at which other nodes reach this one. */
   readonly address: string
+  /** The other workers of this node. */
+  readonly workers?: ReadonlyArray<string>
   readonly now: number
   /** The interval of the node's clock. */
   readonly tickMillis: number
@@ -83,6 +86,7 @@ export class Membership implements BusPart, Members {
   ]
   readonly self: string
   readonly table: MemberTable
+  readonly machines: Machines
   private readonly options: MembershipOptions
   private readonly bus: Bus
   private readonly listeners: Array<MembersListener> = []
@@ -102,7 +106,7 @@ export class Membership implements BusPart, Members {
   private tableAt = 0
   private majorityIsKnown = false
   private isLeaving = false
-  /** True if more than half of the members that have not left are alive or suspect, this node included. */
+  /** True if more than half of the machines have a member that is alive or suspect, this one included. */
   seesMajority = true
 
   constructor(options: MembershipOptions) {
@@ -111,6 +115,7 @@ export class Membership implements BusPart, Members {
     this.now = options.now
     const { epoch, name } = options.bus.self
     this.self = name
+    this.machines = new Machines(name, options.workers)
     this.table = new MemberTable(options.maxMembers, options.forgetAfterMillis)
     const { address } = options
     this.table.apply({ name, epoch, incarnation: 0, status: "alive", address, ageSeconds: 0 }, options.now)
@@ -147,18 +152,13 @@ export class Membership implements BusPart, Members {
     this.learnOfItself(this.table.entryOf(this.own, this.now))
   }
 
-  /** The quorum is a majority of the members. Without it, this node may be on the smaller side of a split brain. */
+  /** The quorum is a majority of the machines. Without it, this node may be on the smaller side of a split brain. */
   private checkMajority(): void {
     this.majorityIsKnown = true
-    let seen = 0
-    let all = 0
-    for (const { status } of this.table.members.values()) {
-      if (status === "left") continue
-      all++
-      // The status of a member counts, not its link. A missing link between two nodes is not a split of the cluster.
-      if (status !== "dead") seen++
-    }
-    const majority = seen * 2 > all
+    // The status of a member counts, not its link. A missing link between two nodes is not a split of the cluster.
+    const dead = [...this.table.members.keys()].filter((name) => this.status(name) === "dead")
+    const { absent, running } = this.machines.count(this.present, dead)
+    const majority = running > absent
     if (majority === this.seesMajority) return
     this.seesMajority = majority
     this.options.onMajority?.(majority)
@@ -167,6 +167,7 @@ export class Membership implements BusPart, Members {
   /** Sets the address at which other nodes reach this one, once it listens. */
   announce(address: string): void {
     this.own.address = address
+    this.machines.setAddress(this.self, address)
     this.gossip.add(this.table.entryOf(this.own, this.now))
   }
 
@@ -371,8 +372,10 @@ export class Membership implements BusPart, Members {
     if (change === "full") return this.options.onFull?.(news.name)
     const member = this.table.get(news.name)
     if (member === undefined || (change === undefined && member.address === before)) return
+    this.majorityIsKnown = false
     if (member !== this.own) {
       const isCalled = member.status !== "left" && member.address !== ""
+      if (isCalled) this.machines.setAddress(member.name, member.address)
       this.options.onAddress?.(member.name, isCalled ? member.address : undefined)
     }
     // A new member sends its address in its first frame. It is not announced before that.
@@ -381,7 +384,6 @@ export class Membership implements BusPart, Members {
   }
 
   private changed({ before, isNewEpoch, member }: Change): void {
-    this.majorityIsKnown = false
     const { name, status } = member
     if (status === "suspect") {
       this.suspects.add(member)
@@ -457,7 +459,9 @@ export class Membership implements BusPart, Members {
     this.housekeepingAt = now + housekeepingMillis
     for (const member of this.table.members.values()) {
       if (isPresent(member) || member === this.own || now - member.since < this.options.forgetAfterMillis) continue
+      if (member.status === "dead" && this.machines.workers.has(member.name)) continue
       this.table.remove(member.name)
+      this.machines.forget(member.name)
       this.majorityIsKnown = false
       this.gossip.forget(member.name)
       this.options.onAddress?.(member.name, undefined)

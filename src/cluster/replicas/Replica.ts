@@ -15,6 +15,8 @@ export interface ReplicaOptions<A> extends Pick<ClusterContext, "bus" | "clock" 
   readonly digestMillis: number
   /** How long a tombstone is kept. A node must not be offline for longer. */
   readonly rememberMillis: number
+  /** True while a member that is never forgotten may need older tombstones. */
+  readonly keepsTombstones?: () => boolean
   /** Requests a call of `flush` in the cluster's turn. */
   readonly wake: () => void
   readonly frames: { readonly delta: FrameKind; readonly digest: FrameKind; readonly request: FrameKind }
@@ -255,7 +257,8 @@ export class Replica<A> implements BusPart {
 
   private onChange({ content, key, node, time }: Change<A>): void {
     const { bus, clock, get, rememberMillis, take } = this.options
-    const forgotten = content === null && time > 0 && millisOf(time) + rememberMillis < clock.millis
+    const forgotten = content === null && time > 0 && millisOf(time) + rememberMillis < clock.millis &&
+      this.options.keepsTombstones?.() !== true
     if (!clock.observe(time) || forgotten || !winsOver({ time, node }, this.timestamps.get(key))) return
     // A crash has taken this change from the node's own store. So it is older than every change of this process.
     if (node === bus.self.name && this.backdatedKeys.has(key)) this.changed(key, get(key) ?? null, time + 1)
@@ -271,6 +274,7 @@ export class Replica<A> implements BusPart {
   }
 
   private sweep(): void {
+    if (this.options.keepsTombstones?.() === true) return
     const before = this.options.clock.millis - this.options.rememberMillis
     let looked = 0
     for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && this.timestamps.tombstones > 0; buckets++) {

@@ -76,6 +76,8 @@ export interface ClusterRoutesOptions extends
   readonly post: (task: () => void) => void
   /** How long this node keeps messages for a silent member that it knew before its own start. */
   readonly forgetAfterMillis: number
+  /** The other workers of this node. Their messages are kept without that time limit. */
+  readonly workers?: ReadonlySet<string>
 }
 
 const noRouter: LocalRouter = {
@@ -94,7 +96,10 @@ const noRouter: LocalRouter = {
  * these peers.
  */
 export const peerKind = "cluster_peer"
-/** The kind of the records that name all other members. Each of them may keep messages for this node. */
+/**
+ * The kind of the records that name all other members. Each of them may keep messages for this node. The value is a
+ * zero byte, and then the host of a worker (membership/Machines.ts).
+ */
 export const memberKind = "cluster_member"
 /** The kind of the records that name shared groups with members on other nodes. */
 export const groupKind = "cluster_group"
@@ -320,7 +325,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     for (const name of this.expected) {
       if (this.routes.knows(name) || this.options.members.status(name) !== undefined) {
         this.expected.delete(name)
-      } else if (now - this.startedAt > this.options.forgetAfterMillis) {
+      } else if (now - this.startedAt > this.options.forgetAfterMillis && !this.options.workers?.has(name)) {
         this.expected.delete(name)
         this.options.journal.deleteRecordLazily(memberKind, name)
         this.routes.memberChanged(name, "forgotten")

@@ -3,12 +3,14 @@ import type { Sessions } from "../../session/Sessions.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { Bus, Members } from "../Bus.ts"
 import type { HybridClock } from "../HybridClock.ts"
+import type { Machines } from "../membership/Machines.ts"
 import type { PeerRequests } from "../requests/PeerRequests.ts"
 
 export interface ClusterContext {
   readonly bus: Bus
   readonly requests: PeerRequests
   readonly members: Members
+  readonly machines: Machines
   readonly sessions: Sessions
   readonly journal: Journal
   /** Makes tokens. */

@@ -84,8 +84,9 @@ export const cluster = section({
     ca: setting("ca", "CA certificates", file, "", "live")`
       A PEM file with the CAs that sign the certificates of nodes.`,
     minority: setting("minority", "When in the minority", choice(["serve", "refuse"]), "serve", "uniform")`
-      What happens while this node can reach no more than half of the members: "serve" (it continues, and synchronises
-      later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules).`,
+      What happens while this node can reach no more than half of the nodes: "serve" (it continues, and synchronises
+      later) or "refuse" (it accepts no new clients, and no changes of stored settings, users or access rules). The
+      workers of a node count as one.`,
     forgetAfterMillis: setting(
       "forget_after",
       "Time to remember a dead member",
@@ -93,7 +94,8 @@ export const cluster = section({
       "1d",
       "uniform"
     )`
-      How long a dead member is remembered, with the messages that wait for it. {range}.`,
+      How long a dead member is remembered, with the messages that wait for it. {range}. The workers of a node never
+      forget each other.`,
     ownership: setting("ownership", "Session ownership", choice(["gossip", "database"]), "gossip", "uniform")`
       Who decides which node has a session. "gossip": the nodes agree among themselves. "database": PostgreSQL decides,
       so a client keeps its session when its node is lost. All nodes then use the same store.url
@@ -163,7 +165,8 @@ export const cluster = section({
     )`
       How long the clients of a stopped node wait for their sessions. While a node is stopped, a client whose session
       is on it gets "server unavailable" from the other nodes. After this time the client gets a new session. {range};
-      "0s" = a new session at once. Only with ownership = "gossip".`,
+      "0s" = a new session at once. Only with ownership = "gossip". The workers of a node wait for each other's sessions
+      without a time limit. At the start, they keep their listeners closed for up to this time while one reads its store.`,
     waitAfterCrash: setting("wait_after_crash", "Wait after a crash", trueOrFalse, false, "uniform")`
       Whether clients also wait for a node that has crashed or is cut off; up to restart_timeout. Nobody knows the
       sessions of such a node, so new clients without a clean start wait too. false = a new session at once.`,

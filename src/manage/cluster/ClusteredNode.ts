@@ -41,8 +41,8 @@ export const isOutOfCluster = (node: ClusteredNode | undefined): boolean =>
 
 /** A node that has restarted during a split knows the other side only from its store. */
 export const isInMinority = ({ membership, routes }: ClusteredNode): boolean => {
-  const members = 1 + [...routes.others()].filter((name) => membership.status(name) !== "left").length
-  return !membership.seesMajority || new Set([membership.self, ...membership.present]).size * 2 <= members
+  const { absent, running } = membership.machines.count([membership.self, ...membership.present], routes.others())
+  return !membership.seesMajority || running <= absent
 }
 
 export interface LeaveOptions {

@@ -50,7 +50,7 @@ export const ClusterStatus = Schema.Struct({
   protocol: Schema.Struct({ lowest: Schema.Int, highest: Schema.Int }),
   /** The number of valid secrets: 0 without a secret, 2 during a change of the secret. */
   secrets: Schema.Int,
-  /** True if the node sees more than half of the members. */
+  /** True if the node sees more than half of the nodes. The workers of a node count as one. */
   majority: Schema.Boolean,
   /** Says how the node behaves without a majority. "refuse" means that it accepts no new clients. */
   minority: Schema.Literals(["serve", "refuse"]),

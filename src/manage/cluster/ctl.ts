@@ -135,7 +135,7 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
       "majority",
       status.majority
         ? "seen"
-        : `NOT seen: this node sees half of the members or fewer, and ${minority[status.minority]}`
+        : `NOT seen: this node sees half of the nodes or fewer, and ${minority[status.minority]}`
     ],
     [
       "sessions",
@@ -195,7 +195,7 @@ const status = Command.make("status", {}, () =>
     if (!status.majority) return yield* exitWith(ExitCode.Refused, [])
   })).pipe(
     Command.withDescription(
-      "List the members as this node sees them. Exit code 0 if it sees more than half of them, else 1."
+      "List the members as this node sees them. Exit code 0 if it sees more than half of the nodes, else 1."
     ),
     Command.withShortDescription("List the members")
   )

@@ -121,8 +121,16 @@ function* ofNode(node: ManagedNode): Iterable<FoundConcern> {
     yield { kind: "member", subject, message: `The link is refused: ${reason}.`, since: clock.toSystemTime(since) }
   }
   const members = node.clusteredNode === undefined ? [] : clusterStatus(node, node.clusteredNode).members
+  const { reconciler } = node.clusteredNode ?? {}
+  // With database ownership, a recovery broker serves the sessions of an absent worker.
+  const workers = reconciler === undefined || reconciler.hasDatabase ? [] : reconciler.awaited.absentWorkers
+  for (const { name, since } of workers) {
+    const message = "This worker does not run, so clients that may have a session on it are refused. " +
+      `The log has the cause. To give up its sessions, run: emqttd ctl cluster remove ${name}`
+    yield { kind: "member", subject: name, message, since: clock.toSystemTime(since) }
+  }
   for (const { link, link_fault, link_since, name, since, status } of members) {
-    if (link !== "down" || status === "left") continue
+    if (link !== "down" || status === "left" || workers.some((one) => one.name === name)) continue
     yield { kind: "member", subject: name, message: `The link is down: ${link_fault}`, since: link_since ?? since }
   }
   yield* ofAcme(node)

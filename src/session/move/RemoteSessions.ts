@@ -138,6 +138,10 @@ export interface Reconciler {
   readonly node: string
   /** True while a member is absent, and for a while afterwards. */
   readonly isUnsettled: boolean
+  /** True while another worker of this node does not respond. It may have a session of any client. */
+  readonly missesWorker: boolean
+  /** True while a worker of this node may need tombstones that are older than `cluster.forget_after`. */
+  readonly keepsTombstones: boolean
   /** True while this node may have missed connection records. */
   readonly isResyncing: boolean
   /** True if the database decides which session is the current one. */

@@ -216,7 +216,9 @@ export class WaitingConnects {
     if (granted.isFinal !== true) present?.move.applyRecord()
     const outdated = transfers.takeOutdated(clientId)
     // Copies stay in the store for a while. A clean start ends them with a tombstone, or a crash would bring them back.
-    const endsCopies = connect.cleanStart && (isStored(outdated) || transfers.of(clientId).some(isStored))
+    // An absent worker may have a copy too. But clean sessions have to work while the store does not.
+    const endsCopies = connect.cleanStart && (isStored(outdated) || transfers.of(clientId).some(isStored) ||
+      (reconciler?.missesWorker === true && !journal.isStalled))
     if (endsCopies) registry.awaitEnd(clientId, journal.barrier())
     const session = registry.open(request, owner)
     if (session !== present) transfers.outdate(clientId)

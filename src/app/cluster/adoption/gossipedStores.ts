@@ -64,10 +64,17 @@ export const gossipedStores = (own: Engine) =>
 
     const usesGossip = (name: string) =>
       lease === undefined || (!lease.isRequired && lease.watch.row(name) === undefined)
+    /** A worker's parent starts it again. So its store is due only when its whole machine is gone. */
+    const hasRunningWorker = (name: string) =>
+      membership.present.some((one) =>
+        membership.machines.areSame(one, name) && !introductions.details.get(one)?.replacedEpoch
+      )
     let absentSince = new Map<string, number>()
     const due = () => {
       const now = scheduler.refresh()
-      const missing = node.state === "member" ? absent().filter(([name]) => usesGossip(name)) : []
+      const missing = node.state === "member"
+        ? absent().filter(([name]) => usesGossip(name) && !hasRunningWorker(name))
+        : []
       absentSince = new Map(missing.map(([name]) => [name, absentSince.get(name) ?? now]))
       const turn = membership.present
         .filter((name) => stores.all.has(name) && introductions.details.get(name)?.replacedEpoch === 0)

@@ -157,6 +157,7 @@ export class GossipOwnership implements Ownership {
     if (granted.refused === true) return search.done({ _tag: "Refused" })
     if (granted.token === 0) return search.done({ _tag: "Superseded" })
     this.awaitSession(search.clientId, granted, (outcome, token) => {
+      if (outcome === "failed") this.unsettle()
       this.arrived(search, { token, from: granted.from }, typeof outcome === "string" ? null : outcome)
     })
     this.confirmations.look()

@@ -1,7 +1,7 @@
 // Keeps a client that wants to resume its session from getting a new one while a node restarts. Its CONNECT is repeated
 // while the session is between running nodes, and gets "server unavailable" while the session is on an awaited member
 // (../reconcile/AwaitedMembers.ts). Plain code in the cluster's turns.
-// Invariant: around a planned stop, such a client gets a new session only if no awaited member may have its session
+// Invariant: around a planned stop and among workers, such a client gets a new session only if no awaited member may have its session
 // and every peer has said that it has none.
 import { isOfClient, shownId } from "../../../config/sessionIds.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
@@ -13,7 +13,7 @@ import type { Absence, AwaitedMembers } from "../reconcile/AwaitedMembers.ts"
 import type { Takeover } from "../Takeover.ts"
 import type { Directory } from "./Directory.ts"
 
-/** Nodes that start together, such as workers, meet within this time, in ms. A CONNECT waits for that. */
+/** Nodes that start together meet within this time, and a crashed worker is back. A CONNECT waits for that. In ms. */
 const meetMillis = 10_000
 
 /**
@@ -88,12 +88,13 @@ export class Resumptions {
    * says yes until this node has confirmed the move, and that confirmation follows the request.
    */
   private queryPeers(clientId: string, peers: ReadonlyArray<string>, done: (isNowhere: boolean) => void): void {
-    const { members, requests } = this.options
+    const { members, requests, slowdown } = this.options
+    const query = { ...sessionQuery, limitMillis: sessionQuery.limitMillis * slowdown }
     const absent = members.awaited.map(({ name }) => name)
     let open = peers.length
     if (open === 0) return done(true)
     for (const peer of peers) {
-      requests.send(sessionQuery, peer, { clientId, absent }, (result) => {
+      requests.send(query, peer, { clientId, absent }, (result) => {
         if (open === 0) return
         const mayExist = "error" in result || result.response
         open = mayExist ? 0 : open - 1
@@ -108,10 +109,11 @@ export class Resumptions {
 
   /** `member` is the absent member that the claim waits for. Undefined: the session may be on a running node. */
   private postpone(claim: ConnectClaim, member: Absence | undefined): void {
+    const { members, now } = this.options
     const mayComeSoon = member === undefined ||
-      (member.cause === "unseen" && this.options.now() - member.since < meetMillis)
+      ((member.cause === "unseen" || members.isWorker(member.name)) && now() - member.since < meetMillis)
     if (mayComeSoon) this.postponed.push(claim)
-    else refuse(claim, member)
+    else this.refuse(claim, member)
   }
 
   private lookAgain(claim: ConnectClaim, now: number): void {
@@ -120,9 +122,18 @@ export class Resumptions {
     const isHere = this.isResumable(clientId)
     const member = isHere ? members.unseenFor(clientId) : members.holderOf(clientId)
     const isLate = now >= deadline && (!isHere || member !== undefined)
-    if (isLate || claim.isAbandoned()) refuse(claim, member)
+    if (isLate || claim.isAbandoned()) this.refuse(claim, member)
     else if (member === undefined) claimAgain(claim)
     else this.postpone(claim, member)
+  }
+
+  private refuse({ done }: ConnectClaim, member: Absence | undefined): void {
+    const reason = member === undefined
+      ? "its session may be on a node that has not handed it over in time (cluster.claim_timeout)"
+      : this.options.members.isWorker(member.name)
+      ? `its session may be on the worker ${member.name}, which does not run (emqttd ctl attention)`
+      : `its session waits for the return of the node ${member.name} (cluster.restart_timeout)`
+    done({ _tag: "Unavailable", reason })
   }
 
   /** True if the session may be where a session query does not find it. */
@@ -164,11 +175,3 @@ export class Resumptions {
 
 /** Bridges and message rules do not wait. They go on with new messages, and the stored ones follow. */
 const resumes = ({ cleanStart, clientId }: ConnectClaim): boolean => !cleanStart && isOfClient(clientId)
-
-const refuse = ({ done }: ConnectClaim, member: Absence | undefined): void =>
-  done({
-    _tag: "Unavailable",
-    reason: member === undefined
-      ? "its session may be on a node that has not handed it over in time (cluster.claim_timeout)"
-      : `its session waits for the return of the node ${member.name} (cluster.restart_timeout)`
-  })

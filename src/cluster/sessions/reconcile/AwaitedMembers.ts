@@ -2,6 +2,7 @@
 // a list of its sessions, and running nodes pass such lists on to nodes that start. Plain code in the cluster's turns.
 // Lists are only in memory, because a member may have run again while this node was down. So after its own stop, a node
 // expects any session on each member, until it meets that member or a peer that knows better.
+// Invariant: another worker of this node is awaited after any absence and without a deadline, unless it is removed.
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { getOrInsert } from "../../../std/collections.ts"
 import { fnv1a, mixed } from "../../../std/hash.ts"
@@ -10,6 +11,7 @@ import { type BusPart, FrameKind, type MemberChange, type MembersListener, type 
 import { BodyReader, BodyWriter } from "../../frameBody.ts"
 import type { ClusterContext } from "../ClusterContext.ts"
 import { FrameQueue } from "../gossip/FrameQueue.ts"
+import type { Absences } from "./Absences.ts"
 import type { ConnectionRecords } from "./ConnectionRecords.ts"
 
 /** A later cause in this list is more exact, so it wins between two reports about one life of a member. */
@@ -92,6 +94,7 @@ const settleMillis = 30_000
 const empty = new Uint8Array(0)
 
 export interface AwaitedMembersOptions extends ClusterContext {
+  readonly absences: Pick<Absences, "isUnsettled">
   readonly records: Pick<ConnectionRecords, "get">
   readonly services: Pick<SessionServices, "counters" | "journal" | "settings">
 }
@@ -108,6 +111,8 @@ export class AwaitedMembers implements BusPart, MembersListener {
   private readonly stored = new Set<string>()
   private readonly startedAt: number
   private settlesAt = 0
+  /** Until then, a worker that has returned may still lack tombstones. */
+  private workersSettleAt = 0
   /** The notice of this node, once it stops. */
   private notice: Absence | undefined
   /** The peers that have not confirmed the notice yet. */
@@ -118,6 +123,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
     this.startedAt = options.now()
     this.settings = options.services.settings.cluster
     this.frames = new FrameQueue(options.bus, options.services.counters)
+    for (const name of options.machines.workers) this.absences.set(name, this.beginning({ name, epoch: 0 }, "unseen"))
   }
 
   // --- questions about sessions ------------------------------------------------------------------------------------
@@ -130,8 +136,31 @@ export class AwaitedMembers implements BusPart, MembersListener {
   /** True while a session may exist although the directory does not list it, and its client must not lose it. */
   get isWatchful(): boolean {
     const { restartTimeoutMillis, waitAfterCrash } = this.settings
-    if (restartTimeoutMillis === 0) return false
-    return waitAfterCrash || this.options.now() < this.settlesAt || this.awaited.length > 0
+    const { absences, machines, now } = this.options
+    // A frozen worker keeps its link for some seconds.
+    if (this.awaited.length > 0 || (machines.workers.size > 0 && absences.isUnsettled)) return true
+    return restartTimeoutMillis > 0 && (waitAfterCrash || now() < this.settlesAt)
+  }
+
+  /** The other workers of this node that are awaited. */
+  get absentWorkers(): ReadonlyArray<Absence> {
+    return this.expected.filter(({ name }) => this.isWorker(name))
+  }
+
+  /** True while this worker or another one of its node may lack tombstones, however old they are. */
+  get keepsTombstones(): boolean {
+    return this.options.now() < this.workersSettleAt || this.missesWorker
+  }
+
+  /** True while another worker of this node is absent or suspected. */
+  get missesWorker(): boolean {
+    const { machines, members } = this.options
+    if (machines.workers.size === 0) return false
+    return this.absentWorkers.length > 0 || [...machines.workers].some((name) => members.status(name) === "suspect")
+  }
+
+  isWorker(name: string): boolean {
+    return this.options.machines.workers.has(name)
   }
 
   /** Returns an awaited member that may have the client's session. */
@@ -164,13 +193,14 @@ export class AwaitedMembers implements BusPart, MembersListener {
     )
   }
 
-  private isExpected({ cause }: Absence): boolean {
+  private isExpected({ cause, name }: Absence): boolean {
     const { restartTimeoutMillis, waitAfterCrash } = this.settings
-    return restartTimeoutMillis > 0 && cause !== "gone" && (cause !== "lost" || waitAfterCrash)
+    if (cause === "gone") return false
+    return this.isWorker(name) || (restartTimeoutMillis > 0 && (cause !== "lost" || waitAfterCrash))
   }
 
-  private isOverdue({ since }: Absence): boolean {
-    return this.options.now() - since >= this.settings.restartTimeoutMillis
+  private isOverdue({ name, since }: Absence): boolean {
+    return !this.isWorker(name) && this.options.now() - since >= this.settings.restartTimeoutMillis
   }
 
   /** A clean start during the absence has ended the session there. */
@@ -232,7 +262,12 @@ export class AwaitedMembers implements BusPart, MembersListener {
     this.forget(name)
     if (this.settings.waitAfterCrash || this.notice !== undefined) this.store(name)
     // The absences go first, so a peer that knows of this node's part has them too.
-    for (const absence of this.absences.values()) this.tell(name, absence)
+    for (const absence of this.absences.values()) {
+      // Other machines would wait for a worker that has only crashed. Each worker knows the others by itself.
+      if (absence.cause !== "unseen" || !this.isWorker(absence.name) || this.stored.has(absence.name)) {
+        this.tell(name, absence)
+      }
+    }
     // This node may be gone before the peer responds. The peer would take that for a crash.
     if (this.notice !== undefined) this.tell(name, this.notice)
     this.frames.send(name, FrameKind.AwaitsMembers, empty)
@@ -274,7 +309,7 @@ export class AwaitedMembers implements BusPart, MembersListener {
   tick(now: number): void {
     this.frames.tick()
     for (const { name, since } of this.absences.values()) {
-      if (now - since > this.settings.forgetAfterMillis) this.absences.delete(name)
+      if (now - since > this.settings.forgetAfterMillis && !this.isWorker(name)) this.absences.delete(name)
     }
     this.dropUnawaited()
   }
@@ -284,6 +319,8 @@ export class AwaitedMembers implements BusPart, MembersListener {
     const { name } = news
     if (name === from) this.frames.send(from, FrameKind.StopNoted, empty)
     else if (name === bus.self.name || bus.peers.has(name)) return
+    // Another machine may have forgotten a worker of this node. A removal comes through `memberChanged`.
+    if (news.cause === "gone" && this.isWorker(name)) return
     clock.observe(news.token)
     const known = this.absences.get(name)
     // A node that has run for so long knows all members for which anybody should wait.
@@ -296,7 +333,11 @@ export class AwaitedMembers implements BusPart, MembersListener {
   private forget(name: string): void {
     const absence = this.absences.get(name)
     this.absences.delete(name)
-    if (absence !== undefined && this.isExpected(absence)) this.settlesAt = this.options.now() + settleMillis
+    if (absence === undefined || !this.isExpected(absence)) return
+    const settlesAt = this.options.now() + settleMillis
+    if (this.isWorker(name)) this.workersSettleAt = settlesAt
+    // A worker that starts with sessions unsettles the cluster. So new workers need no session queries.
+    if (!this.isWorker(name) || absence.cause !== "unseen") this.settlesAt = settlesAt
   }
 
   private beginning({ epoch, name }: Pick<Peer, "epoch" | "name">, cause: Absence["cause"]): Absence {

@@ -2,7 +2,6 @@
 // together, and decides whether a will is still valid. The registry and the sessions call the methods of Reconciler in
 // their own turns. While the cluster is settled, the only work here for a CONNECT is to copy its will.
 import { tickMillisAt } from "../../../config/crowding.ts"
-import { nodeOfWorker } from "../../../config/workerSettings.ts"
 import type { Message } from "../../../mqtt/Message.ts"
 import type { MessageId } from "../../../router/RemoteRoutes.ts"
 import { LastWill } from "../../../session/LastWill.ts"
@@ -48,20 +47,20 @@ export class ClusterReconciler implements Reconciler, BusPart {
   constructor(options: ClusterReconcilerOptions) {
     this.options = options
     this.idOf = options.idOf
-    const { services: { counters, settings: { cluster, node } }, sessions } = options
+    const { services: { counters, settings: { cluster } }, sessions } = options
     const absences = this.absences = new Absences(options)
     const records = this.records = new ConnectionRecords({
       ...options,
       counts: counters,
       rememberMillis: cluster.forgetAfterMillis,
+      keepsTombstones: () => this.keepsTombstones,
       maxRecords: cluster.maxFacts,
       onNews: (clientId) => sessions.transfers.reconcile(clientId)
     })
-    this.awaited = new AwaitedMembers({ ...options, records })
+    this.awaited = new AwaitedMembers({ ...options, absences, records })
     this.resync = new Resync({ ...options, absences, records })
     this.windows = new DedupWindows(options.now, cluster.maxReceiptBlocks, counters)
-    const isOwnWorker = (name: string) => node.worker > 0 && nodeOfWorker(name) === nodeOfWorker(node.name)
-    const copies = this.copies = new WillCopies({ ...options, isOwnWorker })
+    const copies = this.copies = new WillCopies(options)
     this.backup = copies.inherited = new WillBackup({ ...options, absences, copies, publish: this.execute.bind(this) })
     this.parts = [absences, records, this.awaited, this.resync, this.copies, this.backup, this]
   }
@@ -84,6 +83,14 @@ export class ClusterReconciler implements Reconciler, BusPart {
 
   get isUnsettled(): boolean {
     return this.absences.isUnsettled
+  }
+
+  get missesWorker(): boolean {
+    return this.awaited.missesWorker
+  }
+
+  get keepsTombstones(): boolean {
+    return this.awaited.keepsTombstones
   }
 
   get isResyncing(): boolean {
@@ -121,10 +128,11 @@ export class ClusterReconciler implements Reconciler, BusPart {
 
   connected(clientId: string, token: number, cleanStart: boolean): void {
     const record = { node: this.node, token, endedBefore: cleanStart ? token : 0 }
+    const { machines, services: { settings } } = this.options
+    const isAwaited = settings.cluster.waitAfterCrash || machines.workers.size > 0
     // If a crash undid the connection, this connection record would make the client's only session count as outdated.
-    if (this.options.services.settings.cluster.waitAfterCrash && !cleanStart) {
-      this.records.recordSafely(clientId, record)
-    } else this.records.record(clientId, record)
+    if (isAwaited && !cleanStart) this.records.recordSafely(clientId, record)
+    else this.records.record(clientId, record)
   }
 
   ended(clientId: string, token: number): void {

@@ -37,6 +37,8 @@ interface Backlog {
 
 export interface ConnectionRecordsOptions extends PostingContext {
   readonly rememberMillis: number
+  /** True while a member that is never forgotten may need older records. */
+  readonly keepsTombstones?: () => boolean
   /** Above this number, the oldest record is dropped. */
   readonly maxRecords: number
   readonly counts: { cluster_facts_dropped_total: number }
@@ -167,6 +169,7 @@ export class ConnectionRecords implements BusPart {
   tick(): void {
     this.flush()
     for (const [peer, backlog] of this.backlogs) this.sendBacklog(peer, backlog)
+    if (this.options.keepsTombstones?.() === true) return
     let left = recordsPerTick
     for (const [clientId, record] of this.records) {
       if (left-- === 0 || !this.isOld(record)) return

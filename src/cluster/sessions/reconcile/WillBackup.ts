@@ -1,7 +1,7 @@
 // Keeps the wills that other nodes copy to this one (WillCopies.ts), and publishes them if their node is lost. The
 // copies are in memory only, and the limits of their nodes keep their number bounded. This node inherits the wills of a
 // dead node, so they also go to its own backup node.
-// Invariant: a node that sees less than half of the members publishes no wills, because it may be the one that is cut
+// Invariant: a node that sees less than half of the machines publishes no wills, because it may be the one that is cut
 // off.
 import { Effect } from "effect"
 import type { WillCopy } from "../../../session/move/RemoteSessions.ts"
@@ -226,7 +226,9 @@ export class WillBackup implements BusPart, InheritedWills {
       for (const lost of this.lostNodes) {
         const { peer: { name }, wills } = lost
         while (wills.size > 0 && this.lostNodes.has(lost)) {
-          const receiver = [...usable].find((one) => one !== name)
+          const others = [...usable].filter((one) => one !== name)
+          // The other workers of this node usually stop with it.
+          const receiver = others.find((one) => !this.options.machines.workers.has(one)) ?? others[0]
           if (receiver === undefined) {
             this.options.services.log.warning("cluster: no node takes the wills over", { of: name, wills: wills.size })
             break
@@ -276,10 +278,12 @@ export class WillBackup implements BusPart, InheritedWills {
   }
 
   private isInDoubt({ peer, peer: { name } }: LostNode): boolean {
-    const { absences, bus, hasLease, members } = this.options
+    const { absences, bus, hasLease, machines, members } = this.options
     const status = members.status(name)
     const mayRun = status === "alive" || status === "suspect" || hasLease?.(name) === true
-    return this.isLinked(peer) || (mayRun && !this.isBack(name)) || absences.absent.size > bus.peers.size + 1
+    if (this.isLinked(peer) || (mayRun && !this.isBack(name))) return true
+    const { absent, running } = machines.count([bus.self.name, ...bus.peers.keys()], absences.absent)
+    return absent > running
   }
 
   /** Checks one slice. Returns false after the last one. */

@@ -24,8 +24,6 @@ interface HeldClient {
 }
 
 export interface WillCopiesOptions extends PostingContext {
-  /** True for another worker of this node. */
-  readonly isOwnWorker: (name: string) => boolean
   /** True for a recovery broker in this process. */
   readonly runsHere: (name: string) => boolean
 }
@@ -125,16 +123,18 @@ export class WillCopies implements BusPart {
     if (rest === null) this.uncopiedInherited.shift()
   }
 
-  /** Prefers a node on another host, because the workers of one host are lost together. */
+  /** Prefers another machine, because its workers are lost together. Nodes with one host in their names may be too. */
   private choose(): void {
-    const { bus, isOwnWorker, runsHere } = this.options
+    const { bus, machines, runsHere } = this.options
     const able = [...bus.peers.values()].filter(reconciles).map(({ name }) => name).filter((name) => !runsHere(name))
-    const distant = able.filter((name) => hostOf(name) !== hostOf(bus.self.name))
-    const backup = able.length === 0 ? "" : rendezvous(distant.length > 0 ? distant : able, bus.self.name)
+    const elsewhere = able.filter((name) => !machines.workers.has(name))
+    const distant = elsewhere.filter((name) => hostOf(name) !== hostOf(bus.self.name))
+    const best = [distant, elsewhere, able].find((names) => names.length > 0)
+    const backup = best === undefined ? "" : rendezvous(best, bus.self.name)
     if (backup === this.backup) return
     bus.send(this.backup, FrameKind.Wills, Uint8Array.of(1))
     this.backup = backup
-    this.needsConfirmation = backup !== "" && !isOwnWorker(backup)
+    this.needsConfirmation = backup !== "" && !machines.workers.has(backup)
     this.asked = ""
     this.isSilent = false
     this.takesInherited = undefined
