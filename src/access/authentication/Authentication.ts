@@ -29,6 +29,8 @@ import {
   type Verdict
 } from "./Authenticator.ts"
 import type { FailureGuard } from "./FailureGuard.ts"
+import { isGenerated } from "./passwords/PasswordHash.ts"
+import { verifyAtOnce } from "./passwords/verifyPassword.ts"
 
 export type { Verdict } from "./Authenticator.ts"
 
@@ -261,7 +263,7 @@ export class Authentication {
     let cause = earlier
     for (let i = index; i < this.authenticators.length; i++) {
       const authenticator = this.authenticators[i]
-      if (authenticator === undefined) continue
+      if (authenticator === undefined || this.maySkip(i, credentials)) continue
       const result = this.check(authenticator, i, credentials)
       if (Effect.isEffect(result)) return { _tag: "Asked", index: i, result, cause }
       if (result._tag !== "Ignore") return { ...result, by: authenticator.name }
@@ -271,6 +273,21 @@ export class Authentication {
     // [MQTT5-3.1.4-2] [MQTT-3.1.4-2]
     const reasonCode = credentials.userName === undefined ? ReasonCode.NotAuthorized : ReasonCode.BadUserNameOrPassword
     return { ...refuse(reasonCode, unknownClientReason(credentials)), ...cause && { cause } }
+  }
+
+  /**
+   * An authenticator that does not know a user checks a decoy hash, which may be slow. A client with the right
+   * generated password of a later authenticator does not wait for that.
+   */
+  private maySkip(index: number, credentials: Credentials): boolean {
+    const { authenticators } = this
+    const { password } = credentials
+    const hashOf = authenticators[index]?.hashOf
+    if (password === undefined || hashOf === undefined || index === authenticators.length - 1) return false
+    return hashOf(credentials) === undefined && authenticators.slice(index + 1).some((later) => {
+      const hash = later.hashOf?.(credentials)
+      return hash !== undefined && isGenerated(hash) && verifyAtOnce(hash, password) === true
+    })
   }
 
   private askRest(first: Asked, credentials: Credentials, applicant: Applicant): Effect.Effect<Verdict> {

@@ -4,6 +4,7 @@ import type { Effect } from "effect"
 import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
 import type { Applicant } from "../../otp/AdmissionQueue.ts"
 import type { RuleFile } from "../rules/Rule.ts"
+import type { PasswordHash } from "./passwords/PasswordHash.ts"
 
 /** The claims of a client in its CONNECT, and what the listener knows about it. */
 export interface Credentials {
@@ -117,6 +118,8 @@ export interface Authenticator {
    * CPU to the checks.
    */
   readonly refusalOf?: (applicant: Applicant) => Deny | undefined
+  /** For an authenticator that has all its users in memory: returns the hash of this client's user, if there is one. */
+  readonly hashOf?: (credentials: Credentials) => PasswordHash | undefined
   /**
    * Called after a reload for each client that this type of authenticator has allowed. Returns true if the client may
    * stay with the same rights. It must return at once, without the password. Without this method, all clients stay.

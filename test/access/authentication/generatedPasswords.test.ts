@@ -2,14 +2,17 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { pbkdf2Sync } from "node:crypto"
-import type { Authenticator } from "../../../src/access/authentication/Authenticator.ts"
+import { Authentication } from "../../../src/access/authentication/Authentication.ts"
+import type { Authenticator, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { passwordFileAuthenticator } from "../../../src/access/authentication/authenticators/passwordFileAuthenticator.ts"
 import { usersAuthenticator } from "../../../src/access/authentication/authenticators/usersAuthenticator.ts"
+import { FailureGuard } from "../../../src/access/authentication/FailureGuard.ts"
 import { generatePassword } from "../../../src/access/authentication/passwords/generatePassword.ts"
 import { formatPasswordHash, isGenerated } from "../../../src/access/authentication/passwords/PasswordHash.ts"
 import { makeUser } from "../../../src/access/users/makeUser.ts"
 import { storedUser, type User } from "../../../src/access/users/User.ts"
 import { UserDatabase } from "../../../src/access/users/UserDatabase.ts"
+import { defaultSettings } from "../../../src/config/Settings.ts"
 import type { Journal } from "../../../src/store/Journal.ts"
 import { authenticatorParts } from "../../support/authenticatorParts.ts"
 
@@ -36,18 +39,20 @@ const authenticators: Record<string, (all: ReadonlyArray<User>) => Authenticator
     )
 }
 
+const credentials = (userName: string, password: string): Credentials => ({
+  clientId: "c1",
+  userName,
+  password: Buffer.from(password),
+  address: "10.0.0.1",
+  listener: "tcp",
+  certificateName: undefined,
+  certificateSubject: undefined,
+  protocolVersion: 5
+})
+
 /** The result, and whether it had to wait for a slow hash. */
 const outcome = async (authenticator: Authenticator, userName: string, password: string): Promise<string> => {
-  const result = authenticator.check({
-    clientId: "c1",
-    userName,
-    password: Buffer.from(password),
-    address: "10.0.0.1",
-    listener: "tcp",
-    certificateName: undefined,
-    certificateSubject: undefined,
-    protocolVersion: 5
-  })
+  const result = authenticator.check(credentials(userName, password))
   return Effect.isEffect(result) ? `slow ${(await Effect.runPromise(result))._tag}` : `fast ${result._tag}`
 }
 
@@ -88,6 +93,20 @@ describe.each(Object.entries(authenticators))("the authenticator %s", (_, authen
     const all = [meter, { ...meter, name: "meter-2" }, ann]
     assert.deepStrictEqual(await outcomes(all), ["fast Allow", "slow Deny", "slow Ignore"])
     assert.strictEqual(await outcome(authenticatorOf(all), "ann", generated.password), "slow Deny")
+  })
+
+  it("delays no generated password of a later authenticator, unless it has that user too", () => {
+    const ask = (own: ReadonlyArray<User>, password: string) =>
+      new Authentication([authenticatorOf(own), authenticatorOf([meter])], {
+        ...defaultSettings.authentication,
+        ...authenticatorParts(),
+        guard: new FailureGuard(defaultSettings.authentication),
+        unknownClientReason: () => "",
+        fork: () => () => {}
+      }).ask(credentials("meter", password), () => {})._tag
+    assert.strictEqual(ask([ann], generated.password), "Allow")
+    assert.strictEqual(ask([ann], "wrong"), "Awaited")
+    assert.strictEqual(ask([{ ...ann, name: "meter" }], generated.password), "Awaited")
   })
 })
 

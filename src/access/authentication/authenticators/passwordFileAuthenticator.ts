@@ -50,6 +50,7 @@ export const passwordFileAuthenticator = (
         return right ? { _tag: "Allow", superuser: entry.superuser, userName } : wrongPassword
       })
     },
+    hashOf: ({ userName = "" }) => users.get(userName)?.hash,
     refusalOf: passwords.refusalOf,
     stillAllows: ({ superuser, userName }) => {
       const entry = userName === undefined ? undefined : users.get(userName)

@@ -43,6 +43,7 @@ export const usersAuthenticator = (
         return { _tag: "Allow", superuser: user.superuser, userName: key === "client_id" ? undefined : userName }
       })
     },
+    hashOf: ({ clientId, userName = "" }) => users.find(key === "client_id" ? clientId : userName)?.passwordHash,
     refusalOf: passwords.refusalOf,
     stillAllows: ({ clientId, superuser, userName }) => {
       const user = users.find((key === "client_id" ? clientId : userName) ?? "")
