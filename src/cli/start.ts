@@ -16,6 +16,7 @@ import type { Reloaded } from "../manage/node/api.ts"
 import type { HostProgram } from "../manage/server/ManagedNode.ts"
 import { onSignals } from "../platform/Signals.ts"
 import { hostPort } from "../platform/Tcp.ts"
+import { usedMemory } from "../platform/usedMemory.ts"
 import { SumCheck } from "../session/memoryGuard.ts"
 import type { Engine } from "../store/Engine.ts"
 import { ExitCode, exitWith, orExit } from "../terminal/Exit.ts"
@@ -93,7 +94,7 @@ export const start = <R>(startBroker: StartBroker, { again, hangUp, loaded, onRe
     const isWorker = settings.node.worker > 0
     if (isWorker) endWithParent()
     const hasAllWorkers = isWorker ? hearOfAllWorkers() : () => true
-    const isSumHigh = isWorker ? reportMemory(process, process.memoryUsage.rss()) : undefined
+    const isSumHigh = isWorker ? reportMemory(process, usedMemory()) : undefined
     const directory = yield* claimDataDirectory(settings.node.dataDir, isWorker)
     if (!isWorker) yield* fitStoresToWorkers(loaded)
     const broker = yield* orExit(startBroker(loaded, (offered) => shutdown = offered)).pipe(

@@ -77,7 +77,9 @@ export const startTakeover = Effect.fnUntraced(function* (
       afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
       post: (task) => cluster.post(task),
       isFull: () =>
-        clusteredNode.lifecycle.state !== "member" || sessions.clientCount >= services.nodeLimits.sessions ||
+        clusteredNode.lifecycle.state !== "member" ||
+        // The default limit only keeps new sessions out. Those of a node that leaves or has died must find a place.
+        sessions.clientCount >= (services.settings.session.maxSessions || Infinity) ||
         (journal.enabled ? journal.failing !== null || journal.isReserveLow : services.memory.isFull)
     },
     // With a table of owners, a node still begins with gossip, unless its cluster has gone over to the table before.
