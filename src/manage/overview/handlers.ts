@@ -329,9 +329,12 @@ function* ofConnections(node: ManagedNode): Iterable<FoundConcern> {
     client_id: all.at(-1)?.clientId || undefined
   })
   for (const [subject, all] of mostFrequent("disconnected", ({ clientId }) => clientId)) {
-    if (subject !== "" && all.length >= manyReconnects) {
+    if (subject !== "" && (all.length >= manyReconnects || all.at(-1)?.info.advice !== undefined)) {
       yield { kind: "reconnecting", subject, ...described(all, "lost") }
     }
+  }
+  for (const [subject, all] of mostFrequent("publish_denied", ({ clientId }) => clientId)) {
+    yield { kind: "refused", subject, ...described(all, "may be stuck") }
   }
   for (const [subject, all] of mostFrequent("refused", addressOf)) {
     yield { kind: "refused", subject, ...described(all, "refused", otherReasons(all)) }
