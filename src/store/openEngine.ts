@@ -6,11 +6,15 @@ import { nodeNameOf } from "../config/nodeAddresses.ts"
 import type { StoreSettings } from "../config/sections/store.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { LogSink } from "../metrics/EventLog.ts"
+import { memoryLimit } from "../platform/memoryLimit.ts"
 import type { Engine, StoreFailure } from "./Engine.ts"
 import { openMemory } from "./MemoryEngine.ts"
 import { openOwnStore } from "./shared/openMemberStore.ts"
 import { diskWatchMillis, type OpenOptions } from "./sqlite/protocol.ts"
 import { openSqlite } from "./sqlite/SqliteEngine.ts"
+
+/** A burst for a persistent session fills SQLite's caches. So on a small machine each gets only this part of the memory. */
+const partOfMemory = 1 / 24
 
 export const storeFile = (dataDirectory: string): string => path.join(dataDirectory, "store.sqlite")
 
@@ -18,7 +22,7 @@ export const openEngine = (
   { ca, durability, engine, maxBytes, url }: StoreSettings,
   dataDirectory: string,
   log: LogSink,
-  watch?: Pick<OpenOptions, "storesOnDisk" | "watchMillis">
+  watch?: Pick<OpenOptions, "cacheBytes" | "storesOnDisk" | "watchMillis">
 ): Effect.Effect<Engine, StoreFailure, Scope.Scope> => {
   if (durability === "memory" || engine === "memory") return openMemory
   if (engine === "sqlite") {
@@ -39,7 +43,9 @@ export const openNodeEngine = Effect.fnUntraced(function* (
   const { cluster, node, store } = settings
   const { ca, durability, url } = store
   if (cluster.ownership === "gossip" || durability === "memory") {
-    const watch = { storesOnDisk: Math.max(1, node.workers), watchMillis: diskWatchMillis * slowdownOf(settings) }
+    const stores = Math.max(1, node.workers)
+    const cacheBytes = memoryLimit() * (node.memoryHighWatermark || 1) / stores * partOfMemory
+    const watch = { cacheBytes, storesOnDisk: stores, watchMillis: diskWatchMillis * slowdownOf(settings) }
     return yield* openEngine(store, node.dataDir, log, watch)
   }
   if (durability === "process") {

@@ -16,7 +16,7 @@ import { pageBytes } from "./pages/scanWal.ts"
 import { isTreeSound, readSchema, type SchemaEntry } from "./pages/trees.ts"
 import type { OpenOptions } from "./protocol.ts"
 import { finishSalvage, salvage } from "./salvage.ts"
-import { applicationId, isOwnStatement, prepareSchema, storeVersion } from "./schema.ts"
+import { applicationId, isOwnStatement, limitCache, prepareSchema, storeVersion } from "./schema.ts"
 import { addTimeChecksum, logDamage, SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
 
@@ -53,6 +53,7 @@ export class GuardedDatabase {
   private open(): Opened {
     const { notice, options } = this
     const version = prepareSchema(this.database, options.name, options.sync)
+    limitCache(this.database, options.cacheBytes)
     const statements = new Statements(this.database)
     const losses = new LossRecorder(logDamage(options.name, notice), this.onLoss)
     if (version < storeVersion) migrate(statements, version, options, { notice, losses })

@@ -34,6 +34,7 @@ export interface SqliteOptions {
   readonly maxBytes?: number
   readonly storesOnDisk?: OpenOptions["storesOnDisk"]
   readonly watchMillis?: OpenOptions["watchMillis"]
+  readonly cacheBytes?: OpenOptions["cacheBytes"]
   readonly limits?: LogLimits
 }
 
@@ -181,7 +182,7 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       const advice = `Upgrade it, or set store.engine to "memory" or "postgres"`
       return yield* Effect.fail(storeFailure("other", `store ${options.file}: ${missing}. ${advice}`))
     }
-    const { limits = defaultLimits } = options
+    const { cacheBytes = Infinity, limits = defaultLimits } = options
     const maxBytes = options.maxBytes || Infinity
     const open: OpenOptions = {
       file: path.resolve(options.file),
@@ -190,8 +191,9 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       maxBytes,
       storesOnDisk: options.storesOnDisk,
       watchMillis: options.watchMillis,
+      cacheBytes,
       // The log counts towards the limit, so it gets only a small part of it.
-      limits: { ...limits, tailBytes: Math.min(limits.tailBytes, maxBytes / 16) }
+      limits: { ...limits, tailBytes: Math.min(limits.tailBytes, maxBytes / 16, cacheBytes) }
     }
     const writer = yield* Effect.acquireRelease(
       Effect.sync(() => new Writer(open, options.log)),

@@ -20,6 +20,8 @@ export interface OpenOptions {
   readonly storesOnDisk?: number | undefined
   /** The interval at which the free space is read. */
   readonly watchMillis?: number | undefined
+  /** Lowers the size of the page cache, and of the tail of the log. */
+  readonly cacheBytes?: number | undefined
   readonly limits: LogLimits
 }
 

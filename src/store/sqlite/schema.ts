@@ -65,6 +65,12 @@ export const requireStore = (database: DatabaseSync, name: string): number => {
   )
 }
 
+const maxCacheBytes = 32 * 1024 * 1024
+
+/** Sets the size of the page cache. */
+export const limitCache = (database: DatabaseSync, bytes = maxCacheBytes): void =>
+  database.exec(`PRAGMA cache_size = -${Math.ceil(Math.min(bytes, maxCacheBytes) / 1024)}`)
+
 /** Applies the settings of a connection, and gives a new database the tables of `newVersion`. Returns its version. */
 export const prepareSchema = (
   database: DatabaseSync,
@@ -86,7 +92,8 @@ export const prepareSchema = (
   if (sync) database.exec("PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON")
   // The log grows with the largest batch. This cuts it back to its usual size afterwards.
   database.exec(`PRAGMA journal_size_limit = ${journalBytes}`)
-  database.exec("PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -32768; PRAGMA temp_store = MEMORY")
+  database.exec("PRAGMA wal_autocheckpoint = 0; PRAGMA temp_store = MEMORY")
+  limitCache(database)
   // A deleted row leaves no copy in a page that is written anyway.
   database.exec("PRAGMA secure_delete = FAST")
   if (!isNew) {
