@@ -55,13 +55,16 @@ describe("a connected subscriber", options, () => {
     await receiveBurst(reader, count)
   })
 
-  it("with a persistent session gets a burst that is larger than the memory", async () => {
-    const node = await start((all) => ({ ...all, queue: { ...all.queue, maxMemoryBytes: MIB } }))
-    const reader = await subscriber(node, "t", 1)
-    await publishBurst(await node.connect(4), 1, burst)
-    assert.isAbove(node.broker.counters.queues_left_on_disk_total, 0)
-    await receiveBurst(reader, burst)
-  })
+  it.each([["t", 1], ["t", 8], ["$share/g/t", 8]])(
+    "with a persistent session gets a burst from disk: %s, %i MiB",
+    async (filter, memory) => {
+      const node = await start((all) => ({ ...all, queue: { ...all.queue, maxMemoryBytes: memory * MIB } }))
+      const reader = await subscriber(node, filter, 1)
+      await publishBurst(await node.connect(4), 1, burst)
+      assert.isAbove(node.broker.counters.queues_left_on_disk_total, 0)
+      await receiveBurst(reader, burst)
+    }
+  )
 
   it.each(["t", "$share/g/t"])("gets QoS 0 messages that came while it did not read: %s", async (filter) => {
     const node = await start()

@@ -459,6 +459,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   /** At the start of a turn: takes what was read from the store, and asks for more. */
   readBack(): void {
     if (this.request !== null) this.reclaimMemory(this.request)
+    if (this.queue.size > baseCapacity) this.spillBurst()
     const { backlog } = this
     if (backlog === null) return
     for (const row of backlog.take() ?? []) {
@@ -671,6 +672,15 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       this.drops.queueFull(entry.message, "queue.max_memory", this.owner)
       this.exchanges.abandon(entry)
     }
+  }
+
+  /** The store needs memory for a burst too. So on a small machine a burst goes to disk before the ledger is full. */
+  private spillBurst(): void {
+    const { backlog, durable, memory, services, storedBytes, storedMessages } = this
+    if (durable === null || backlog !== null || services.settings.queue.capacity > 0) return
+    if (storedMessages <= 2 * baseCapacity || costOf(storedBytes, storedMessages) <= memory.limit / 4) return
+    this.leaveOnDisk(durable, baseCapacity)
+    this.drops.leftOnDisk(this.onDisk.messages)
   }
 
   /** For bridges and message rules, whose queues may have millions of messages. Call it at the end of a turn. */
