@@ -213,10 +213,11 @@ describe("options of Mosquitto keep their effect or are named", () => {
     assert.deepStrictEqual(tree.session, { max_inflight: 20, persistent_expiry: "never" })
     assert.deepStrictEqual(tree.queue, { store_qos0: false, when_full: "drop_newest" })
     assert.deepInclude(tree.connection, {
-      topic_alias_maximum: 10,
+      outgoing_topic_alias_maximum: 10,
       max_client_id_length: 65_535,
       refuse_control_characters: true
     })
+    assert.isUndefined(tree.connection.topic_alias_maximum)
     assert.strictEqual(tree.sys.interval, "10s")
     assert.deepStrictEqual(notes, [])
     assert.match(defaults.join("\n"), /without max_packet_size .*\n.*without persistence /)

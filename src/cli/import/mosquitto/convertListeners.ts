@@ -128,7 +128,8 @@ const convertTls = (to: Conversion, options: Options, set: Set): boolean => {
 /** Each listener of Mosquitto has its own value of these limits. */
 const clientLimits = [
   { names: ["max_qos", "maximum_qos"], key: "maximum_qos", absent: 2, most: 2 },
-  { names: ["max_topic_alias"], key: "topic_alias_maximum", absent: 10, most: 65_535 },
+  // Our default accepts Mosquitto's 10 aliases too, and does not lock Paho for Java out.
+  { names: ["max_topic_alias"], key: "topic_alias_maximum", absent: -1, most: 65_535 },
   { names: ["max_topic_alias_broker"], key: "outgoing_topic_alias_maximum", absent: 10, most: 65_535 }
 ]
 
@@ -140,7 +141,7 @@ const convertClientLimits = (to: Conversion, listeners: ReadonlyArray<ConvertedL
       return given === undefined ? absent : options.within(given, { least: 0, most })
     })
     const common = values.every((value) => value === values[0]) ? values[0] ?? absent : absent
-    if (key !== "maximum_qos" || common !== absent) to.set(`connection.${key}`, common)
+    if (key === "outgoing_topic_alias_maximum" || common !== absent) to.set(`connection.${key}`, common)
     for (const [index, { name }] of listeners.entries()) {
       if (values[index] === common) continue
       to.set(`listeners.${name}.zone`, name)
