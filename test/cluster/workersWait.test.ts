@@ -6,6 +6,7 @@ import { join } from "node:path"
 import type { EmqttdProcess } from "../cli/EmqttdProcess.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { eventually } from "../support/eventually.ts"
+import { missingPostgres, PostgresDatabase } from "../support/PostgresServer.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
 import { socketWire } from "../support/Wire.ts"
 import { connectDevice, devices, putToSleep, sendToAll, StoredNode, wakeAll } from "./StoredNode.ts"
@@ -137,6 +138,16 @@ describe("the workers of a node", { timeout: 300_000, ...onlyIf(process.platform
     await machine.breakSecond()
     await machine.node.succeeds("ctl", "cluster", "remove", "n-2@test")
     assert.deepInclude(await machine.atFirst({ clientId: "new", ...durable }), { reasonCode: 0 })
+  })
+
+  it("do not adopt each other", async (context) => {
+    context.skip(missingPostgres !== undefined, missingPostgres)
+    const store = ["store.engine=postgres", `store.url=${PostgresDatabase.create().url("node")}`]
+    using machine = await Machine.start(...store, "cluster.adopt_after=0s", "cluster.claim_timeout=2s")
+    await putToSleep(machine.node.port)
+    await machine.breakSecond()
+    await machine.expectNoNewSession()
+    assert.notMatch(machine.node.log, /adopt/)
   })
 
   it("wait for a frozen one that still has its link", async () => {
