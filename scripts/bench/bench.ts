@@ -112,7 +112,7 @@ const setup = (startedAt: Date, chosen: ReadonlyArray<Broker>): Frame["setup"] =
       target === "bench WHAT=fleet"
         ? `medians of ${runs} run${
           runs === 1 ? "" : "s"
-        }, and one run with chosen passwords; brokers in turn, MQTT 3.1.1`
+        }, and one run each with TLS and with chosen passwords; brokers in turn, MQTT 3.1.1`
         : `medians of ${runs} run${
           runs === 1 ? "" : "s"
         } of ${seconds} s after ${warmup} s of warm-up, brokers in turn, a fresh process each time; ` +

@@ -12,7 +12,7 @@ import { iterations } from "../../src/access/users/makeUser.ts"
 import { type Broker, emqttdCommand, scratchFolder } from "./brokers.ts"
 import { numberFrom } from "./figures.ts"
 import { errorsOf, type Result, runLoadGenerator } from "./loadGenerator.ts"
-import { fleetDevices, type Scenario } from "./scenarios.ts"
+import { fleetDevices, type Scenario, type Transport } from "./scenarios.ts"
 
 const spreadSeconds = numberFrom("SPREAD", 5)
 
@@ -71,10 +71,15 @@ const hashesAloneMillis = async (): Promise<number> => {
 export const measureFleet = async (scenario: Scenario, broker: Broker, restarted = broker): Promise<Result> => {
   const folder = scratchFolder()
   const fleet = { data: path.join(folder, "data"), passwords: path.join(folder, "passwords") }
-  const run = async (started: Broker, seconds: number, ...options: ReadonlyArray<string>): Promise<Result> => {
-    const running = await started.start({ ...scenario, fleet })
+  const run = async (
+    started: Broker,
+    transport: Transport,
+    seconds: number,
+    ...options: ReadonlyArray<string>
+  ): Promise<Result> => {
+    const running = await started.start({ ...scenario, transport, fleet })
     const load = `resume --sources 1000 --keepalive 600 --secs ${seconds} --max-secs ${seconds + 60}`.split(" ")
-    const tls = scenario.transport === "tls" ? ["--tls"] : []
+    const tls = transport === "tls" ? ["--tls"] : []
     return runLoadGenerator([...load, "--users", path.join(folder, "users"), ...tls, ...options], running)
       .then((result) => ({ ...result, start_ms: running.startMillis ?? 0 }))
       .finally(() => running.stop())
@@ -85,16 +90,24 @@ export const measureFleet = async (scenario: Scenario, broker: Broker, restarted
     if (broker.id === "mosquitto") { for (const one of [folder, fleet.data]) fs.chmodSync(one, 0o777) }
     const isOurs = broker.id === "emqttd" || broker.id === "base"
     writeUsers(folder, isOurs ? generatedLogin : sharedLogin([mosquittoPasswd()], folder))
-    const errors = errorsOf(await run(broker, 120, "--at-once", "100", "--per-conn", "1"))
+    const errors = errorsOf(await run(broker, "tcp", 120, "--at-once", "100", "--per-conn", "1"))
     if (errors.length > 0) throw new Error(`the devices did not get their sessions: ${errors.join(", ")}`)
 
     const isChosen = scenario.users === "costly"
     if (isChosen) writeUsers(folder, sharedLogin([...emqttdCommand(), "passwd"], folder))
     const hashesMillis = isChosen ? await hashesAloneMillis() : 0
-    const limit = Math.ceil(60 + 1.5 * hashesMillis / 1_000)
+    const limit = Math.ceil(120 + 1.5 * hashesMillis / 1_000)
     // With more handshakes at a time, the load generator itself would cause the time-outs.
     const atOnce = scenario.transport === "tls" ? 500 : fleetDevices
-    const result = await run(restarted, limit, "--spread", String(spreadSeconds), "--at-once", String(atOnce))
+    const result = await run(
+      restarted,
+      scenario.transport ?? "tcp",
+      limit,
+      "--spread",
+      String(spreadSeconds),
+      "--at-once",
+      String(atOnce)
+    )
     const figure = (key: string): number => Number(result[key])
     return {
       ...result,

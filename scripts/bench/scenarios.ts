@@ -392,7 +392,11 @@ const single: ReadonlyArray<Scenario> = [
     better: "lower",
     unit: "ms"
   }),
-  { ...fleet("tls-fleet", "generated passwords, TLS with ECDSA", { ...cpuOfDevice, bar: times(1) }), transport: "tls" },
+  {
+    ...fleet("tls-fleet", "generated passwords, TLS with ECDSA", { ...cpuOfDevice, bar: times(1) }),
+    transport: "tls",
+    runs: 1
+  },
   {
     ...fleet("chosen-fleet", "chosen passwords", {
       key: "to_hashes",

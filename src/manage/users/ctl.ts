@@ -102,6 +102,9 @@ const add = Command.make("add", {
     ])
   )
 
+const notKicked =
+  "emqttd: the password has changed, but clients may still be connected. On a node of an earlier release, run: emqttd ctl clients kick ID"
+
 const password = Command.make(
   "password",
   { name, generate, kick },
@@ -110,11 +113,14 @@ const password = Command.make(
       if (generate) {
         const user = yield* ask((api) => api.users.generatePassword({ params: { name } }))
         yield* printPasswords(user, [user])
-        if (kick) yield* ask((api) => api.users.kick({ params: { name } }))
-        return
+        if (!kick) return
+        return yield* Effect.tapError(ask((api) => api.users.kick({ params: { name } })), () =>
+          Effect.sync(() => printNotice(notKicked)))
       }
       const password = yield* askSecret(name)
-      yield* ask((api) => api.users.password({ params: { name }, payload: { password, kick } }))
+      yield* ask((api) =>
+        api.users.password({ params: { name }, payload: { password, kick } })
+      )
       yield* print({ changed: name }, () => [`password changed: ${plain(name)}`])
     })
 ).pipe(
