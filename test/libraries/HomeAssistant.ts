@@ -75,9 +75,10 @@ export class HomeAssistant {
     await this.submit("/api/config/config_entries/options/flow", this.entry, options)
   }
 
-  /** The number of MQTT entities with this state. */
-  count(state: string): Promise<number> {
-    const template = `{{ integration_entities('mqtt') | select('is_state', '${state}') | list | count }}`
+  /** Counts all MQTT entities, and those with this state. */
+  count(state: string): Promise<[number, number]> {
+    const template = `{% set all = integration_entities('mqtt') %}
+      [{{ all | count }}, {{ all | select('is_state', '${state}') | list | count }}]`
     return this.post("/api/template", { template })
   }
 }

@@ -8,6 +8,7 @@ import * as net from "node:net"
 class Direction {
   /** QoS 2 messages that were sent again after their PUBREL. No receiver can recognize those. */
   repeatsAfterPubrel = 0
+  readonly published = new Set<string>()
   private readonly payloads = new Map<number | undefined, string>()
   private readonly released = new Set<string | undefined>()
 
@@ -17,6 +18,7 @@ class Direction {
       if (packet.cmd === "pubrel") this.released.add(this.payloads.get(packet.messageId))
       if (packet.cmd !== "publish") return
       if (this.released.has(`${packet.payload}`)) this.repeatsAfterPubrel++
+      this.published.add(`${packet.payload}`)
       this.payloads.set(packet.messageId, `${packet.payload}`)
     })
     socket.on("data", (chunk: Buffer) => packets.parse(chunk))

@@ -10,6 +10,8 @@ import { Library, type Variant } from "./Library.ts"
 import { Link } from "./Link.ts"
 
 export interface Counts {
+  /** The library has accepted these messages, but never sent them. They do not count as lost. */
+  readonly unsent?: number
   readonly lost: number
   readonly doubled: number
   readonly outOfOrder: number
@@ -145,10 +147,13 @@ export class Trial {
     const published = countsOf(this.sent, this.witnessed)
     const received = countsOf(this.sent, this.subscriber.received)
     const added = (kind: keyof typeof received) => Math.max(0, received[kind] - published[kind])
-    const repeats = this.links.publisher.toBroker.repeatsAfterPubrel
+    const { published: onWire, repeatsAfterPubrel: repeats } = this.links.publisher.toBroker
+    const unsent = this.sent.filter((payload) => !onWire.has(payload)).length
     return {
       publisher: {
         ...published,
+        unsent,
+        lost: published.lost - unsent,
         doubled: Math.max(0, published.doubled - repeats),
         repeatsAfterPubrel: repeats,
         reconnects: reconnects("publisher")

@@ -31,11 +31,32 @@ export const defects: ReadonlyArray<Defect> = [
     excuses: ["subscriber reconnects", "subscriber lost"]
   },
   {
+    cause: "After a reconnect with a full window, the messages from its request channel overwrite each other",
+    variants: ["rumqttc 3", "rumqttc 5"],
+    situations: restarts,
+    qos: [1, 2],
+    excuses: ["publisher unsent"]
+  },
+  {
     cause: "It resends in the order of a map, beside new messages",
     variants: ["Paho Go 3"],
     situations: restarts,
     qos: [1, 2],
     excuses: ["publisher outOfOrder"]
+  },
+  {
+    cause: "It does not store that it has sent a PUBREL, and resends the PUBLISH",
+    variants: ["Paho Go 3"],
+    situations: restarts,
+    qos: [2],
+    excuses: ["publisher repeatsAfterPubrel"]
+  },
+  {
+    cause: "It keeps the CONNECT of an attempt that a proxy has closed, and so sends two on the next connection",
+    variants: ["Paho Java 3", "Paho Java 5"],
+    situations: restarts,
+    qos: [1, 2],
+    excuses: ["publisher reconnects", "subscriber reconnects"]
   },
   {
     cause: "A second attempt to connect turns a waiting PUBREL back into a PUBLISH",
@@ -49,14 +70,14 @@ export const defects: ReadonlyArray<Defect> = [
     variants: ["Paho Java 5"],
     situations: ["denied publish"],
     qos: [2],
-    excuses: ["publisher reconnects", "publisher lost", "unreported"]
+    excuses: ["publisher reconnects", "publisher unsent", "unreported"]
   },
   {
     cause: "A refusing PUBREC does not free the message's place in the window",
     variants: ["rumqttc 5"],
     situations: ["denied publish"],
     qos: [2],
-    excuses: ["publisher lost", "unreported"]
+    excuses: ["publisher unsent", "unreported"]
   },
   {
     cause: "gmqtt and the queue of autopaho have no callback for the result of a publish",

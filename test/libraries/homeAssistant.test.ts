@@ -52,13 +52,14 @@ it.for([
     retain(names.map((device) => [`zigbee2mqtt/${device}`, JSON.stringify({ state })]))
   const assertStates = async (names: ReadonlyArray<string>, state: string) => {
     const wanted = names.length * sensorsOfDevice
-    let [count, since] = [0, performance.now()]
-    while (count < wanted && performance.now() - since < silenceMillis) {
-      await delay(1000)
-      const now = await home.count(state)
-      if (now > count) [count, since] = [now, performance.now()]
+    let [entities, withState, since] = [0, 0, performance.now()]
+    while (withState < wanted && performance.now() - since < silenceMillis) {
+      await delay(3000)
+      const before = entities + withState
+      ;[entities, withState] = await home.count(state)
+      if (entities + withState > before) since = performance.now()
     }
-    assert.strictEqual(count, wanted, `entities with the state "${state}"`)
+    assert.strictEqual(withState, wanted, `"${state}" in ${entities} entities\n${guide.brokerLogs.slice(-3000)}`)
   }
 
   const few = devices("hall", 3)

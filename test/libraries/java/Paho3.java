@@ -24,6 +24,7 @@ final class Paho3 implements MqttCallback {
         } catch (MqttException error) {
           switch (error.getReasonCode()) {
             case MqttException.REASON_CODE_MAX_INFLIGHT,
+                MqttException.REASON_CODE_CLIENT_DISCONNECTING,
                 MqttException.REASON_CODE_CLIENT_NOT_CONNECTED -> Thread.sleep(2);
             default -> throw error;
           }

@@ -29,6 +29,7 @@ final class Paho5 implements MqttCallback {
         } catch (MqttException error) {
           switch (error.getReasonCode()) {
             case MqttClientException.REASON_CODE_MAX_INFLIGHT,
+                MqttClientException.REASON_CODE_CLIENT_DISCONNECTING,
                 MqttClientException.REASON_CODE_CLIENT_NOT_CONNECTED -> Thread.sleep(2);
             default -> throw error;
           }
