@@ -1,6 +1,7 @@
 // With default settings a burst is not lost, on any way to a subscriber. The subscribers take their messages only when
 // the whole burst is acknowledged, so each queue holds all of it. The release check sends 100,000 on each way.
 import { assert, describe, it } from "@effect/vitest"
+import { Effect, Stream } from "effect"
 import { existsSync, readFileSync } from "node:fs"
 import { connect } from "node:net"
 import { join } from "node:path"
@@ -9,6 +10,7 @@ import type { Broker } from "../../src/app/Broker.ts"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { sinkDefaults } from "../../src/config/sections/sinks.ts"
 import type { Settings } from "../../src/config/Settings.ts"
+import { make } from "../../src/library/effect.ts"
 import { graceMillis } from "../../src/session/outgoing/queueCapacity.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { BridgedBrokers } from "../support/bridgedBrokers.ts"
@@ -18,6 +20,7 @@ import { eventually } from "../support/eventually.ts"
 import { startHttpBroker } from "../support/httpBroker.ts"
 import { connectBytes, publishBytes, subscribeBytes } from "../support/packets.ts"
 import { isReleaseCheck } from "../support/releaseCheck.ts"
+import { TestClient } from "../support/TestClient.ts"
 
 /** More than twice `session.mailbox_capacity`. */
 const burst = isReleaseCheck ? 100_000 : 10_000
@@ -244,6 +247,18 @@ describe("a burst arrives", options, () => {
     const path = join(node.broker.services.settings.node.dataDir, "out.jsonl")
     await eventually("all lines", () => existsSync(path) && readFileSync(path, "utf8").split("\n").length === burst + 1)
   })
+
+  it.live("at a stream of the library", () =>
+    Effect.gen(function* () {
+      const broker = yield* make({})
+      const messages = yield* broker.subscribe("t")
+      yield* Effect.promise(async () => {
+        const publisher = await (await TestClient.open(broker.port, 4, "tcp")).connect()
+        await publishBurst(publisher, 0, 100_000).finally(() => publisher.drop())
+      })
+      const all = yield* Stream.runCollect(Stream.take(messages, 100_000))
+      assert.isTrue(all.length === 100_000 && all.every((one, index) => one.text() === `${index}`))
+    }).pipe(Effect.scoped))
 
   it("at an HTTP reader", async () => {
     const { as, broker, connect, stop, url } = await startHttpBroker()
