@@ -136,6 +136,8 @@ export class Journal implements Task {
   private deferralsBefore: Deferrals | null = null
   /** Until this batch is committed, a crash may bring back a delivery that has ended. */
   private endedIn = 0
+  /** The same without the deferred deliveries of the writer's batch. A crash brings back all of these or none. */
+  private olderEndedIn = 0
   private flushing = false
   /** True if the next flush also commits a batch whose changes are all deferred. */
   private flushesLazy = false
@@ -317,14 +319,15 @@ export class Journal implements Task {
     delivery.done = true
     const { deferral } = delivery
     // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] After a crash, no message is repeated without the later ones.
-    const counts = isPuback && this.endedIn <= this.committed
+    const counts = isPuback && (delivery.batch === this.batch ? this.endedIn : this.olderEndedIn) <= this.committed
     if (counts) deferral?.acknowledged()
+    // Any other message is stored, or may still be stored at its source, such as the queue of a shared group.
+    const isDeferred = deferral !== null && deferral.waiter !== null && delivery.batch > this.committed
+    if (!isDeferred) this.endedIn = this.olderEndedIn = this.batch
     if (delivery.batch !== this.batch) return this.finish(delivery, deferral)
     this.forming.strike(delivery)
     this.counters.store_deliveries_struck_total++
-    // A message that was not deferred may still be stored at its source, such as the queue of a shared group.
-    if (deferral === null || deferral.waiter === null) this.endedIn = this.batch
-    else this.deferrals?.ended(!counts)
+    if (isDeferred) this.deferrals?.ended(!counts)
   }
 
   private finish(delivery: Pick<DurableDelivery, "sequence" | "session">, deferral: Deferral | null): void {
@@ -592,6 +595,7 @@ export class Journal implements Task {
     this.beating = false
     this.forming = new FormingBatch()
     this.deferrals?.stopTimer()
+    this.olderEndedIn = this.endedIn
     this.deferralsBefore = this.deferrals
     this.deferrals = this.deferral = null
     this.urgentBefore = this.urgent

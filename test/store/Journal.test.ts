@@ -1,5 +1,5 @@
 import { assert, describe, it } from "@effect/vitest"
-import { onTestFinished, vi } from "vitest"
+import { expect, onTestFinished, vi } from "vitest"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
@@ -413,13 +413,16 @@ describe("deferred writes on a broker that is never idle", () => {
     journal.batchCommitted()
     park()
     batches.length = 0
-    /** Returns the function for the subscriber's PUBACK. */
+    /** Returns the function for the subscriber's PUBACK. That says whether it has released the publisher. */
     const publish = (payload?: string) => {
       const { changes } = journal
       const delivery = deliver(messageOn("a/b", payload))
       journal.expectPuback(delivery)
       journal.defer(changes, 25, waiter())
-      return () => journal.done(delivery, true)
+      return () => {
+        journal.done(delivery, true)
+        return delivery.deferral?.unacknowledged === 0
+      }
     }
     const tick = () => {
       clock.now += 100
@@ -453,6 +456,33 @@ describe("deferred writes on a broker that is never idle", () => {
     publish()
     await tick()
     assert.strictEqual(batches[0]?.[rows].length, 1)
+  })
+
+  it("[MQTT5-4.6.0-6] a PUBACK does not count while a crash could bring back an older message alone", async () => {
+    const { batches, journal, publish, settle } = await start()
+    const commit = async () => {
+      journal.batchCommitted()
+      journal.park((changes) => batches.push(changes))
+      await settle()
+    }
+    const [first, second] = [publish(), publish()]
+    journal.barrier()
+    await settle()
+    // The writer has both, so the store gets both or neither.
+    expect([first(), second()]).toEqual([true, true])
+    const [third, fourth] = [publish(), publish()]
+    expect(third()).toBe(false)
+    journal.barrier()
+    await commit()
+    expect(batches[1]?.deliveriesDone).toHaveLength(2)
+    expect(fourth()).toBe(false)
+    await commit()
+    // This publisher waits, so the commit begins as soon as nothing is in flight.
+    expect(publish()()).toBe(false)
+    await settle()
+    expect(batches).toHaveLength(3)
+    await commit()
+    expect(publish()()).toBe(true)
   })
 
   it.each([[0, 5_000], [200_000, 20]])("acknowledged messages of %i bytes do not pile up", async (size, count) => {
