@@ -2,7 +2,7 @@
 // of its message. The set belongs to the session, so that it recognises a duplicate after a reconnect. The attached
 // connection reads and writes it. An exchange that an earlier connection has begun is a leftover.
 // Invariant: a message whose identifier is in the set was published exactly once [MQTT-4.3.3-2] [MQTT5-4.3.3-10].
-import type { Counters } from "../metrics/Counters.ts"
+import { type DigestBudget, pageSize } from "./DigestBudget.ts"
 import type { DurableState } from "./DurableState.ts"
 
 /** The digest of an exchange that an earlier release has begun, or for which there was no memory. */
@@ -208,33 +208,6 @@ export class AwaitingPubrel {
     digests.pop()
     times.pop()
     return true
-  }
-}
-
-/** A page has the digests of this many consecutive identifiers, in 1 KiB. */
-const pageSize = 256
-
-/**
- * Limits the pages of digests in all sessions of a node. Without a page an exchange has an unknown digest, which loses
- * no message.
- */
-export class DigestBudget {
-  private readonly counters: Pick<Counters, "pubrel_digests_dropped_total">
-  private pagesLeft: number
-
-  constructor(counters: Pick<Counters, "pubrel_digests_dropped_total">, pages = 8_192) {
-    this.counters = counters
-    this.pagesLeft = pages
-  }
-
-  take(): Int32Array | undefined {
-    if (this.pagesLeft === 0) return void this.counters.pubrel_digests_dropped_total++
-    this.pagesLeft--
-    return new Int32Array(pageSize)
-  }
-
-  giveBack(pages: number): void {
-    this.pagesLeft += pages
   }
 }
 
