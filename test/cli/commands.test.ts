@@ -292,7 +292,7 @@ describe("emqttd config dump", () => {
         dump([], { ...environment, EMQTTD_SESSION__MAX_INFLIGHT: "4" }),
         dump(["--set", "session.max_inflight=5"], { ...environment, EMQTTD_SESSION__MAX_INFLIGHT: "4" })
       ]),
-      [[1, 7], [2, 7], [3, 1_000_000], [4, 7], [5, 7]]
+      [[1, 7], [2, 7], [3, 0], [4, 7], [5, 7]]
     )
   })
 

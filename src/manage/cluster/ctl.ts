@@ -133,9 +133,7 @@ const statusLines = (status: ClusterStatus, workers: ReadonlyArray<ClusterStatus
     ["secret", secretText[status.secrets] ?? "two are valid: it is being changed"],
     [
       "majority",
-      status.majority
-        ? "seen"
-        : `NOT seen: this node sees half of the nodes or fewer, and ${minority[status.minority]}`
+      status.majority ? "seen" : `NOT seen: this node sees half of the nodes or fewer, and ${minority[status.minority]}`
     ],
     [
       "sessions",

@@ -497,7 +497,12 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
 
   /** The limits have applied when the message came. They may be lower by now. */
   private requeue(delivery: Delivery): void {
-    this.queue.append(delivery)
+    const { queue } = this
+    queue.append(delivery)
+    // Messages with QoS 0 have passed the backlog, and give its places back.
+    const isOverfull = queue.size > queue.capacity && this.services.settings.queue.capacity > 0
+    const dropped = isOverfull ? queue.takeOldestQos0() : undefined
+    if (dropped !== undefined) this.drop(dropped, "queue.capacity")
     this.watchMemory()
   }
 

@@ -1,6 +1,7 @@
 // Says what other settings would do to this node, as in "closes listener ws, disconnects 12 clients". A dry run
 // responds with this, and so does a change. It changes nothing.
 import { Effect, Equal, Record } from "effect"
+import { leastCapacity } from "../../../config/sections/queue.ts"
 import { changedForRestart } from "../../../config/changedSettings.ts"
 import { httpTable } from "../../../config/httpListeners.ts"
 import { bridgeZone, ruleZone } from "../../../config/sessionIds.ts"
@@ -172,8 +173,10 @@ function* ofQueues(host: SettingsHost, next: Settings): Work<ReadonlyArray<strin
   const { currentSettings: former, services: { memory }, sessions } = host
   const lowerLimits = (zone: string): Amount => {
     const [before, after] = [zonedSettings(former, zone).queue, zonedSettings(next, zone).queue]
-    const ifLower = (limit: "capacity" | "maxBytes") => after[limit] < before[limit] ? after[limit] : Infinity
-    return { messages: ifLower("capacity"), bytes: ifLower("maxBytes") }
+    const ifLower = (limit: number, formerLimit: number) => limit < formerLimit ? limit : Infinity
+    // An automatic capacity may have grown without a bound, and may stop growing at its least value.
+    const capacity = after.capacity === before.capacity ? Infinity : leastCapacity(after)
+    return { messages: ifLower(capacity, before.capacity || Infinity), bytes: ifLower(after.maxBytes, before.maxBytes) }
   }
   const byZone = new Map<string, Amount>()
   const full: Array<Amount> = []
