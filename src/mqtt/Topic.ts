@@ -18,6 +18,9 @@ export const hasMoreLevels = (text: string, most: number): boolean => text.lengt
 const isTopicText = (text: string): boolean =>
   text !== "" && !hasMoreBytes(text, 65_535) && !text.includes("\0") && text.isWellFormed()
 
+/** One search clears most filters: they have only printable ASCII, and neither "#" nor "+". */
+const notPlain = /[^ -"$-*,-~]/
+
 export const hasWildcard = (text: string): boolean => text.includes("+") || text.includes("#")
 
 /** [MQTT-4.7.1-1] [MQTT5-4.7.0-1] A topic name has no wildcards. */
@@ -28,8 +31,9 @@ export const validateTopicName = (text: string): boolean => isTopicText(text) &&
  * [MQTT5-4.7.1-1]. Both wildcards must be a whole level [MQTT-4.7.1-3] [MQTT5-4.7.1-2].
  */
 export const validateTopicFilter = (text: string): boolean => {
+  if (text === "" || hasMoreBytes(text, 65_535)) return false
+  if (!notPlain.test(text)) return true
   if (!isTopicText(text)) return false
-  if (!hasWildcard(text)) return true
   for (let i = 0; i < text.length; i++) {
     const c = text.charCodeAt(i)
     if (c !== plus && c !== hash) continue

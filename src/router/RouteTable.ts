@@ -193,9 +193,9 @@ export class RouteTable {
     // It may replace a subscription from the time when the prefix had no meaning.
     if (stream !== undefined) return this.remove(subscriber, topicFilter)
     const trie = local ? this.localTrie : this.trie
-    const leaf = trie.get(filter)
-    if (group !== undefined) return this.join(trie, leaf, group, subscriber, subscription)
+    if (group !== undefined) return this.join(trie, trie.get(filter), group, subscriber, subscription)
     const route = Route.of(subscriber, subscription, undefined)
+    const leaf = trie.set(filter, route, true)
     let existed = false
     if (leaf instanceof FilterSubscribers) {
       const position = leaf.positionOf(subscriber)
@@ -203,11 +203,11 @@ export class RouteTable {
       if (!existed) leaf.add(route)
       else if (leaf.routeAt(position)?.equals(route)) return true
       else leaf.replace(position, route)
-    } else if (leaf === undefined || leaf.subscriber === subscriber) {
-      if (leaf?.equals(route)) return true
-      existed = leaf !== undefined
+    } else if (leaf?.subscriber === subscriber) {
+      if (leaf.equals(route)) return true
+      existed = true
       trie.set(filter, route)
-    } else widen(trie, filter, leaf).add(route)
+    } else if (leaf !== undefined) widen(trie, filter, leaf).add(route)
     if (!existed) this.count(subscriber, filter, 1)
     this.changed(filter)
     if (!local) this.remote.changed(filter)

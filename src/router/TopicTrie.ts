@@ -31,20 +31,21 @@ export class TopicTrie<V extends object> {
     return endsInHash(filter) ? node?.rest : node?.value
   }
 
-  /** Replaces the present value, if there is one. */
-  set(filter: string, value: V): void {
+  /** Returns the former value. With `keepsFormer`, only a filter without a value gets the new one. */
+  set(filter: string, value: V, keepsFormer = false): V | undefined {
     if (!hasWildcard(filter)) {
-      this.exact.set(filter, value)
-      return
+      const former = this.exact.get(filter)
+      if (former === undefined || !keepsFormer) this.exact.set(filter, value)
+      return former
     }
     const node = this.grow(filter)
-    if (endsInHash(filter)) {
-      if (node.rest === undefined) this.wildcards++
-      node.rest = value
-    } else {
-      if (node.value === undefined) this.wildcards++
-      node.value = value
-    }
+    const isRest = endsInHash(filter)
+    const former = isRest ? node.rest : node.value
+    if (former === undefined) this.wildcards++
+    else if (keepsFormer) return former
+    if (isRest) node.rest = value
+    else node.value = value
+    return former
   }
 
   /** Returns false if the filter had no value. Also removes nodes that no other filter needs. */

@@ -424,8 +424,9 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   }
 
   private sendDrawn(message: Message, route: Route, retain: boolean): void {
-    if (this.sentBytes + sizeOf(message) > listedFrom) {
-      this.list()
+    // A check reads the clock, which small messages need not pay for. `pump` lists a session that sends many of them.
+    if (sizeOf(message) > listedFrom || (this.connection?.outlet.messagesSent ?? 0) % 16 === 15) {
+      if (this.sentBytes + sizeOf(message) > listedFrom) this.list()
       this.memory.collector?.check()
     }
     if (message.mark === undefined && route.isForBridge) this.services.router.marks.mark(message)

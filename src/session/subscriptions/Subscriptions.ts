@@ -45,8 +45,12 @@ export class Subscriptions {
 
   /** Replaces the subscription with the same topic filter. */
   set(subscription: Subscription): void {
+    this.replace(this.get(subscription.topicFilter), subscription)
+  }
+
+  /** Like `set`, for a caller that has just got `before` for the same topic filter. */
+  replace(before: Subscription | undefined, subscription: Subscription): void {
     const { topicFilter } = subscription
-    const before = this.get(topicFilter)
     if (before === undefined) this.charge(subscriptionCost(topicFilter))
     if (subscription.stream === undefined) this.streams?.delete(topicFilter)
     else (this.streams ??= new Map()).set(topicFilter, subscription)

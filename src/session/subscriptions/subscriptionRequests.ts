@@ -67,6 +67,7 @@ export const subscribed = (
   const topicFilters: Array<string> = []
   for (const subscription of granted) {
     topicFilters.push(subscription.topicFilter)
+    if (session.lazyOutgoing === null && session.durable === null) continue
     if (session.subscriptions?.get(subscription.topicFilter) !== subscription) continue
     // The reader of a replaced subscription would store its own row again.
     session.lazyOutgoing?.stopStream(subscription.topicFilter)
@@ -127,13 +128,9 @@ const record = (
     }
   }
   const mountpoint = (requester instanceof AdministratorRequest ? client : requester)?.mountpoint ?? ""
-  const shown = Math.min(topicFilters.length, recordedFilters)
-  let topic = ""
-  for (let index = 0; index < shown; index++) {
-    const filter = topicFilters[index] ?? ""
-    topic += (index === 0 ? "" : ", ") + (unmountedFilter(mountpoint, filter) ?? filter)
-  }
-  services.log.history.record(clientId, { event, topic, more: topicFilters.length - shown })
+  const shown = topicFilters.length > recordedFilters ? topicFilters.slice(0, recordedFilters) : topicFilters
+  const written = mountpoint === "" ? shown : shown.map((filter) => unmountedFilter(mountpoint, filter) ?? filter)
+  services.log.history.record(clientId, { event, topic: written.join(", "), more: topicFilters.length - shown.length })
 }
 
 // --- the decision on each filter -------------------------------------------------------------------------------------
@@ -247,7 +244,7 @@ export const grantSubscriptions = (
       ? plain
       : { ...plain, topicFilter, stream: bookmarkFor(services.streams, request.stream, previous?.stream) }
     const stored = packet.isAutomatic && existed && !previous.isAutomatic ? previous : automaticAs(packet, wanted)
-    subscriptions.set(stored) // [MQTT-3.8.4-3] [MQTT5-3.8.4-3] the same filter again replaces it
+    subscriptions.replace(previous, stored) // [MQTT-3.8.4-3] [MQTT5-3.8.4-3]
     granted.push(stored)
     before.push(previous)
     // [MQTT-3.3.1-6] [MQTT5-3.8.4-4] [MQTT5-3.3.1-9] [MQTT5-3.3.1-10] [MQTT5-3.3.1-11] Retain Handling. A shared
