@@ -81,7 +81,7 @@ const warmUp = async (scenario: Scenario, broker: RunningBroker): Promise<number
     const result = await run(scenario, broker, 1)
     const cpu = Number(result["broker_cpu_s"])
     if (!(cpu > 0)) throw new Error(`${scenario.id}: the load generator measured no CPU time of the broker`)
-    used += cpu
+    used += cpu + Number(result["subscribe_broker_cpu_s"] ?? 0)
     if (used >= warmup * (scenario.workers ?? 1)) return Number(result["broker_cpu_percent"]) / 100
   }
 }
@@ -107,8 +107,9 @@ const measureRound = async (
   return { ratio: cost.base / cost.next, errors }
 }
 
-const optionsOf = ({ keeping = "nothing", workers = 1 }: Scenario, program: string) => ({
+const optionsOf = ({ keeping = "nothing", transport = "tcp", workers = 1 }: Scenario, program: string) => ({
   keeping,
+  transport,
   workers,
   command: [program]
 })
