@@ -108,6 +108,17 @@ describe("MovedMessages", () => {
     }
   })
 
+  it("[MQTT-4.6.0-6] late messages just after CONNACK stay behind those that have waited for it", () => {
+    const { arrive, install, move, session, turn } = setUp()
+    install(["1"])
+    session.awaitsConnack = true
+    arrive(["2"])
+    session.awaitsConnack = false
+    arrive(["3"])
+    move.release()
+    assert.deepStrictEqual(turn(), ["1", "2", "3"])
+  })
+
   it("[MQTT-4.6.0-6] a merge keeps the order of messages that have waited for CONNACK", () => {
     const { move, session, turn } = setUp()
     const journal = { barrier: () => 0, putRecordLazily: () => {}, putRecord: () => {} }

@@ -390,7 +390,8 @@ export class MovedMessages {
 
   /** [MQTT-3.2.0-1] [MQTT5-3.2.0-1] Nothing may go out before CONNACK. Returns true if the step will run after it. */
   private defers(step: () => void): boolean {
-    if (!this.session.awaitsConnack) return false
+    // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] Just after CONNACK, earlier steps may still wait.
+    if (!this.session.awaitsConnack && this.deferred === null) return false
     this.deferred ??= []
     this.deferred.push(step)
     return true
