@@ -6,6 +6,7 @@
 // epoll set. This needs Bun on Linux. Elsewhere the gate stays open.
 // Invariant: the descriptor names the listening socket again before Bun closes it.
 import { setImmediate } from "node:timers"
+import { invariant } from "../std/invariant.ts"
 import { openLibc } from "./openLibc.ts"
 import type { TcpListenOptions } from "./Tcp.ts"
 
@@ -94,7 +95,8 @@ export class AcceptGate {
       this.waitingSince = now
     }
     this.duplicate = undefined
-    libc?.calls?.dup3(duplicate, descriptor, O_CLOEXEC)
+    const restored = libc?.calls?.dup3(duplicate, descriptor, O_CLOEXEC)
+    invariant(restored === descriptor, "an open descriptor can take the listening socket back")
     libc?.calls?.close(duplicate)
   }
 }
