@@ -6,6 +6,7 @@ import { hashCapacity, weightOf } from "../../../src/access/authentication/passw
 import { templateFor } from "../../../src/access/authentication/passwords/PasswordHash.ts"
 import type { Settings } from "../../../src/config/Settings.ts"
 import { withPlugins } from "../../plugin/support.ts"
+import { eventually } from "../../support/eventually.ts"
 import { adminCall } from "../../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../../support/innerBroker.ts"
 import { stopAllClocks } from "../../support/stopClock.ts"
@@ -22,10 +23,6 @@ afterEach(async () => {
   server?.close()
   inner = server = startClocks = undefined
 })
-
-const until = async (condition: () => boolean): Promise<void> => {
-  while (!condition()) await new Promise((resolve) => setTimeout(resolve, 2))
-}
 
 const begin = async (broker: InnerBroker, clientId: string, username = clientId): Promise<TestClient> => {
   const client = await broker.open(5)
@@ -67,11 +64,11 @@ const withService = async (authentication: Partial<Settings["authentication"]> =
     broker,
     chain,
     respond: async (status = 200) => {
-      await until(() => open.length > 0)
+      await eventually("the logins reach this state", () => open.length > 0)
       open.shift()?.writeHead(status).end()
     },
     /** Waits until this many clients wait for the chain. */
-    clients: (count: number) => until(() => chain["waitingFor"].size === count)
+    clients: (count: number) => eventually("the logins reach this state", () => chain["waitingFor"].size === count)
   }
 }
 
@@ -120,14 +117,14 @@ describe("logins under overload", { timeout: 120_000 }, () => {
   it("drop a waiter that has left, and keep a begun check for the next attempt", async () => {
     const { asked, broker, chain, clients, respond } = await withService()
     const first = await begin(broker, "first")
-    await until(() => asked.length === 1)
+    await eventually("the logins reach this state", () => asked.length === 1)
     const second = await begin(broker, "second")
     await clients(2)
     first.drop()
     second.drop()
     await clients(0)
     await respond()
-    await until(() => chain["waiting"] === 0)
+    await eventually("the logins reach this state", () => chain["waiting"] === 0)
     assert.strictEqual(await codeOf(await begin(broker, "first")), 0)
     assert.deepStrictEqual(asked, ["first"])
   })
@@ -136,7 +133,7 @@ describe("logins under overload", { timeout: 120_000 }, () => {
     it(`let the next attempt take over a running check ${haveUsersChanged ? "unless" : "if no"} users change`, async () => {
       const { asked, broker, chain, clients, respond } = await withService()
       const first = await begin(broker, "ann")
-      await until(() => asked.length === 1)
+      await eventually("the logins reach this state", () => asked.length === 1)
       first.drop()
       await clients(0)
       if (haveUsersChanged) chain.forget()
@@ -152,13 +149,13 @@ describe("logins under overload", { timeout: 120_000 }, () => {
   it(`get 0x89 also with on_failure = "ignore", and a begun login makes its second request first`, async () => {
     const { asked, broker, clients, respond } = await withService({ onFailure: "ignore" }, true)
     const first = await begin(broker, "first")
-    await until(() => asked.length === 1)
+    await eventually("the logins reach this state", () => asked.length === 1)
     await begin(broker, "second")
     await clients(2)
     assert.strictEqual(await codeOf(await begin(broker, "third")), 0x89)
     assert.deepStrictEqual(limitsOf(broker), ["auth_http.pool_size"])
     await respond()
-    await until(() => asked.length === 2)
+    await eventually("the logins reach this state", () => asked.length === 2)
     await begin(broker, "fourth")
     await clients(3)
     await respond()
@@ -193,13 +190,13 @@ describe("logins under overload", { timeout: 120_000 }, () => {
       startClocks = stopAllClocks()
       const queue = at.broker.plugins.current?.["connects"]
       const first = await begin(at, "first")
-      await until(() => queue?.["running"] === 1)
+      await eventually("the logins reach this state", () => queue?.["running"] === 1)
       const second = await begin(at, "second")
-      await until(() => queue?.["waiters"].length === 1)
+      await eventually("the logins reach this state", () => queue?.["waiters"].length === 1)
       assert.strictEqual(await codeOf(await begin(at, "third")), 0x89)
       assert.deepStrictEqual(limitsOf(at), ["plugins.connects_at_a_time"])
       second.drop()
-      await until(() => queue?.["waiters"].length === 0)
+      await eventually("the logins reach this state", () => queue?.["waiters"].length === 0)
       at.write("open", "")
       assert.strictEqual(await codeOf(first), 0)
       assert.strictEqual(at.broker.services.counters.authentications_busy_total, 1)
