@@ -5,7 +5,7 @@ import type { ClientEvents } from "../metrics/ClientEvents.ts"
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import { ExchangeState, type InflightEntry, type InflightWindow } from "../session/outgoing/InflightWindow.ts"
 
-/** What is known of a connection at its end. */
+/** The state of a connection when it ends. */
 export interface LastMoment {
   readonly clientId: string
   readonly version: ProtocolVersion

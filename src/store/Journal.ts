@@ -321,7 +321,7 @@ export class Journal implements Task {
     // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] After a crash, no message is repeated without the later ones.
     const counts = isPuback && (delivery.batch === this.batch ? this.endedIn : this.olderEndedIn) <= this.committed
     if (counts) deferral?.acknowledged()
-    // Any other message is stored, or may still be stored at its source, such as the queue of a shared group.
+    // A message that is not deferred is stored here, or at its source, such as the queue of a shared group.
     const isDeferred = deferral !== null && deferral.waiter !== null && delivery.batch > this.committed
     if (!isDeferred) this.endedIn = this.olderEndedIn = this.batch
     if (delivery.batch !== this.batch) return this.finish(delivery, deferral)

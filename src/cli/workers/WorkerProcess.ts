@@ -1,6 +1,6 @@
 // Both ends of the channel between a worker process and its parent (runWorkers.ts). The worker reports over this
-// channel that it has read its store, and that it listens. When the channel closes, the worker stops, even during its start, so a killed parent leaves
-// no workers running. `ended` is called exactly once.
+// channel that it has read its store, and that it listens. When the channel closes, the worker stops, even during its
+// start, so a killed parent leaves no workers running. `ended` is called exactly once.
 import { Effect, Predicate } from "effect"
 import { type ChildProcess, spawn } from "node:child_process"
 import { availableParallelism } from "node:os"
