@@ -1,7 +1,6 @@
 // `$delayed/SECONDS/TOPIC` on one node: the time, the guards, the store, the limits, and what operators can do.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Scope } from "effect"
-import { vi } from "vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { isDueBefore } from "../../src/publish/delayed/DelayedMessage.ts"
@@ -282,7 +281,13 @@ describe.concurrent("a delayed message", () => {
       await eventually("memory has no record", () => all.every(({ record }) => record === undefined))
       assert.deepInclude((await adminCall(at, "GET", `/api/v1/delayed/${all[0]?.id}`)).body, { payload: "first" })
       await Effect.runPromise(awaitBatch(journal, journal.deleteRecord("delayed", all[3]!.id)))
-      vi.spyOn(engine, "readRecords").mockReturnValueOnce(Effect.fail(storeFailure("unreachable", "no connection")))
+      // Streams read their own kind of record in the background.
+      const read = engine.readRecords.bind(engine)
+      let failures = 1
+      engine.readRecords = (kind, ...page) =>
+        kind === "delayed" && failures-- > 0
+          ? Effect.fail(storeFailure("unreachable", "no connection"))
+          : read(kind, ...page)
       passTime(at.broker, 600)
       for (const n of [4, 2, 1, 0]) await reader.receive("publish", { topic: `${n}`, payload: payloads[n] })
       assert.match(logged(at, "store: delayed messages cannot be read"), /no connection/)
