@@ -29,6 +29,12 @@ export interface Waiter {
   wake(): void
 }
 
+/** The value is null if the record was deleted. */
+type RecordListener = (kind: string, key: string, value: Uint8Array | null) => void
+
+/** Returns true if changes that nobody waits for are held back. With `needsAll` it holds none back. */
+type BatchListener = (needsAll: boolean) => boolean
+
 export interface JournalOptions {
   readonly scheduler: Scheduler
   readonly counters: Counters
@@ -101,13 +107,8 @@ export class Journal implements Task {
   isReserveLow = false
   /** On a tight budget, a batch or a segment of a stream should not be larger than this. */
   maxWriteBytes = Infinity
-  /** Called for every changed record, even if nothing is stored. The value is null if the record was deleted. */
-  onRecord: ((kind: string, key: string, value: Uint8Array | null) => void) | null = null
-  /**
-   * Called before a batch goes to the writer, so that announced changes can still join it. Returns true if changes that
-   * nobody waits for are held back. It is called again at the next tick then. With `needsAll` it holds none back.
-   */
-  beforeBatch: ((needsAll: boolean) => boolean) | null = null
+  private readonly recordListeners: Array<RecordListener> = []
+  private readonly batchListeners: Array<BatchListener> = []
   private readonly counters: Counters
   private readonly scheduler: Scheduler
   private readonly outage: Outage
@@ -171,6 +172,19 @@ export class Journal implements Task {
     this.outage = new Outage(options.refuseAfterMillis ?? Infinity)
     this.options = options
     this.onUnstorable = options.onUnstorable ?? (() => {})
+  }
+
+  /** Calls the listener for every changed record, even if nothing is stored. */
+  onRecord(listener: RecordListener): void {
+    this.recordListeners.push(listener)
+  }
+
+  /**
+   * Calls the listener before a batch goes to the writer, so that announced changes can still join it. If it holds
+   * changes back, a further batch follows.
+   */
+  beforeBatch(listener: BatchListener): void {
+    this.batchListeners.push(listener)
   }
 
   // --- changes: each returns its batch -------------------------------------------------------------------------------
@@ -414,7 +428,7 @@ export class Journal implements Task {
   }
 
   private record(kind: string, key: string, value: Uint8Array | null): boolean {
-    this.onRecord?.(kind, key, value)
+    for (const listener of this.recordListeners) listener(kind, key, value)
     if (this.enabled) this.forming.record(kind, key, value)
     return this.enabled
   }
@@ -589,7 +603,8 @@ export class Journal implements Task {
     const take = this.takeBatch
     if (take === null || (this.urgent === 0 && (isDeferred || (this.lazy === 0 && !this.beating)))) return
     invariant(this.handed === null, "the writer gets a batch only when it has committed the one before")
-    const isHeldBack = this.beforeBatch?.(this.onIdle.length > 0) === true
+    let isHeldBack = false
+    for (const listener of this.batchListeners) if (listener(this.onIdle.length > 0)) isHeldBack = true
     const batch = this.batch++
     const changes = this.forming.take(this.onUnstorable) ?? (this.beating ? noChanges : undefined)
     this.beating = false

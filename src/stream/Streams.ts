@@ -77,11 +77,11 @@ export class Streams {
     this.sources = new Sources(node, this.local, fork, options.memoryLimit)
     this.readers = new ReaderCounts(options.ledger.held.stream_readers)
     this.topics = new KeptTopics({ fork, log, segments, steadyNow, streams: () => this.all() })
-    journal.beforeBatch = (needsAll) => {
+    journal.beforeBatch((needsAll) => {
       let isHeldBack = false
       for (const stream of this.byName.values()) if (stream.recordRun(needsAll)) isHeldBack = true
       return isHeldBack
-    }
+    })
   }
 
   /** The declared streams, and removed ones that still have messages or readers. */

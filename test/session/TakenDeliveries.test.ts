@@ -130,7 +130,7 @@ describe("a session that is offered again by the node that it was taken from", (
     await take(state(1, 3))
     const { journal } = durable.broker.services
     const deleted: Array<string> = []
-    journal.onRecord = (kind, key, value) => value === null && deleted.push(`${kind} ${key}`)
+    journal.onRecord((kind, key, value) => value === null && deleted.push(`${kind} ${key}`))
     const number = durable.broker.sessions.get("s")?.durable?.number
     for (const from of [{ node: "a", session: 7 }, { node: "c", session: 4 }]) {
       durable.broker.sessions.transfers.with("s", (session) => session?.forgetTaken(from))

@@ -80,5 +80,5 @@ export const startReplication = Effect.fnUntraced(function* (
   cluster.add(retained, records)
   requests.serve(recordsBarrier, () => true)
   retainer.replicas = retained
-  journal.onRecord = (kind, key, value) => records.recorded(kind, key, value)
+  journal.onRecord((kind, key, value) => records.recorded(kind, key, value))
 })
