@@ -22,7 +22,8 @@ export class ProbeClient {
     port: number,
     clientId: string,
     expiry: number,
-    localAddress?: string
+    localAddress?: string,
+    keepalive = 0
   ): Promise<{ client: ProbeClient; millis: number; present: boolean }> {
     const socket = net.connect({ host: "127.0.0.1", port, localAddress, noDelay: true })
     await new Promise((resolve) => socket.once("connect", resolve))
@@ -33,7 +34,7 @@ export class ProbeClient {
       protocolId: "MQTT",
       protocolVersion: 5,
       clean: expiry === 0,
-      keepalive: 0,
+      keepalive,
       clientId,
       properties: { sessionExpiryInterval: expiry, receiveMaximum: 65_535 }
     })

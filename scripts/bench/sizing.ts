@@ -1,7 +1,7 @@
 // `make bench WHAT=sizing`: measures the memory, the disk space and the daily writes that docs/operate/sizing.md needs,
-// and computes its examples from them. Each figure gets a new broker. A run takes less than four minutes.
-// Environment: SCALE=1 multiplies all counts, SECS=120 is the time for which writes are counted, EMQTTD="command".
-// Only a run without them writes the page.
+// and computes its examples from them. Each figure gets a new broker. A run takes about 13 minutes, and needs root.
+// Environment: SCALE=1 multiplies all counts, EMQTTD="command". For the loads of a small machine: WARMUP=60 and SECS=600
+// in seconds, and ONLY=idle,home,abandoned,history measures nothing else. Only a run without them writes the page.
 // Invariant: a refused client or message ends the benchmark.
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -10,13 +10,17 @@ import { DatabaseSync } from "node:sqlite"
 import { setTimeout as pause } from "node:timers/promises"
 import { builtExecutable, residentBytes, type RunningBroker, scratchFolder, startEmqttd } from "./brokers.ts"
 import { grouped, numberFrom } from "./figures.ts"
+import { lastRelease } from "./lastRelease.ts"
 import { buildLoadGenerator, type Result, runLoadGenerator } from "./loadGenerator.ts"
+import { type HomeFigures, homeLoads, measureHome } from "./measureHome.ts"
 import { ProbeClient } from "./ProbeClient.ts"
 import { scenarioNamed, type Transport } from "./scenarios.ts"
 import { writeSection } from "./writtenSection.ts"
 
 const scale = numberFrom("SCALE", 1)
-const seconds = numberFrom("SECS", 120)
+const seconds = numberFrom("SECS", 600)
+const warmupSeconds = numberFrom("WARMUP", 60)
+const only = process.env["ONLY"]?.split(",").filter(Boolean) ?? []
 const scaled = (count: number): number => Math.ceil(count * scale)
 const daySeconds = 86_400
 
@@ -121,78 +125,37 @@ const diskOfHistory = (size: number) =>
     return (await load(broker, args))["sent"]
   })
 
-// --- writes ----------------------------------------------------------------------------------------------------------
+// --- a small machine -------------------------------------------------------------------------------------------------
 
-/** The setting of docs/guides/raspberry-pi.md. SECS has to be a multiple of it. */
-const gather = 'gather = "1m"'
+const table = (head: ReadonlyArray<string>, rows: ReadonlyArray<ReadonlyArray<string>>): string =>
+  [head, head.map((_, n) => n === 0 ? "---" : "---:"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n")
 
-interface Traffic {
-  readonly title: string
-  readonly message?: { readonly qos: 0 | 1; readonly retain: boolean }
-  readonly subscriber?: "online" | "offline"
-  readonly more?: ReadonlyArray<string>
+/** All brokers run at the same time, so the machine's drift cancels out of the ratio to the last release. */
+const smallMachine = async (): Promise<string> => {
+  const loads = homeLoads.filter(({ id }) => only.length === 0 || only.includes(id))
+  const [ours = [], released = []] = [builtExecutable(), [lastRelease()]]
+    .map((command) => loads.map((one) => measureHome(command, one, { seconds, warmupSeconds })))
+  // A failure must not leave the other brokers and their mounts behind.
+  await Promise.allSettled([...ours, ...released])
+  const tableOf = (all: ReadonlyArray<HomeFigures>): string =>
+    table(
+      ["load", "written a day", "wake-ups a second", "CPU seconds a day", "anonymous memory"],
+      all.map((one, n) => [
+        loads[n]?.title ?? "",
+        sizeOf(one.bytesPerDay),
+        `${Number(one.wakeUpsPerSecond.toPrecision(2))}`,
+        grouped(Number(one.cpuSecondsPerDay.toPrecision(2))),
+        `${Math.round(one.anonymousBytes / 2 ** 20)} MiB`
+      ])
+    )
+  console.log(`The last release, in the same run:\n\n${tableOf(await Promise.all(released))}\n`)
+  return tableOf(await Promise.all(ours))
 }
 
-const traffics: ReadonlyArray<Traffic> = [
-  { title: "idle broker" },
-  { title: "retained, QoS 0", message: { qos: 0, retain: true } },
-  { title: "retained, QoS 1", message: { qos: 1, retain: true } },
-  { title: "history, QoS 0", message: { qos: 0, retain: false }, more: stream },
-  { title: "persistent session, online, QoS 1", message: { qos: 1, retain: false }, subscriber: "online" },
-  { title: "persistent session, offline, QoS 1", message: { qos: 1, retain: false }, subscriber: "offline" }
-]
-
-/** Counts whole pages, and leaves out sockets and the journal of the file system. */
-const writtenBytes = ({ pid }: RunningBroker): number =>
-  Number(/^write_bytes: (\d+)/m.exec(fs.readFileSync(`/proc/${pid}/io`, "utf8"))?.[1])
-
-const send = async (client: ProbeClient, topic: string, size: number, message: NonNullable<Traffic["message"]>) => {
-  const payload = `${Date.now()}`.padEnd(size)
-  client.send({ cmd: "publish", topic, payload, dup: false, messageId: 1, ...message })
-  if (message.qos === 0) return
-  const puback = await client.next("puback")
-  if (puback.cmd !== "puback" || (puback.reasonCode ?? 0) >= 0x80) throw new Error(`${topic}: a message was refused`)
+if (only.length > 0) {
+  console.log(await smallMachine())
+  process.exit(0)
 }
-
-/** Ten sensors take turns, so one message comes each second. */
-const writesPerDay = ({ message, more = [], subscriber }: Traffic, settings: ReadonlyArray<string>): Promise<number> =>
-  withBroker({ more: [...more, ...settings] }, async (broker) => {
-    const connect = async (id: string, expiry = 0) => (await ProbeClient.connect(broker.port, id, expiry)).client
-    const reader = subscriber && await connect("reader", daySeconds)
-    await reader?.subscribe("home/#")
-    if (subscriber === "offline") reader?.send({ cmd: "disconnect" })
-    const sensors = await Promise.all(Array.from({ length: message ? 10 : 0 }, (_, n) => connect(`sensor-${n}`)))
-    const run = async (count: number) => {
-      const begun = performance.now()
-      for (let second = 0; second < count; second++) {
-        const sensor = sensors[second % 10]
-        if (sensor && message) {
-          await Promise.all([
-            send(sensor, `home/sensor-${second % 10}/state`, 64, message),
-            subscriber === "online" && reader?.receive()
-          ])
-        }
-        await pause(Math.max(0, begun + (second + 1) * 1000 - performance.now()))
-      }
-    }
-    // After its first commit, a broker commits at least every 10 s. The curves would cause that one too late.
-    await send(await connect("first"), "first", 64, { qos: 1, retain: true })
-    await run(12)
-    const before = writtenBytes(broker)
-    await run(seconds)
-    return (writtenBytes(broker) - before) * daySeconds / seconds
-  })
-
-/** The broker commits 3 KB of curves every five minutes. A run is too short for that, so a message stands in. */
-const curvesPerDay = (): Promise<number> =>
-  withBroker({}, async (broker) => {
-    const { client } = await ProbeClient.connect(broker.port, "curves", 0)
-    const commit = () => send(client, "curves", 3_000, { qos: 1, retain: true }).then(() => pause(2000))
-    await commit()
-    const before = writtenBytes(broker)
-    for (let n = 0; n < 4; n++) await commit()
-    return (writtenBytes(broker) - before) / 4 * daySeconds / 300
-  })
 
 // --- the page --------------------------------------------------------------------------------------------------------
 
@@ -208,11 +171,6 @@ const memory = {
 }
 const queued = { small: await diskOfQueued(64, 400_000), large: await diskOfQueued(1024, 100_000) }
 const history = { small: await diskOfHistory(64), large: await diskOfHistory(1024) }
-const [curves, writes] = await Promise.all([
-  curvesPerDay(),
-  Promise.all(traffics.map((one) => Promise.all([writesPerDay(one, []), writesPerDay(one, ["[store]", gather])])))
-])
-if (curves === 0) throw new Error(`${os.tmpdir()} is not on a disk. Set TMPDIR to a folder that is.`)
 
 const examples = [
   { name: "Pi", workers: 1, clients: 50, transport: "tcp", retained: 500, queued: 1_000, rate: 1, days: 30 },
@@ -238,9 +196,6 @@ const memoryOf = (one: Example): number =>
 const diskOf = (one: Example): number =>
   one.workers * 100e6 + one.queued * queued.small + one.rate * one.days * daySeconds * history.small
 
-const table = (head: ReadonlyArray<string>, rows: ReadonlyArray<ReadonlyArray<string>>): string =>
-  [head, head.map((_, n) => n === 0 ? "---" : "---:"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n")
-
 const text = [
   `Measured with \`make bench WHAT=sizing\` on ${
     os.cpus()[0]?.model
@@ -261,11 +216,9 @@ const text = [
     ["message of history", sizeOf(history.small), sizeOf(history.large)]
   ]),
   "### SD card writes per day",
-  "Ten sensors each publish 64 bytes every 10 s.",
-  table(
-    ["traffic", "defaults", `\`${gather}\``],
-    traffics.map(({ title }, n) => [title, ...(writes[n] ?? []).map((bytes) => sizeOf(bytes + curves))])
-  ),
+  "A home has 60 devices that send 3 retained messages of 80 bytes a second, a tenth of them with QoS 1. " +
+  "One persistent session receives them. All settings are the defaults.",
+  await smallMachine(),
   "### Examples",
   "Each client has a persistent session and two subscriptions. Payloads have 64 bytes.",
   table(["", ...examples.map(({ name }) => name)], [
@@ -280,6 +233,6 @@ const text = [
   ])
 ].join("\n\n")
 console.log(text)
-if (["SCALE", "SECS", "EMQTTD"].every((name) => !process.env[name])) {
+if (["SCALE", "SECS", "WARMUP", "EMQTTD"].every((name) => !process.env[name])) {
   writeSection("operate/sizing.md", "bench WHAT=sizing", text)
 }
