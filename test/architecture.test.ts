@@ -249,13 +249,14 @@ describe("management", () => {
 
   it("each resource has its api.ts and handlers.ts, and stands in the list", () => {
     const wanted = resources.flatMap((name) => [`manage/${name}/api.ts`, `manage/${name}/handlers.ts`])
-    assert.includeMembers([...importsOf("manage/Api.ts")], wanted)
+    assert.includeMembers([...importsOf("manage/resources.ts")], wanted)
   })
 
   it("the definition of the API loads no server code", () => {
     const server =
       /^(?:manage\/(?:server|ctl|config\/stored)|app|web|cli|terminal|listener|connection|session|cluster|store)\/|\/(?:handlers|ctl\w*)\.ts$/
-    assert.deepStrictEqual(loaded("manage/Api.ts", server), [])
+    const definition = ["manage/Api.ts", ...resources.map((name) => `manage/${name}/api.ts`)]
+    assert.deepStrictEqual(definition.flatMap((file) => loaded(file, server)), [])
   })
 
   it("the start of the broker loads neither the API nor its handlers", () => {

@@ -22,6 +22,8 @@ export interface Declaration<A> extends About {
   readonly roles?: ReadonlyArray<PrincipalRole>
   /** The response contains payloads, so viewers get it only with `http.viewer_payloads`. */
   readonly showsPayloads?: true
+  /** The reason why the endpoint has no entry in the audit log. Otherwise each method but GET has one. */
+  readonly unaudited?: string
   /** Values for optional parameters, if a request without them makes no sense. */
   readonly exampleQuery?: Readonly<Record<string, string>>
 }
@@ -51,6 +53,10 @@ export const endpoint = <E extends HttpApiEndpoint.Constraint>(
 export const changeOfOne = { success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
 /** The same for a path with `:name`. */
 export const changeByName = { params: { name: Schema.String }, ...changeOfOne } as const
+
+export interface ResourceApi {
+  readonly group: HttpApiGroup.Constraint
+}
 
 /** The paths of the endpoints begin with `prefix`. */
 export const group = <

@@ -2,10 +2,13 @@
 import { type ApiKey, hashSecret } from "../../src/access/keys/ApiKey.ts"
 import type { Broker } from "../../src/app/Broker.ts"
 import type { Settings } from "../../src/config/Settings.ts"
-import { resources } from "../../src/manage/Api.ts"
+import { resources } from "../../src/manage/resources.ts"
 
 // Vitest compiles a file at its first import. That must not count towards the time in which a node has to respond.
-await Promise.all([import("../../src/manage/server/webHandler.ts"), ...resources.map(({ load }) => load())])
+await Promise.all([
+  import("../../src/manage/server/webHandler.ts"),
+  ...resources.map(({ loadHandlers }) => loadHandlers())
+])
 
 const roles = ["administrator", "viewer", "publisher"] as const
 export type Role = (typeof roles)[number]

@@ -77,6 +77,8 @@ describe("a token", () => {
     assert.match(line.token, /^[0-9a-f]{64}$/)
     const shown = [inviter.log]
     await inviter.restart()
+    shown.push((await inviter.ctl("log", "audit")).stdout)
+    assert.match(shown[1], /ctl +cluster: invitation made/)
     const errors = await Promise.all(nodes.map((node) => node.join(line)))
     const [winner, loser] = errors[0] === "" ? nodes : nodes.toReversed()
     assert.include(errors.join(""), `the token was already used by emqttd@${winner.listen}`)

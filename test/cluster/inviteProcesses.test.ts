@@ -81,6 +81,7 @@ for (const workers of isReleaseCheck ? [1, 2] : [1]) {
 
     const invited = await first.ctl("cluster", "invite", "--listen", first.listen)
     assert.include(invited.stderr, "clients will reconnect")
+    assert.match((await first.ctl("log", "audit")).stdout, /restarts to open its cluster port[^]*invitation made/)
     const joiner = await second.start(...pasted(invited.stdout), "--cluster-listen", second.listen)
     await eventually("all links", async () => {
       const { members } = JSON.parse((await second.ctl("cluster", "status", "--json")).stdout)

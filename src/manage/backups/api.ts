@@ -72,6 +72,7 @@ export const BackupsApi = group("backups", {
     {
       summary: "End a backup",
       description: "All members drop their copies.",
+      unaudited: "it is a step of a backup, which has its entry",
       combining: alone
     }
   ),
@@ -86,6 +87,7 @@ export const BackupsApi = group("backups", {
       summary: "Take one step of a backup on this member",
       description:
         "The member that begins a backup sends these requests. From hold to release the store takes no commit, for 3 s at most.",
+      unaudited: "it is a step of a backup, which has its entry",
       combining: alone
     }
   )

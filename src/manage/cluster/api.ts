@@ -220,6 +220,7 @@ export const ClusterApi = group("cluster", {
     {
       summary: "List what a leave would move and lose",
       description: "Nothing changes. left_behind has the result of the last leave.",
+      unaudited: "it changes nothing",
       combining: notWithWorkers("emqttd ctl cluster leave")
     }
   ),
@@ -259,6 +260,7 @@ export const ClusterApi = group("cluster", {
     {
       summary: "Count or deliver the messages that one member keeps for dead ones",
       description: "Members ask each other this during a removal. Repeat the request until is_done is true.",
+      unaudited: "it is a step of a removal, which has its entry",
       combining: alone
     }
   )

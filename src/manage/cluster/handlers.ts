@@ -20,7 +20,7 @@ import { type StateKind, stateKinds } from "../../store/StoredState.ts"
 import type { Missing } from "../combining.ts"
 import { refuse, Refused } from "../errors.ts"
 import { Author } from "../Principal.ts"
-import { type Handlers, logChange } from "../server/Handlers.ts"
+import { changedNothing, type Handlers, logChange } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { jsonOf, whyRefused } from "../server/OtherNodes.ts"
 import {
@@ -76,7 +76,7 @@ export const handlers: Handlers<typeof ClusterApi> = (node) => {
     removeAndReport: Effect.fnUntraced(function* ({ params: { name }, payload }) {
       const clusteredNode = yield* clustered
       const { deliver = false, dry_run = false } = payload
-      if (!dry_run) yield* logChange(node, "cluster: asked to remove a member", { node: name, deliver })
+      yield* dry_run ? changedNothing : logChange(node, "cluster: asked to remove a member", { node: name, deliver })
       return yield* removeMembers(node, clusteredNode, name, payload)
     }),
     kept: ({ payload: { deliver, members } }) =>

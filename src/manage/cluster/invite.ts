@@ -24,8 +24,10 @@ import { formatDuration } from "../../config/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { errorLine, withStored } from "../../config/stored/withStored.ts"
 import { otherWorkers, workersError } from "../../config/workerSettings.ts"
+import type { LogFields } from "../../metrics/EventLog.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import { refuse } from "../errors.ts"
+import { auditChange } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { ClusteredNode } from "./ClusteredNode.ts"
 import { InviteRequest, type InviteResponse } from "./inviteMessages.ts"
@@ -37,6 +39,12 @@ const maxAddresses = 4
 const responseMillis = 100
 
 const stateOf = oncePerNode(() => ({ isOpening: false }))
+
+/** Only `emqttd ctl` can invite, so the log line names no author. */
+const record = (node: ManagedNode, message: string, fields: LogFields): Effect.Effect<void> => {
+  node.services.log.always("info", message, fields)
+  return auditChange(node, message, fields)
+}
 
 export const respondToInvite = async (node: ManagedNode, request: Request): Promise<Response> =>
   Schema.decodeEffect(InviteRequest)(await request.text()).pipe(
@@ -78,7 +86,7 @@ const addInvitation = Effect.fnUntraced(
     { cluster: actor, guard, links, membership }: ClusteredNode,
     request: InviteRequest
   ): Outcome {
-    const { log, scheduler, settings: { cluster, node: { dataDir } } } = node.services
+    const { scheduler, settings: { cluster, node: { dataDir } } } = node.services
     if (links.invited === undefined) return { _tag: "Starting" }
     const { host, port } = clusterListensOn(cluster)
     const asked = nodeAddressOf(request.listen)
@@ -96,7 +104,7 @@ const addInvitation = Effect.fnUntraced(
       )
     }
     actor.post(() => guard?.found())
-    log.always("info", "cluster: invitation made", { expires_in: formatDuration(request.lifetime_millis) })
+    yield* record(node, "cluster: invitation made", { expires_in: formatDuration(request.lifetime_millis) })
     const advertised = membership.table.get(membership.self)?.address ?? ""
     const others = isEverywhere(host) && port > 0 ? reachableAddresses(host).map((one) => hostPort(one, port)) : []
     const { given = [], kept } = node.nodeSettings.inForce.base.membership ?? {}
@@ -175,7 +183,7 @@ const openClusterPort = Effect.fnUntraced(function* (node: ManagedNode, request:
   const { secrets } = yield* readClusterFiles(cluster)
   yield* requireOneLine(secrets)
   yield* beginMembership(settings.node.dataDir, kept, secrets.length > 0 ? secrets : [newToken()])
-  node.services.log.always("info", "cluster: the broker restarts to open its cluster port", {
+  yield* record(node, "cluster: the broker restarts to open its cluster port", {
     address: kept.listen,
     node: kept.node
   })

@@ -13,7 +13,7 @@ import { admitsBy, isWithin, networksOf } from "../../platform/network.ts"
 import { unknownAddress } from "../../platform/Tcp.ts"
 import { Invalid, type KeyError, NotFound, Refused } from "../errors.ts"
 import { ctlPrincipal, CurrentPrincipal } from "../Principal.ts"
-import { awaitDisk, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
+import { awaitDisk, changedNothing, logChange, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { ConfigChange, ConfigChanged } from "./api.ts"
 import { type Draft, draftChange, invalid, refused } from "./draftChange.ts"
@@ -94,8 +94,10 @@ const attempt = Effect.fnUntraced(function* (node: ManagedNode, change: ConfigCh
   const dry_run = change.dry_run === true
   const response = { revision: parent.number, dry_run, difference, warnings: yield* warningsOf(node, draft) }
   const settles = revisions.toSettle
-  if (dry_run) return { ...response, nodes: yield* settingsPeers.previews(values) }
-  if (difference.length === 0 && (restored === undefined || settles.length === 0)) return { ...response, nodes: [] }
+  if (dry_run || (difference.length === 0 && (restored === undefined || settles.length === 0))) {
+    yield* changedNothing
+    return { ...response, nodes: dry_run ? yield* settingsPeers.previews(values) : [] }
+  }
   if (node.isClosing) return yield* new Refused({ message: "the node is shutting down", code: "cannot_apply" })
   if (journal.failing !== null) {
     return yield* new Refused({

@@ -7,7 +7,7 @@ import type { Work } from "../../otp/inSlices.ts"
 import type { DelayedMessage } from "../../publish/delayed/DelayedMessage.ts"
 import { asRefused, Invalid, refuse } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
-import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
+import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
@@ -45,8 +45,9 @@ export const handlers: Handlers<typeof DelayedApi> = (node) => {
       }
       const matches = yield* matcherOf(query)
       const cancelled = yield* runInSlices(node, () => cancelling(node, matches))
-      if (cancelled === 0) return { cancelled }
-      yield* commitChange(node, "delayed messages cancelled", { ...query, cancelled })
+      yield* cancelled === 0
+        ? changedNothing
+        : commitChange(node, "delayed messages cancelled", { ...query, cancelled })
       return { cancelled }
     })
   }

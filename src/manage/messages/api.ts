@@ -93,6 +93,7 @@ export const MessagesApi = group("messages", {
       description:
         "The broker treats a message like a PUBLISH of an MQTT client with the rights of the principal. With QoS 1 and 2 the response comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
       roles: publishers,
+      unaudited: "messages are traffic, and would displace the changes",
       combining: alone
     }
   ),

@@ -185,6 +185,7 @@ export const NodeApi = group("node", {
     summary: "Say what a reload would do",
     description:
       "Reads the files and changes nothing. Returns their errors, the listeners that would close, and the clients that would be disconnected.",
+    unaudited: "it changes nothing",
     combining: merged<ReloadPreviews>("workers", (all) => ({ nodes: all.flatMap(({ nodes }) => nodes) }))
   })
 ])

@@ -11,7 +11,7 @@ import { AckMode, brokerSource } from "../../publish/Source.ts"
 import type { RetainedReading } from "../../retain/RetainedTree.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
-import { changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
+import { changedNothing, changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { type Listing, makePage, pageResponse } from "../server/pageResponse.ts"
 import type { ListedRetained, RetainedApi, RetainedFilter, RetainedMessage, RetainedQuery } from "./api.ts"
@@ -73,7 +73,7 @@ export const removeAllRetained = Effect.fnUntraced(
     const counted = retainer.cursor(filter)
     const deleting = retainer.cursor(filter)
     const count = yield* runInSlices(node, () => countOf(counted, matches))
-    if (confirm === undefined) return { matching: count, deleted: 0 }
+    if (confirm === undefined) return yield* Effect.as(changedNothing, { matching: count, deleted: 0 })
     if (confirm !== count && confirm !== "any") {
       return yield* refuse(`${count} messages match, not ${confirm}. Nothing was deleted. Confirm the present number.`)
     }

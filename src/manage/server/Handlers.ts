@@ -1,12 +1,13 @@
 // The type of the file handlers.ts of each resource, and the steps that many handlers take.
 // Each change has a line in the log and in the audit log, with its author. Its response comes when it is on disk.
 import { Context, Effect, type Scope } from "effect"
-import type { HttpServerRequest } from "effect/http"
-import type { HttpApiEndpoint, HttpApiGroup } from "effect/http-api"
+import { HttpRouter, type HttpServerRequest } from "effect/http"
+import type { HttpApiEndpoint } from "effect/http-api"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { increment } from "../../std/collections.ts"
 import { awaitBatch } from "../../store/whenCommitted.ts"
 import { isInMinority } from "../cluster/ClusteredNode.ts"
+import { declarationOf, type ResourceApi } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 import { Author, CurrentPrincipal } from "../Principal.ts"
 import { auditLogOf } from "../support/AuditLog.ts"
@@ -20,7 +21,7 @@ export type Handler<E extends HttpApiEndpoint.Constraint> =
   | HttpApiEndpoint.Handler<E, never, Services>
   | { readonly raw: HttpApiEndpoint.HandlerRaw<E, never, Services> }
 
-export type Handlers<Api extends { readonly group: HttpApiGroup.Constraint }> = (node: ManagedNode) => {
+export type Handlers<Api extends ResourceApi> = (node: ManagedNode) => {
   readonly [Name in keyof Api["group"]["endpoints"]]: Handler<Api["group"]["endpoints"][Name]>
 }
 
@@ -48,7 +49,34 @@ const ChangeCounts = Context.Reference<Map<string, number> | undefined>("emqttd/
 })
 const maxEntriesOfKind = 5
 
+/** `isDue` is true until the present request has its entry in the audit log, or says that it has changed nothing. */
+const AuditDuty = Context.Reference("emqttd/manage/AuditDuty", { defaultValue: () => ({ isDue: false }) })
+
+/** For a dry run, and for a request that has found nothing to change. */
+export const changedNothing: Effect.Effect<void> = AuditDuty.useSync((duty) => void (duty.isDue = false))
+
+/**
+ * Surrounds each handler. If it makes a change without an entry in the audit log, the entry is the summary of its
+ * endpoint and the parameters of its path. Body and query stay out, because they may hold secrets.
+ * The audit log is bounded, so only administrators get entries.
+ */
+export const audited = Effect.fnUntraced(
+  function* <A, E, R>(node: ManagedNode, endpoint: HttpApiEndpoint.Top, handler: Effect.Effect<A, E, R>) {
+    const { summary, unaudited } = declarationOf(endpoint)
+    const { role } = yield* CurrentPrincipal
+    const { params } = yield* HttpRouter.RouteContext
+    const duty = { isDue: endpoint.method !== "GET" && unaudited === undefined && role === "administrator" }
+    const audit = () => duty.isDue ? logChange(node, summary, params) : Effect.void
+    return yield* Effect.provideService(handler, AuditDuty, duty).pipe(
+      Effect.tap(audit),
+      Effect.tapError((error) => error instanceof Refused && error.code === "not_on_disk" ? audit() : Effect.void)
+    )
+  }
+)
+
 export const auditChange = Effect.fnUntraced(function* (node: ManagedNode, message: string, fields: LogFields) {
+  const duty = yield* AuditDuty
+  duty.isDue = false
   const counts = yield* ChangeCounts
   if (counts !== undefined) increment(counts, message)
   if ((counts?.get(message) ?? 0) <= maxEntriesOfKind) yield* auditLogOf(node).add(yield* Author, message, fields)

@@ -1,4 +1,5 @@
 // Loads the code of the management API at its first request, in stages. The broker serves its clients between them.
+import { Array as Arrays } from "effect"
 import { setTimeout as sleep } from "node:timers/promises"
 import type { ApiHandler } from "../Principal.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
@@ -12,24 +13,18 @@ export const loadStage = async <A>(load: () => Promise<A>): Promise<A> => {
   return loaded
 }
 
-/** The library for HTTP APIs, the largest resources, and the rest. All resources at once would take 40 ms. */
-const definition: ReadonlyArray<() => Promise<unknown>> = [
-  () => import("../endpoint.ts"),
-  () => Promise.all([import("../accessRules/api.ts"), import("../accounts/api.ts")]),
-  () => Promise.all([import("../clients/api.ts"), import("../cluster/api.ts"), import("../config/api.ts")]),
-  () => Promise.all([import("../delayed/api.ts"), import("../messages/api.ts"), import("../overview/api.ts")]),
-  () => Promise.all([import("../streams/api.ts"), import("../topicTree/api.ts"), import("../trials/api.ts")]),
-  () => Promise.all([import("../backups/api.ts"), import("../certificates/api.ts"), import("../dashboard/api.ts")]),
-  () => Promise.all([import("../keys/api.ts"), import("../messageRules/api.ts"), import("../sessions/api.ts")]),
-  () => Promise.all([import("../store/api.ts"), import("../support/api.ts"), import("../users/api.ts")]),
-  () => import("../Api.ts")
-]
+const resourcesInStage = 4
 
 let loadedDefinition: Promise<void> | undefined
 
+/** Loads the library for HTTP APIs, and then the resources. All resources at once would take 40 ms. */
 export const loadDefinition = (): Promise<void> =>
   loadedDefinition ??= (async () => {
-    for (const stage of definition) await loadStage(stage)
+    const [{ resources }] = await loadStage(() => Promise.all([import("../resources.ts"), import("../endpoint.ts")]))
+    for (const some of Arrays.chunksOf(resources, resourcesInStage)) {
+      await loadStage(() => Promise.all(some.map(({ loadGroup }) => loadGroup())))
+    }
+    await loadStage(() => import("../Api.ts"))
   })()
 
 export const lazyApi = (node: ManagedNode, unknownFields: UnknownFields): ApiHandler => {

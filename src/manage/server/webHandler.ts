@@ -1,4 +1,4 @@
-// Serves the resources of Api.ts with their handlers, after a check of role and request. lazyApi.ts loads this file at
+// Serves the endpoints of Api.ts with their handlers, after a check of role and request. lazyApi.ts loads this file at
 // the first request, so a broker without requests spends no start time and no memory on HTTP. Every error of the
 // management API has the form {_tag, message}.
 import { Array as Arrays, Effect, Layer, Schema, type SchemaAST, SchemaIssue } from "effect"
@@ -7,7 +7,7 @@ import { type HttpApi, HttpApiBuilder, type HttpApiEndpoint, type HttpApiGroup }
 import { setImmediate as nextRound } from "node:timers/promises"
 import { Decimal } from "../../platform/json/Json.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
-import { Api, endpointsAt, RequestCheck, resources, RoleCheck } from "../Api.ts"
+import { Api, endpointsAt, RequestCheck, RoleCheck } from "../Api.ts"
 import { declarationOf, rolesFor } from "../endpoint.ts"
 import { Invalid } from "../errors.ts"
 import {
@@ -19,7 +19,8 @@ import {
   refusalOf,
   withoutPayloads
 } from "../Principal.ts"
-import type { Handler } from "./Handlers.ts"
+import { resources } from "../resources.ts"
+import { audited, type Handler } from "./Handlers.ts"
 import { type ManagedNode, showsPayloads } from "./ManagedNode.ts"
 import { BodyError, readJsonBody } from "./readJsonBody.ts"
 
@@ -35,31 +36,34 @@ const oneInEachRound = () => {
 
 type AnyHandlers = Readonly<Record<string, Handler<HttpApiEndpoint.Top>>>
 
-/** Loads the handlers of one resource. Api.ts has checked that they fit its endpoints. */
-const served = (
-  node: ManagedNode,
-  { identifier }: HttpApiGroup.Constraint,
-  load: () => Promise<{ readonly handlers: (node: ManagedNode) => object }>
-) =>
-  HttpApiBuilder.group(
-    Api as HttpApi.Constraint as HttpApi.Top,
-    identifier,
-    (builder) =>
-      Effect.map(Effect.promise(load), ({ handlers }) => {
-        for (const [name, handler] of Object.entries(handlers(node) as AnyHandlers)) {
-          if ("raw" in handler) builder.handleRaw(name, handler.raw)
-          else builder.handle(name, handler)
-        }
-        return builder as HttpApiBuilder.Handlers<never>
-      })
-  ) as Layer.Layer<HttpApiGroup.Service<"emqttd", keyof typeof Api.groups>>
+interface Resource {
+  readonly loadGroup: () => Promise<HttpApiGroup.Constraint>
+  readonly loadHandlers: () => Promise<{ readonly handlers: (node: ManagedNode) => object }>
+}
 
-export const webHandler = (node: ManagedNode, unknownFields: UnknownFields): ApiHandler => {
+/** Loads the handlers of one resource. resources.ts has checked that they fit its endpoints. */
+const served = (node: ManagedNode, { loadGroup, loadHandlers }: Resource) =>
+  Layer.unwrap(Effect.promise(async () => {
+    const [{ identifier }, { handlers }] = [await loadGroup(), await loadHandlers()]
+    return HttpApiBuilder.group(Api as HttpApi.Constraint as HttpApi.Top, identifier, (builder) => {
+      for (const [name, handler] of Object.entries(handlers(node) as AnyHandlers)) {
+        if ("raw" in handler) builder.handleRaw(name, handler.raw)
+        else builder.handle(name, handler)
+      }
+      return builder as HttpApiBuilder.Handlers<never>
+    }) as Layer.Layer<HttpApiGroup.Service<"emqttd", keyof typeof Api.groups>>
+  }))
+
+export const webHandler = (
+  node: ManagedNode,
+  unknownFields: UnknownFields,
+  all: Arrays.NonEmptyReadonlyArray<Resource> = resources
+): ApiHandler => {
   const principals = new WeakMap<object, Principal>()
   const defects = new WeakMap<object, unknown>()
   const later = oneInEachRound()
   const routes = later(HttpApiBuilder.layer(Api)).pipe(
-    Layer.provide(Arrays.map(resources, ({ group, load }) => later(served(node, group, load)))),
+    Layer.provide(Arrays.map(all, (resource) => later(served(node, resource)))),
     Layer.provide(checkRequest(unknownFields, (request, defect) => defects.set(request, defect))),
     Layer.provide(roleCheck((request) => principals.get(request), node)),
     Layer.provide(HttpServer.layerServices),
@@ -97,7 +101,7 @@ const roleCheck = (principalOf: (request: object) => Principal | undefined, node
         ? showsPayloads(node, principal.role) ? undefined : withoutPayloads
         : refusalOf(principal, rolesFor(endpoint))
       if (principal === undefined || message !== undefined) return yield* new Forbidden({ message: message ?? "" })
-      return yield* response.pipe(
+      return yield* audited(node, endpoint, response).pipe(
         Effect.provideService(CurrentPrincipal, principal),
         Effect.provideService(Author, principal.name)
       )

@@ -2,7 +2,7 @@
 import { Effect, Record } from "effect"
 import { stateKinds } from "../../store/StoredState.ts"
 import { asRefused } from "../errors.ts"
-import { awaitDisk, type Handlers, logChange } from "../server/Handlers.ts"
+import { awaitDisk, changedNothing, type Handlers, logChange } from "../server/Handlers.ts"
 import { nodeName } from "../server/ManagedNode.ts"
 import type { StoreApi } from "./api.ts"
 
@@ -26,7 +26,7 @@ export const handlers: Handlers<typeof StoreApi> = (node) => ({
   }, Effect.mapError(asRefused)),
   acceptLosses: Effect.fnUntraced(function* () {
     const accepted = node.losses.acceptAll()
-    if (accepted > 0) yield* logChange(node, "store: losses accepted", { losses: accepted })
+    yield* accepted === 0 ? changedNothing : logChange(node, "store: losses accepted", { losses: accepted })
     yield* awaitDisk(node)
     return { accepted }
   })

@@ -1,6 +1,6 @@
 // The audit log: who has changed what through this node. It keeps the latest entries as records of the node's store.
 // The store is read at the first use, so the log costs nothing at the start.
-import { Effect, Schema } from "effect"
+import { Effect, Record, Schema } from "effect"
 import { randomBytes } from "node:crypto"
 import { fieldsAsTexts, type LogFields } from "../../metrics/EventLog.ts"
 import { readRoundedJson } from "../../platform/json/readJson.ts"
@@ -12,6 +12,9 @@ import { AuditEntry, maxAuditEntries } from "./api.ts"
 export const auditKind = "audit"
 /** A change does not wait longer for a slow store to read the former entries. */
 const restoreMillis = 1_000
+
+/** Viewers read the audit log, so it drops fields with such names. */
+const secretName = /password|secret|token/i
 
 const isEntry = Schema.is(AuditEntry)
 
@@ -36,7 +39,8 @@ class AuditLog {
     const key = `${String(this.lastTime).padStart(18, "0")}-${randomBytes(3).toString("hex")}`
     const at = Math.round(clock.toSystemTime(now))
     const time = this.node.clusteredNode?.time
-    const entry = { node: nodeName(this.node), at, by, action, fields: fieldsAsTexts(fields) }
+    const shown = Record.filter(fieldsAsTexts(fields), (_, name) => !secretName.test(name))
+    const entry = { node: nodeName(this.node), at, by, action, fields: shown }
     return this.put([[key, time === undefined ? entry : { ...entry, order: time.ofTimestamps() }]])
   }
 

@@ -168,11 +168,13 @@ export const TrialsApi = group("trials", {
     summary: "Run a message rule on recent messages",
     description:
       "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. An error in the SQL is part of the response.",
+    unaudited: "it changes nothing",
     combining: merged("members", combinedDryRun, { addsMissing: false })
   }),
   endpoint(HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }), {
     summary: "Propose a table for the results of a message rule",
     description: "Returns CREATE TABLE and the matching INSERT. The types follow from recent messages.",
+    unaudited: "it changes nothing",
     combining: merged("members", bestTable, { addsMissing: false })
   }),
   endpoint(
