@@ -26,6 +26,7 @@ export const manualSections = {
   bridge: "docs/guides/edge-bridge.md#configure-the-bridge-on-the-gateway",
   clientCertificates: "docs/guides/mutual-tls.md#issue-a-client-certificate",
   delayed: "docs/guides/delayed-messages.md",
+  deleteSessions: "docs/concepts/sessions.md#delete-abandoned-sessions",
   export: "docs/guides/history.md#export-messages-to-csv-or-json",
   keys: "docs/reference/http.md#api-keys-and-roles",
   login: "docs/guides/dashboard.md#open-the-dashboard-and-log-in",

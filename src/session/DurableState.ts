@@ -19,6 +19,22 @@ export type SessionUser = { readonly owner: Owner; readonly userName: string | n
 export const userColumns = ({ owner, userName }: SessionUser): Pick<SessionRow, "owner" | "userName"> =>
   userName === undefined ? {} : owner === noOwner ? { userName } : { userName, owner }
 
+interface SessionTerms extends Pick<SessionRow, "connected" | "expiresAt" | "expiryMillis"> {
+  readonly expirySetting: number | null | undefined
+  readonly leftAt: number
+}
+
+export const expiryColumns = (
+  { connected, expiresAt, expiryMillis, expirySetting, leftAt }: SessionTerms
+): Pick<SessionRow, "expirySetting" | "leftAt"> => ({
+  ...expirySetting !== undefined && { expirySetting },
+  ...!connected && leftAt !== expiresAt - expiryMillis && { leftAt }
+})
+
+/** Undefined while the client is connected, and if an earlier version stored a session that never expires. */
+export const leftAtOf = ({ expiresAt, expiryMillis, leftAt }: Omit<SessionRow, "session">): number | undefined =>
+  leftAt ?? (expiresAt < Infinity ? expiresAt - expiryMillis : undefined)
+
 export class DurableState {
   readonly journal: Journal
   readonly number: number

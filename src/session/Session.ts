@@ -27,7 +27,7 @@ import {
   type SessionCommand,
   type SessionHandle
 } from "./ClientConnection.ts"
-import { DurableState, userColumns } from "./DurableState.ts"
+import { DurableState, expiryColumns, leftAtOf, userColumns } from "./DurableState.ts"
 import { type HeldAck, HeldAcks } from "./HeldAcks.ts"
 import { Inbox } from "./Inbox.ts"
 import { KeptWill, LastWill } from "./LastWill.ts"
@@ -70,7 +70,7 @@ const sentAway = ({ remoteAddress }: ClientConnection): ConnectionEvent => ({
 
 export const sameClientId = (remoteAddress: string): string => `the same client id connected from ${remoteAddress}`
 
-/** A session has 37 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
+/** A session has 38 fields, including those of Actor. With a 39th, Bun needs 112 bytes more for each client. */
 export class Session extends Actor implements CheckedSession, MovingSession, SessionHandle, SubscribingSession, Timed {
   /** The id of the session. For nearly all clients this is the client id (config/sessionIds.ts). */
   readonly clientId: string
@@ -84,7 +84,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   private connection: ClientConnection | null = null
   /** True while a connection is attached. A plain field, because the router reads it at each pick of a shared group. */
   connected = false
-  /** When the grace period of its queue began (outgoing/queueCapacity.ts). */
+  /** When its client left. The grace period of its queue begins then (outgoing/queueCapacity.ts). */
   leftAt: number
   /**
    * The user of the client. Null: the client gave no user name. Undefined: not known, because an earlier version stored
@@ -99,6 +99,11 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
    */
   expiryMillis = 0
   expiresAt = Infinity
+  /**
+   * The value of `session.persistent_expiry` that the session has seen last (persistentExpiry.ts). Null: the client has
+   * chosen its expiry. Undefined: not known, because an earlier version stored the session.
+   */
+  expirySetting: number | null | undefined = undefined
   private timer: Timer<Timed> | undefined = undefined
   /** True once the session has ended. The registry may not know this yet. */
   isFinished = false
@@ -479,6 +484,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.connected = true
     this.expiryMillis = expiryMillis
     this.expiresAt = Infinity
+    this.expirySetting = connection.version === 5 ? null : this.services.settings.session.persistentExpiryMillis
     const { inCluster } = this
     inCluster?.willChanges()
     // [MQTT-3.1.2-8] [MQTT-3.1.2-12] [MQTT5-3.1.2-7]
@@ -639,7 +645,8 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   get row(): Omit<SessionRow, "session"> {
     const { clientId, connected, expiresAt, expiryMillis, services: { zone } } = this
     const will = this.lastWill?.row(clientId) ?? null
-    return { clientId, expiryMillis, expiresAt, connected, will, zone, ...userColumns(this), ...this.lazyMove?.columns }
+    const columns = { ...userColumns(this), ...this.isOfClient && expiryColumns(this), ...this.lazyMove?.columns }
+    return { clientId, expiryMillis, expiresAt, connected, will, zone, ...columns }
   }
 
   /** Records the session as it is now, for the next start of the node. */
@@ -660,8 +667,10 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     if (hasClusterColumns(row)) this.move.restore(row)
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
-    // A restart gives an abandoned session no new grace period. Without an expiry, the row does not show when it began.
-    if (this.expiresAt - row.expiryMillis < committedAt - graceMillis) this.leftAt = -Infinity
+    this.expirySetting = row.expirySetting
+    // A restart gives an abandoned session no new grace period. For the others, the downtime does not count.
+    const leftAt = leftAtOf(row) ?? Infinity
+    if (leftAt < committedAt - graceMillis) this.leftAt = leftAt
     this.setStored(stored.owed)
     if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
     for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions(this)).set(subscription)

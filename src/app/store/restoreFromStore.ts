@@ -10,6 +10,7 @@ import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
 import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { groupOfRow } from "../../session/groups/Line.ts"
 import { takenKind } from "../../session/move/TakenDeliveries.ts"
+import { applyPersistentExpiry } from "../../session/persistentExpiry.ts"
 import type { Session } from "../../session/Session.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { storedSubscription } from "../../session/subscriptions/Subscriptions.ts"
@@ -47,7 +48,7 @@ interface Recovery extends Pick<Core, "services" | "sessions"> {
 
 /** `beginSessions` starts their deadlines. It can publish wills, so it has to run after the node has joined its cluster. */
 export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
-  { services, sessions }: Core,
+  { live, services, sessions }: Core,
   store: DurableStore,
   extensions: Extensions
 ) {
@@ -70,11 +71,14 @@ export const restoreFromStore = Effect.fn("restoreFromStore")(function* (
   if (read.sessions + read.retained + read.messages > 0) {
     yield* Effect.logInfo("the store has been read", { ...read, milliseconds: now() - started })
   }
+  const applyExpiry = inSlices(services.scheduler, () => applyPersistentExpiry(sessions))
+  // A zone may have its own value, so each change of settings asks the sessions.
+  live.afterChange(() => applyExpiry)
   const beginSessions = store.engine === undefined ? Effect.void : Effect.suspend(() => {
     for (const { crashed, session } of recovery.found.splice(0)) session.begin(crashed)
     sessions.transfers.mergeRestored()
     services.groups.begin()
-    return services.cluster.reconciler === null ? idle(services) : Effect.void
+    return Effect.andThen(applyExpiry, services.cluster.reconciler === null ? idle(services) : Effect.void)
   })
   return { state, beginSessions }
 })

@@ -14,7 +14,7 @@ export const session = section({
     )`
       How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, {range}
       or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time
-      themselves.`,
+      themselves. A new value also applies to existing sessions. A lower one counts from the change.`,
     maxExpiryMillis: setting(
       "max_expiry",
       "Maximum session expiry",

@@ -15,6 +15,7 @@ import { Search, Switch } from "../widgets/Form.tsx"
 import { Pager, type Sorting, Table, usePages } from "../widgets/Table.tsx"
 import { Name, NameLink, Text, Time } from "../widgets/Text.tsx"
 import { ClientDetails } from "./ClientDetails.tsx"
+import { DeleteSessions } from "./DeleteSessions.tsx"
 
 const t = texts.clients
 const c = texts.columns
@@ -79,6 +80,7 @@ export const Clients = () => {
         tools={<Switch options={views} chosen={view} choose={setView} />}
       >
         <Search label={isAway ? t.searchAway : t.search} onSearch={setFind} />
+        {isAway && (total ?? 0) > 0 && <DeleteSessions prefix={find} />}
         {isRefused ? <Refused find={find} /> : isAway
           ? (
             <Table

@@ -1,10 +1,11 @@
 // The endpoints for sessions. A session may outlive the connection of its client.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
+import { sumOf } from "../../std/collections.ts"
 import { ClientDetails } from "../clients/api.ts"
-import { holder, mergedPages } from "../combining.ts"
+import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, endpoint, group } from "../endpoint.ts"
-import { Invalid, NotFound } from "../errors.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
 export const ListedSession = Schema.Struct({
@@ -25,15 +26,40 @@ export const ListedSession = Schema.Struct({
 
 export const SessionsPage = Schema.Struct({ ...pageFields, sessions: Schema.Array(ListedSession) })
 
+const filters = {
+  user_name: Schema.optional(Schema.String),
+  /** "false" for the sessions of clients that are away. */
+  connected: Schema.optional(Schema.Literals(["true", "false"])),
+  /** Only the sessions of clients that have been away for at least this time. */
+  offline_for_seconds: Schema.optional(Schema.FiniteFromString.check(Schema.isGreaterThan(0)))
+}
+
 export const SessionsQuery = Schema.Struct({
   ...pageQuery,
   sort: Schema.optional(Schema.Literals(["client_id", "owed", "expires_at"])),
-  user_name: Schema.optional(Schema.String),
-  /** "false" for the sessions of clients that are away. */
-  connected: Schema.optional(Schema.Literals(["true", "false"]))
+  ...filters
+})
+
+export const DeletionQuery = Schema.Struct({
+  ...filters,
+  /** The beginning of the client ids. */
+  prefix: Schema.optional(Schema.String),
+  /** Required, so that a misspelled name deletes nothing. */
+  dry_run: Schema.Literals(["true", "false"])
+})
+
+/** What was deleted, or what a dry run would delete. `connected` counts the sessions with a connected client. */
+export const SessionsDeleted = Schema.Struct({
+  dry_run: Schema.Boolean,
+  sessions: Schema.Int,
+  connected: Schema.Int,
+  messages: Schema.Int,
+  missing
 })
 
 export type ListedSession = typeof ListedSession.Type
+export type DeletionQuery = typeof DeletionQuery.Type
+export type SessionsDeleted = typeof SessionsDeleted.Type
 export type SessionsPage = typeof SessionsPage.Type
 
 const params = { clientId: Schema.String }
@@ -58,5 +84,24 @@ export const SessionsApi = group("sessions", {
     description:
       "Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published.",
     combining: holder
-  })
+  }),
+  endpoint(
+    HttpApiEndpoint.delete("endAll", "/", {
+      query: DeletionQuery.fields,
+      success: SessionsDeleted,
+      error: [Invalid, Refused]
+    }),
+    {
+      summary: "End all sessions that match",
+      description:
+        "Needs at least one filter, and a session must match all of them. dry_run=true only counts, and dry_run=false deletes. The deletion goes on if the request is cancelled.",
+      exampleQuery: { offline_for_seconds: "604800", dry_run: "true" },
+      combining: merged<SessionsDeleted>("members", (all) => ({
+        dry_run: all[0].dry_run,
+        sessions: sumOf(all, ({ sessions }) => sessions),
+        connected: sumOf(all, ({ connected }) => connected),
+        messages: sumOf(all, ({ messages }) => messages)
+      }))
+    }
+  )
 ])

@@ -1,10 +1,30 @@
 // `emqttd ctl sessions`.
 import { Effect } from "effect"
-import { Command } from "effect/cli"
-import { choiceFlag, listFlags, sortFlag } from "../../terminal/flags.ts"
+import { Command, Flag } from "effect/cli"
+import { parseDuration } from "../../config/Quantity.ts"
+import {
+  choiceFlag,
+  listFlags,
+  optional,
+  optionalArgument,
+  sortFlag,
+  switchFlag,
+  textFlag
+} from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
-import { ask, askForPage, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, print, wrongUsage } from "../ctl/subcommand.ts"
+import type { SessionsDeleted } from "./api.ts"
+
+/** A number without a unit is refused, because "7" would be read as 7 ms. */
+const offlineFor = optional(
+  Flag.String("offline-for").pipe(
+    Flag.withMetavar("DURATION"),
+    Flag.map((text) => /\d\s*$/.test(text) ? NaN : (parseDuration(text) ?? NaN) / 1000),
+    Flag.filter((seconds) => seconds > 0 && seconds < Infinity, () => "a duration, as in 7d or 12h")
+  ),
+  "Only sessions of clients that have been away for at least this time, such as 7d"
+)
 
 const list = Command.make("list", {
   ...listFlags,
@@ -14,7 +34,8 @@ const list = Command.make("list", {
     "connected",
     ["true", "false"],
     "Show only sessions of clients that are connected, or only of those that are away"
-  )
+  ),
+  offline_for_seconds: offlineFor
 }, (query) =>
   askForPage((api) => api.sessions.list({ query }), {
     field: "sessions",
@@ -39,16 +60,46 @@ const show = Command.make("show", { clientId }, showClient).pipe(
   Command.withDescription("Show a session, like `emqttd ctl clients show`")
 )
 
-const remove = Command.make("delete", { clientId }, ({ clientId }) =>
+const deletedLines = ({ connected, dry_run, messages, sessions }: SessionsDeleted): ReadonlyArray<string> => [
+  ...(dry_run ? ["dry run: nothing was deleted"] : []),
+  `${dry_run ? "matching" : "deleted"} sessions: ${sessions}, connected: ${connected}, waiting messages: ${messages}`
+]
+
+const remove = Command.make("delete", {
+  clientId: optionalArgument("client-id", "The client id of one session"),
+  offline_for_seconds: offlineFor,
+  user_name: textFlag("user", "NAME", "Only sessions with this user name"),
+  prefix: textFlag("prefix", "TEXT", "Only sessions whose client id begins with this text"),
+  connected: choiceFlag(
+    "connected",
+    ["true", "false"],
+    "Only sessions of clients that are connected, or only of those that are away"
+  ),
+  isDryRun: switchFlag("dry-run", "Only count the sessions that match the filters")
+}, ({ clientId, isDryRun, ...filter }) =>
   Effect.gen(function* () {
+    const values = [clientId, ...Object.values(filter)]
+    if (values.includes("")) return yield* wrongUsage("<client-id>, --user or --prefix is empty")
+    if ((clientId === undefined) !== Object.values(filter).some((value) => value !== undefined)) {
+      return yield* wrongUsage("name either one client id, or filters such as --offline-for 7d.")
+    }
+    if (clientId === undefined) {
+      const query = { ...filter, dry_run: isDryRun ? "true" : "false" } as const
+      return yield* askAndPrint((api) => api.sessions.endAll({ query }), deletedLines)
+    }
+    if (isDryRun) return yield* wrongUsage("--dry-run needs filters. `emqttd ctl sessions show` shows one session.")
     yield* ask((api) => api.sessions.end({ params: { clientId } }))
     yield* print({ deleted: clientId }, () => [`deleted: ${plain(clientId)}`])
   })).pipe(
     Command.withDescription(
-      "End a session: its subscriptions and waiting messages are deleted, its will is published, and its client is disconnected."
+      "End one session, or all that match the filters. Subscriptions and waiting messages are deleted, the will is published, and the client is disconnected."
     ),
-    Command.withShortDescription("End a session and delete its messages"),
-    Command.withExamples([{ command: "emqttd ctl sessions delete meter-17" }])
+    Command.withShortDescription("End sessions and delete their messages"),
+    Command.withExamples([
+      { command: "emqttd ctl sessions delete meter-17" },
+      { command: "emqttd ctl sessions delete --offline-for 7d --dry-run", description: "Count abandoned sessions" },
+      { command: "emqttd ctl sessions delete --offline-for 7d --user app", description: "Delete those of one user" }
+    ])
   )
 
 export const sessionsCommand = Command.make("sessions").pipe(

@@ -2,19 +2,20 @@
 import { Effect } from "effect"
 import { shownId } from "../../config/sessionIds.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { stepsPerSlice, type Work } from "../../otp/inSlices.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Session } from "../../session/Session.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
-import { type NotFound, refuse, type Refused } from "../errors.ts"
+import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
 import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
-import type { ListedSession, SessionsApi } from "./api.ts"
+import type { DeletionQuery, ListedSession, SessionsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof SessionsApi> = (node) => ({
   list: ({ query }) => {
     const { clock } = node.services.scheduler
-    const { connected, sort, user_name } = query
+    const { sort } = query
     return pageResponse(node, "sessions", query, () => ({
       entries: atMost(node.sessions.clientCount, node.sessions.ofClients()),
       nameOf: ({ clientId }) => shownId(clientId),
@@ -22,10 +23,7 @@ export const handlers: Handlers<typeof SessionsApi> = (node) => ({
         // Cursors are JSON, which has no Infinity.
         ? ({ details }) => Math.min(clock.toSystemTime(details.expiresAt), Number.MAX_SAFE_INTEGER)
         : undefined,
-      matches: (session) =>
-        !session.isFinished &&
-        (connected === undefined || isConnected(session) === (connected === "true")) &&
-        (user_name === undefined || session.userName === user_name),
+      matches: matching(node, query),
       rowOf: (session) => sessionRow(session, clock)
     }))
   },
@@ -37,12 +35,76 @@ export const handlers: Handlers<typeof SessionsApi> = (node) => ({
       session.command({
         _tag: "End",
         reasonCode: ReasonCode.AdministrativeAction,
-        reason: "ended by the administrator"
+        reason: endedByAdministrator
       })
     })
     yield* commitChange(node, "session ended by the administrator", { client_id: clientId }, batch)
-  })
+  }),
+  // A deletion outlasts the time limit of its request, so that it is complete and audited.
+  endAll: ({ query }) => Effect.uninterruptible(endMatching(node, query))
 })
+
+const endedByAdministrator = "ended by the administrator"
+
+type Filter = Omit<DeletionQuery, "dry_run">
+
+const matching = ({ services: { scheduler } }: ManagedNode, filter: Filter) => {
+  const { connected, offline_for_seconds, prefix = "", user_name } = filter
+  const leftBy = offline_for_seconds === undefined ? undefined : scheduler.refresh() - offline_for_seconds * 1000
+  return (session: Session): boolean =>
+    !session.isFinished &&
+    (connected === undefined || isConnected(session) === (connected === "true")) &&
+    (user_name === undefined || session.userName === user_name) &&
+    (leftBy === undefined || (session.usage.connections === 0 && session.leftAt <= leftBy)) &&
+    (prefix === "" || shownId(session.clientId).startsWith(prefix))
+}
+
+const endMatching = Effect.fnUntraced(function* (node: ManagedNode, { dry_run, ...filter }: DeletionQuery) {
+  const { connected, offline_for_seconds, prefix = "", user_name } = filter
+  if (prefix === "" && [connected, offline_for_seconds, user_name].every((value) => value === undefined)) {
+    return yield* new Invalid({ message: "expected a filter: offline_for_seconds, user_name, prefix or connected" })
+  }
+  const isDryRun = dry_run === "true"
+  const ended = yield* runInSlices(node, () => endEach(node, filter, isDryRun))
+  if (!isDryRun && ended.sessions > 0) {
+    const fields = { ...filter, sessions: ended.sessions, messages: ended.messages }
+    yield* commitChange(node, "sessions ended by the administrator", fields)
+  }
+  return { dry_run: isDryRun, ...ended }
+})
+
+/** The cost of one step (otp/inSlices.ts). */
+const cost = { look: 1, end: 40 }
+
+function* endEach(
+  node: ManagedNode,
+  filter: Filter,
+  isDryRun: boolean
+): Work<Record<"connected" | "messages" | "sessions", number>> {
+  const matches = matching(node, filter)
+  // A leaving or outdated session holds messages for a client that has connected to another node.
+  const isDue = (session: Session) => matches(session) && !session.isLeaving && session.inCluster?.isOutdated !== true
+  const ended = { sessions: 0, connected: 0, messages: 0 }
+  const end = (session: Session): void => {
+    // The client may have returned before the turn of its session.
+    if (!isDue(session)) return
+    ended.sessions++
+    ended.messages += session.owed
+    if (isConnected(session)) ended.connected++
+    if (isDryRun) return
+    session.forget()
+    session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
+  }
+  for (const session of atMost(node.sessions.clientCount, node.sessions.ofClients())) {
+    if (isDue(session)) {
+      session.command({ _tag: "Step", run: () => end(session) })
+      yield cost.end
+    } else yield cost.look
+  }
+  // The last sessions have their turns before the next slice.
+  yield stepsPerSlice
+  return ended
+}
 
 export const noSession = (clientId: string): string => `client ${clientId} has no session on this node`
 

@@ -11,7 +11,7 @@ import { invariant } from "../../std/invariant.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import { applyRules } from "../access/applyRules.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
-import { DurableState } from "../DurableState.ts"
+import { DurableState, leftAtOf } from "../DurableState.ts"
 import { LastWill } from "../LastWill.ts"
 import { unmountedFilter } from "../mountpoint.ts"
 import type { Session } from "../Session.ts"
@@ -324,6 +324,8 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   session.changeOwner(parseOwner(row.owner))
   session.expiryMillis = row.expiryMillis
   session.expiresAt = row.expiresAt
+  session.expirySetting = row.expirySetting
+  session.leftAt = Math.min(session.leftAt, leftAtOf(row) ?? Infinity)
   move.isOutdated = row.outdated === true
   move.isConfirmed = false
   if (row.will !== null) session.lastWill = LastWill.restore(row.will, row, services, from.node)

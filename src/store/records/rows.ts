@@ -16,7 +16,7 @@ import type { RecordWriter } from "./RecordWriter.ts"
 /** Fields of later versions are at the end, each with its own flag. A row without them has the original layout. */
 export const writeSession = (to: RecordWriter, row: SessionRow) => {
   const { clientId, connected, expiresAt, expiryMillis, token = 0, userName, will, zone = "" } = row
-  const by = joinOwner(will?.by ?? "", row.owner ?? "")
+  const by = joinOwner(joinTerms(will?.by ?? "", row), row.owner ?? "")
   to.uint8(
     (connected ? 1 : 0) | (will === null ? 0 : 2) | (zone === "" ? 0 : 4) | (by === "" ? 0 : 8) |
       userNameFlag(userName) |
@@ -46,7 +46,8 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
   const clientId = from.text()
   const will = (flags & 2) === 0 ? null : { delaySeconds: from.float64(), dueAt: from.float64(), packet: from.data() }
   const zone = (flags & 4) === 0 ? undefined : from.text()
-  const [by, owner] = splitOwner((flags & 8) === 0 ? "" : from.text())
+  const [withTerms, owner] = splitOwner((flags & 8) === 0 ? "" : from.text())
+  const [by, terms] = splitTerms(withTerms)
   const userName = (flags & 16) !== 0 ? from.text() : (flags & 32) !== 0 ? null : undefined
   const token = (flags & 64) === 0 ? 0 : from.float64()
   return {
@@ -60,7 +61,8 @@ export const readSession = (from: RecordReader, session: number): SessionRow => 
     ...(userName === undefined ? {} : { userName }),
     ...(token === 0 ? {} : { token }),
     ...((flags & 128) === 0 ? {} : { outdated: true }),
-    ...(owner === "" ? {} : { owner })
+    ...(owner === "" ? {} : { owner }),
+    ...terms
   }
 }
 
@@ -82,6 +84,31 @@ const splitOwner = (text: string): readonly [by: string, owner: string] => {
   const at = text.lastIndexOf(afterItems)
   if (at < 0) return [text, ""]
   return [text.slice(0, at) + text.slice(-1), String(JSON.parse(text.slice(at + afterItems.length, -1)))]
+}
+
+type Terms = Pick<SessionRow, "expirySetting" | "leftAt">
+
+const beforeTerms = `,0,0,0,0,0,0,0,0,0,0,"terms","`
+
+/** Puts `expirySetting` and `leftAt` into the `by` text in the same way, as in "Infinity 1700000000000" or "null ". */
+const joinTerms = (by: string, { expirySetting, leftAt }: Terms): string => {
+  if (expirySetting === undefined && leftAt === undefined) return by
+  const text = `${expirySetting === undefined ? "" : expirySetting} ${leftAt ?? ""}`
+  return by === "" ? `\x01${text}` : `${by.slice(0, -1)}${beforeTerms}${text}"]`
+}
+
+const splitTerms = (text: string): readonly [by: string, terms: Terms] => {
+  if (text.startsWith("\x01")) return ["", readTerms(text.slice(1))]
+  const at = text.lastIndexOf(beforeTerms)
+  return at < 0 ? [text, {}] : [`${text.slice(0, at)}]`, readTerms(text.slice(at + beforeTerms.length, -2))]
+}
+
+const readTerms = (text: string): Terms => {
+  const [setting = "", leftAt = ""] = text.split(" ")
+  return {
+    ...(setting === "" ? {} : { expirySetting: setting === "null" ? null : Number(setting) }),
+    ...(leftAt === "" ? {} : { leftAt: Number(leftAt) })
+  }
 }
 
 export const writeSubscription = (to: RecordWriter, row: SubscriptionRow): void => {

@@ -61,6 +61,9 @@ const Line = Schema.Union([
       user_name: Schema.optionalKey(Schema.NullOr(Schema.String)),
       token: Schema.optionalKey(Number0),
       outdated: Schema.optionalKey(Schema.Boolean),
+      /** "own" if the client has chosen the expiry. */
+      expiry_setting: Schema.optionalKey(Schema.Union([EndlessNumber, Schema.Literal("own")])),
+      left_at: Schema.optionalKey(Number0),
       owner: Schema.optionalKey(Schema.String)
     })
   }),
@@ -110,7 +113,21 @@ const base64 = (bytes: Uint8Array): string =>
 const bytesOf = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"))
 
 export const sessionLine = (
-  { clientId, connected, expiresAt, expiryMillis, outdated, owner, session, token, userName, will, zone }: SessionRow
+  {
+    clientId,
+    connected,
+    expiresAt,
+    expiryMillis,
+    expirySetting,
+    leftAt,
+    outdated,
+    owner,
+    session,
+    token,
+    userName,
+    will,
+    zone
+  }: SessionRow
 ): Line => ({
   session: {
     session,
@@ -128,6 +145,8 @@ export const sessionLine = (
     ...(userName === undefined ? {} : { user_name: userName }),
     ...(token === undefined ? {} : { token }),
     ...(outdated === true ? { outdated } : {}),
+    ...(expirySetting === undefined ? {} : { expiry_setting: expirySetting === null ? "own" : endless(expirySetting) }),
+    ...(leftAt === undefined ? {} : { left_at: leftAt }),
     ...(owner === undefined ? {} : { owner })
   }
 })
@@ -148,6 +167,10 @@ export const sessionOf = ({ session: row }: Extract<Line, { session: unknown }>)
   ...(row.user_name === undefined ? {} : { userName: row.user_name }),
   ...(row.token === undefined ? {} : { token: row.token }),
   ...(row.outdated === true ? { outdated: true } : {}),
+  ...(row.expiry_setting === undefined
+    ? {}
+    : { expirySetting: row.expiry_setting === "own" ? null : finite(row.expiry_setting) }),
+  ...(row.left_at === undefined ? {} : { leftAt: row.left_at }),
   ...(row.owner === undefined ? {} : { owner: row.owner })
 })
 

@@ -1,0 +1,55 @@
+// Deletes the sessions of clients that have been offline for some days. A dry run counts them first.
+import type { SessionsDeleted } from "../../manage/sessions/api.ts"
+import { mayChange, withQuery } from "../state/api.ts"
+import { change } from "../state/live.ts"
+import { question } from "../widgets/Dialog.tsx"
+import { Field, type Fields } from "../widgets/Form.tsx"
+import { deletionTexts as t } from "./texts.ts"
+
+const secondsPerDay = 86_400
+
+const remove = async (query: Readonly<Record<string, string | number | undefined>>): Promise<SessionsDeleted> => {
+  const result: SessionsDeleted = await (await change("DELETE", withQuery("sessions", query))).json()
+  const nodes = result.missing?.map(({ node }) => node) ?? []
+  if (nodes.length > 0) throw new Error(t.missing(nodes))
+  return result
+}
+
+const count = async (field: Fields): Promise<void> => {
+  const filter = {
+    connected: "false",
+    offline_for_seconds: Number(field("days")) * secondsPerDay || undefined,
+    user_name: field("user") || undefined,
+    prefix: field("prefix") || undefined
+  }
+  const { messages, sessions } = await remove({ ...filter, dry_run: "true" })
+  if (sessions === 0) throw new Error(t.noMatch)
+  question.set({
+    words: t.confirm(sessions, messages),
+    isDangerous: true,
+    run: () => remove({ ...filter, dry_run: "false" })
+  })
+}
+
+export const DeleteSessions = ({ prefix }: { readonly prefix: string }) => {
+  const ask = () =>
+    question.set({
+      words: t.choose,
+      manual: "deleteSessions",
+      run: count,
+      children: (
+        <>
+          <Field label={t.days} name="days" type="number" defaultValue="7" required />
+          <Field label={t.user} name="user" />
+          <Field label={t.prefix} name="prefix" defaultValue={prefix} />
+        </>
+      )
+    })
+  return mayChange()
+    ? (
+      <div class="row bar">
+        <button onClick={ask}>{t.open}</button>
+      </div>
+    )
+    : null
+}
