@@ -307,7 +307,7 @@ export interface BrokerSettings {
       readonly maximum_qos?: 0 | 1 | 2 | undefined
     } | undefined
     readonly session?: {
-      /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. */
+      /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. A new value also applies to existing sessions. A lower one counts from the change. */
       readonly persistent_expiry?: string | number | undefined
       /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
       readonly max_expiry?: string | number | undefined
@@ -1039,7 +1039,7 @@ export interface BrokerSettings {
     readonly maximum_qos?: 0 | 1 | 2 | undefined
   } | undefined
   readonly session?: {
-    /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. */
+    /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. A new value also applies to existing sessions. A lower one counts from the change. */
     readonly persistent_expiry?: string | number | undefined
     /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
     readonly max_expiry?: string | number | undefined
