@@ -172,7 +172,7 @@ export interface BrokerSettings {
     readonly allow?: ReadonlyArray<string> | undefined
     /** Networks whose clients are disconnected at once. It takes precedence over allow. */
     readonly deny?: ReadonlyArray<string> | undefined
-    /** A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those that they receive. So several groups of clients can share a broker without seeing each other's messages. %c is the client id, %u the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #. The same holds if the name begins with $ and the mount point begins with the name. */
+    /** A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those that they receive. So several groups of clients can share a broker without seeing each other's messages. %c or ${clientid} is the client id, %u or ${username} the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #. The same holds if the name begins with $ and the mount point begins with the name. */
     readonly mountpoint?: string | undefined
     /** The zone whose limits apply to these clients; see [zones]. */
     readonly zone?: string | undefined

@@ -1,5 +1,7 @@
-// A topic or a filter of the settings with placeholders, for `[rewrite]` and `[auto_subscribe]`. Pure.
+// The one parser of placeholders in topics and filters: of mount points, access rules, `[rewrite]` and
+// `[auto_subscribe]`. `${username}` and `${clientid}` count anywhere, and `%u` and `%c` are their short forms. Pure.
 // A name stays within its level of the topic, so no client can choose the topics of another one.
+import { isPlainLevel } from "../mqtt/topicRelations.ts"
 
 export interface ClientNames {
   readonly clientId: string
@@ -12,11 +14,10 @@ export interface TopicError {
   readonly error: string
 }
 
-const clientId = { field: "clientId", noun: "client id" } as const
-const userName = { field: "userName", noun: "user name" } as const
-const address = { field: "address", noun: "address" } as const
+const clientId = { field: "clientId", noun: "client id", short: "%c" } as const
+const userName = { field: "userName", noun: "user name", short: "%u" } as const
+const address = { field: "address", noun: "address", short: undefined } as const
 
-/** `%c` and `%u` count only as whole levels, as in access rules. */
 const names = new Map<string, typeof clientId | typeof userName | typeof address>([
   ["${clientid}", clientId],
   ["%c", clientId],
@@ -25,27 +26,51 @@ const names = new Map<string, typeof clientId | typeof userName | typeof address
   ["${host}", address]
 ])
 
-const placeholders = /(\$\{[^}]*\}|\$[1-9]|(?<=^|\/)%[cu](?=\/|$))/
+/** Each also matches what only looks like a placeholder, such as `%C` or `${user}`, so that it can be refused. */
+const syntaxes = {
+  /** Short forms count only as whole levels. */
+  levels: /(\$\{[^}]*\}|(?<=^|\/)%[A-Za-z](?=\/|$))/,
+  anywhere: /(\$\{[^}]*\}|%[cu]|%[A-Za-z](?![A-Za-z0-9]))/,
+  /** Like `levels`, with `${host}`, and `$1` to `$9` for the groups of a pattern. */
+  rewrite: /(\$\{[^}]*\}|\$[1-9]|(?<=^|\/)%[A-Za-z](?=\/|$))/
+}
 
 /** Returns 0 for `$1`, and NaN for a name. */
 const groupOf = (placeholder: string): number => Number(placeholder.slice(1)) - 1
 
 export class TopicTemplate {
   /** Texts and placeholders alternate. */
-  private readonly parts: ReadonlyArray<string>
+  readonly parts: ReadonlyArray<string>
+  private readonly syntax: keyof typeof syntaxes
 
-  constructor(text: string) {
-    this.parts = text.split(placeholders)
+  constructor(text: string, syntax: keyof typeof syntaxes) {
+    this.parts = text.split(syntaxes[syntax])
+    this.syntax = syntax
   }
 
-  /** Returns the first placeholder that is neither a name nor one of so many groups. */
-  unknownPlaceholder(groups: number): string | undefined {
-    return this.parts.find((part, index) => index % 2 === 1 && !names.has(part) && !(groupOf(part) < groups))
+  /** Says what is wrong with the first placeholder that is neither a name nor one of so many groups. */
+  error(groups = 0): string | undefined {
+    const isRewrite = this.syntax === "rewrite"
+    const isKnown = (part: string) => isRewrite ? names.has(part) || groupOf(part) < groups : names.get(part)?.short
+    const unknown = this.parts.find((part, index) => index % 2 === 1 && !isKnown(part))
+    if (unknown === undefined) return undefined
+    if (groupOf(unknown) >= 0) return `${unknown} is not a group of the pattern, which has ${groups}`
+    const host = isRewrite ? ", ${host}" : ""
+    return `${unknown} is not a placeholder here; there are \${username} or %u${host}, and \${clientid} or %c`
+  }
+
+  has(field: keyof ClientNames): boolean {
+    return this.parts.some((part, index) => index % 2 === 1 && names.get(part)?.field === field)
   }
 
   /** The template with a letter for each placeholder. */
   get example(): string {
-    return this.parts.map((part, index) => index % 2 === 0 ? part : "x").join("")
+    return this.with(() => "x")
+  }
+
+  /** The template with `%u` and `%c` for the names. */
+  get short(): string {
+    return this.with((placeholder) => names.get(placeholder)?.short ?? placeholder)
   }
 
   fill(client: ClientNames, groups: ReadonlyArray<string> = []): string | TopicError {
@@ -57,11 +82,18 @@ export class TopicTemplate {
       else {
         const value = client[name.field] ?? ""
         if (value === "") return { error: `the client has no ${name.noun}` }
-        if (/[/+#\0]/.test(value)) return { error: `the ${name.noun} has /, + or #` }
+        if (!isPlainLevel(value)) return { error: `the ${name.noun} has /, + or #` }
         if (topic === "" && value.startsWith("$")) return { error: `the ${name.noun} begins with $` }
         topic += value
       }
     }
     return topic
   }
+
+  private with(replace: (placeholder: string) => string): string {
+    return this.parts.map((part, index) => index % 2 === 0 ? part : replace(part)).join("")
+  }
 }
+
+/** For topics in which nothing is replaced. */
+export const firstPlaceholder = (topic: string): string | undefined => new TopicTemplate(topic, "levels").parts[1]

@@ -7,6 +7,7 @@ import { givesWay, httpDefaults } from "./sections/http.ts"
 import { isTlsType } from "./sections/listener.ts"
 import type { HttpListenerSettings, ListenerSettings, Settings } from "./Settings.ts"
 import type { Path } from "./SettingsSource.ts"
+import { TopicTemplate } from "./TopicTemplate.ts"
 
 /** The first path is reported. The others also contribute to the error. */
 export interface CrossError {
@@ -22,8 +23,8 @@ export const listenerNameRule =
  * Adds a separator after each placeholder of a mount point that has none. Only "/" marks the end of a name, because
  * names cannot contain it. With "t/%u", the topics of "ann" would begin like those of "an".
  */
-const separated = (mountpoint: string): string =>
-  mountpoint.split(/(?=%[cu])/).map((part) => part.includes("/") ? part : part.replace(/^%[cu]/, "$&/")).join("")
+const separated = ({ parts }: TopicTemplate): string =>
+  parts.map((part, index) => index % 2 === 1 || index === 0 || part.includes("/") ? part : `/${part}`).join("")
 
 const errorsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyArray<CrossError> => {
   const found: Array<CrossError> = []
@@ -32,8 +33,10 @@ const errorsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyAr
   if (listener.zone !== "" && !settings.zones.some(({ name }) => name === listener.zone)) {
     error("zone", `there is no table [zones.${listener.zone}]`)
   }
-  const mountpoint = separated(listener.mountpoint)
-  if (mountpoint !== listener.mountpoint) {
+  const template = new TopicTemplate(listener.mountpoint, "anywhere")
+  const [unknown, mountpoint] = [template.error(), separated(template)]
+  if (unknown !== undefined) error("mountpoint", unknown)
+  else if (mountpoint !== listener.mountpoint) {
     error(
       "mountpoint",
       `${JSON.stringify(listener.mountpoint)} lets the client "an" read the topics of "ann": write ${

@@ -7,10 +7,12 @@ import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
 import { isTlsType } from "./sections/listener.ts"
 import type { BridgeSettings, Settings } from "./Settings.ts"
+import { firstPlaceholder } from "./TopicTemplate.ts"
 
 export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
   ...plainListenerWarnings(settings),
   ...bridgeWarnings(settings),
+  ...placeholderWarnings(settings),
   ...clusterWarnings(settings),
   ...databaseWarnings(settings)
 ]
@@ -26,6 +28,23 @@ const plainListenerWarnings = ({ listeners }: Settings): ReadonlyArray<string> =
         `certificates. Set type = "${type === "ws" ? "wss" : "tls"}"`
     }
   )
+
+/** These topics belong to no client, and a topic may really have such a level. */
+const placeholderWarnings = ({ access, bridges, connection, rewrite, streams }: Settings): ReadonlyArray<string> =>
+  Object.entries({
+    "access.refused_subscriptions": access.refusedSubscriptions,
+    "connection.response_information": [connection.responseInformation],
+    "rewrite.rules.filter": rewrite.rules.map(({ filter }) => filter),
+    ...Object.fromEntries(streams.map(({ filters, name }) => [`streams.${name}.filters`, filters])),
+    ...Object.fromEntries(bridges.map(({ localStatusTopic, name, remoteStatusTopic, topics }) => [`bridges.${name}`, [
+      localStatusTopic,
+      remoteStatusTopic,
+      ...topics.flatMap(({ filter, localPrefix, remotePrefix }) => [filter, localPrefix, remotePrefix])
+    ]]))
+  }).flatMap(([setting, topics]) => {
+    const [placeholder] = topics.flatMap((topic) => firstPlaceholder(topic) ?? [])
+    return placeholder === undefined ? [] : `${setting} takes no placeholders, so ${placeholder} is plain text`
+  })
 
 /** The broker gives this advice to a bridge that has reached it from the same broker or cluster. */
 export const ownBridgeAdvice =

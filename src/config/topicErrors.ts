@@ -39,21 +39,16 @@ const expected = (key: string, what: string, value: string): Issue => [
 
 const isFilter = (text: string): boolean => validateTopicFilter(parseSharedFilter(text)?.filter ?? "")
 
-const knownNames = "${clientid}, ${username} or ${host}"
-
 export const rewriteRuleError = (rule: RewriteRule): Issue | undefined => {
   const { action, filter, to } = rule
   if (!validateTopicFilter(filter)) return expected("filter", "a topic filter", filter)
   if (parseSharedFilter(filter)?.filter !== filter) {
     return expected("filter", "a topic filter without $share/, $queue/ or $local/, which stay as they are", filter)
   }
-  const template = new TopicTemplate(to)
+  const template = new TopicTemplate(to, "rewrite")
   try {
-    const { groups } = regexOf(rule)
-    const unknown = template.unknownPlaceholder(groups)
-    if (unknown !== undefined) {
-      return expected("to", `a group of the pattern (it has ${groups}), ${knownNames}`, unknown)
-    }
+    const unknown = template.error(regexOf(rule).groups)
+    if (unknown !== undefined) return ["to", unknown]
   } catch (error) {
     if (error instanceof RegexRefused) return ["pattern", error.message]
     throw error
@@ -67,9 +62,9 @@ export const rewriteRuleError = (rule: RewriteRule): Issue | undefined => {
 export const subscriptionError = (
   { filter, noLocal }: { readonly filter: string; readonly noLocal: boolean }
 ): Issue | undefined => {
-  const template = new TopicTemplate(filter)
-  const unknown = template.unknownPlaceholder(0)
-  if (unknown !== undefined) return expected("filter", knownNames, unknown)
+  const template = new TopicTemplate(filter, "rewrite")
+  const unknown = template.error()
+  if (unknown !== undefined) return ["filter", unknown]
   if (!isFilter(template.example)) return expected("filter", "a topic filter", filter)
   // [MQTT5-3.8.3-4]
   const isShared = parseSharedFilter(filter)?.group !== undefined

@@ -251,7 +251,7 @@ const withoutAck = 0
 const templates = new WeakMap<object, TopicTemplate>()
 
 const templateOf = (topic: { readonly filter: string }): TopicTemplate => {
-  const template = templates.get(topic) ?? new TopicTemplate(topic.filter)
+  const template = templates.get(topic) ?? new TopicTemplate(topic.filter, "rewrite")
   templates.set(topic, template)
   return template
 }

@@ -212,7 +212,7 @@ export class RewriteRules {
     this.isEmpty = own.length === 0
     this.sections = Array.from(Map.groupBy(own, ({ filter }) => filter), ([filter, rules]) => ({
       filter,
-      rules: rules.map((rule) => ({ regex: regexOf(rule), to: new TopicTemplate(rule.to) }))
+      rules: rules.map((rule) => ({ regex: regexOf(rule), to: new TopicTemplate(rule.to, "rewrite") }))
     }))
   }
 

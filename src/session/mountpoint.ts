@@ -3,6 +3,7 @@
 // costs one comparison. Plain functions. Within the broker every topic is complete; the prefix is removed
 // only on the way to the client.
 import type { Settings } from "../config/Settings.ts"
+import { TopicTemplate } from "../config/TopicTemplate.ts"
 import { type Message, renamedMessage } from "../mqtt/Message.ts"
 import type { Connect, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
 import { parseSharedFilter, validateTopicFilter } from "../mqtt/Topic.ts"
@@ -14,13 +15,9 @@ import type { Translation } from "./Translation.ts"
  * mount point of another client.
  */
 export const mountpointFor = (template: string, clientId: string, userName: string | undefined): string | undefined => {
-  if (template === "" || !/%[cu]/.test(template)) return template
-  for (const [sign, name] of [["%c", clientId], ["%u", userName ?? ""]] as const) {
-    if (template.includes(sign) && (name === "" || /[/+#\0]/.test(name))) return undefined
-    // The name must not give access to topics that wildcards do not match, such as `$SYS`.
-    if (template.startsWith(sign) && name.startsWith("$")) return undefined
-  }
-  return template.replace(/%[cu]/g, (sign) => sign === "%c" ? clientId : userName ?? "")
+  if (template === "") return template
+  const mountpoint = new TopicTemplate(template, "anywhere").fill({ clientId, userName, address: undefined })
+  return typeof mountpoint === "string" ? mountpoint : undefined
 }
 
 /**

@@ -84,6 +84,15 @@ describe("errors", () => {
     [`[listeners.tcp]\nmountpoint = "t/%u"`, [
       `e.toml:2: listeners.tcp.mountpoint: "t/%u" lets the client "an" read the topics of "ann": write "t/%u/"`
     ]],
+    ['[listeners.tcp]\nmountpoint = "${username}"', [
+      'e.toml:2: listeners.tcp.mountpoint: "${username}" lets the client "an" read the topics of "ann": write "${username}/"'
+    ]],
+    ...["${user}", "${client_attrs.tenant}", "${host}", "%C"].map((unknown) => [
+      `[listeners.tcp]\nmountpoint = "t-${unknown}/"`,
+      [
+        `e.toml:2: listeners.tcp.mountpoint: ${unknown} is not a placeholder here; there are \${username} or %u, and \${clientid} or %c`
+      ]
+    ]),
     [`[listeners.tcp]\nmountpoint = "%u-%c/x"`, [
       `e.toml:2: listeners.tcp.mountpoint: "%u-%c/x" lets the client "an" read the topics of "ann": write "%u/-%c/x"`
     ]],

@@ -208,7 +208,7 @@ describe("a mount point", () => {
   })
 
   it("applies to wills, shared subscriptions and UNSUBSCRIBE, and to the names in it", async () => {
-    const broker = await startWith([listener("own", { mountpoint: "u/%u/c/%c/" }), listener("all", {})])
+    const broker = await startWith([listener("own", { mountpoint: "u/${username}/c/%c/" }), listener("all", {})])
     const watcher = await client(portOf(broker, "all"), 5)
     await watcher.subscribe("u/#")
     const own = await client(portOf(broker, "own"), 5, {

@@ -34,10 +34,10 @@ describe("the settings", () => {
     [rule("$share/g/a", "", "b"), "rewrite.rules.0.filter: expected a topic filter without $share/"],
     [rule("a", "(a", "b"), "a.toml:4: rewrite.rules.0.pattern: the pattern has"],
     [rule("a", "(a)\\1", "b"), "cannot run in linear time"],
-    [rule("a", "(a)", "b/$2"), "a.toml:5: rewrite.rules.0.to: expected a group of the pattern (it has 1)"],
+    [rule("a", "(a)", "b/$2"), "a.toml:5: rewrite.rules.0.to: $2 is not a group of the pattern, which has 1"],
     [rule("a", "", "b/#"), "expected a topic without wildcards"],
     ["[[rewrite.rules]]\nfilter = 'a'", "rewrite.rules.0.to: missing"],
-    [subscription("a/${user}"), "a.toml:2: auto_subscribe.topics.0.filter: expected ${clientid}"],
+    [subscription("a/${user}"), "a.toml:2: auto_subscribe.topics.0.filter: ${user} is not a placeholder here"],
     [subscription("$share/g/a", "no_local = true"), "a.toml:3: auto_subscribe.topics.0.no_local"]
   ])("refuse %j", (toml, error) => {
     assert.include(

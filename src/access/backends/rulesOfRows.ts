@@ -1,9 +1,9 @@
 // Turns rows of the original emqttd's table mqtt_acl, and its Redis hashes, into access rules. If one row cannot be
 // read, none of the client's rows count, because the unreadable one may be the one that denies.
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
 import { anyQoS, type Rule, type RuleFile, showValue, type TopicSpec, type Who } from "../rules/Rule.ts"
+import { topicSpecOf } from "../rules/topicSpecOf.ts"
 
 /** Marks rows from Redis. A symbol cannot be the name of a column. */
 const ofHash = Symbol("of a hash")
@@ -48,8 +48,8 @@ const ruleOf = (row: AclRow, line: number): Rule | InputError => {
     return new InputError(`access: expected 1 (subscribe), 2 (publish) or 3 (both), got ${showValue(row["access"])}`)
   }
   // In hashes, the original emqttd replaces placeholders anywhere in a topic.
-  const topic = topicOf(row["topic"], row[ofHash] === true ? "anywhere" : "levels")
-  if (topic === undefined) return new InputError(`topic: ${showValue(row["topic"])} is not a topic filter`)
+  const topic = topicOf(row["topic"], row[ofHash] === true ? "name" : "text")
+  if (topic instanceof InputError) return new InputError(`topic: ${topic.reason}`)
   const who = whoOf(row)
   if (who instanceof InputError) return who
   return { effect, action, who, topics: [topic], qos: anyQoS, retain: undefined, line }
@@ -78,13 +78,12 @@ const textOf = (value: unknown): string =>
     ? String(value)
     : ""
 
-const topicOf = (value: unknown, placeholders: TopicSpec["placeholders"]): TopicSpec | undefined => {
-  if (typeof value !== "string") return undefined
-  if (value.startsWith("eq ")) {
-    const text = value.slice(3).trim()
-    return text === "" ? undefined : { filter: text, exact: true, placeholders: "none" }
-  }
-  return value !== "" && validateTopicFilter(value) ? { filter: value, exact: false, placeholders } : undefined
+const topicOf = (value: unknown, withinLevel: "name" | "text"): TopicSpec | InputError => {
+  if (typeof value === "string" && !value.startsWith("eq ")) return topicSpecOf(value, withinLevel)
+  const filter = typeof value === "string" ? value.slice(3).trim() : ""
+  return filter === ""
+    ? new InputError(`${showValue(value)} is not a topic filter`)
+    : { filter, exact: true, placeholders: "none" }
 }
 
 /** A column that the query does not return sets no condition. At least one returned column must have a value. */

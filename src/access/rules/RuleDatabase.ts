@@ -57,7 +57,7 @@ export const keptRuleOf = (key: string, value: Uint8Array): Ranked | undefined =
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^\d{16}$/.test(key)) return undefined
   const { number, rule: table } = found.success
-  const { errors, rule } = readRuleTable(table, number)
+  const { errors, rule } = readRuleTable(table, number, true)
   return errors.length > 0 ? undefined : { number, table, rule, rank: Number(key) }
 }
 

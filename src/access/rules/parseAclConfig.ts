@@ -8,13 +8,13 @@
 // A filter may have %u and %c (older: $u and $c) as whole levels. The words of EMQX 4 and 5 work too: username,
 // clientid, {re, "…"}, ipaddrs, the action all, {publish, [{qos, 1}, {retain, true}]}, ${username} and ${clientid}.
 // The parser reports every error with its line, and returns no invalid rule.
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { readTerms, type Term } from "./ErlangTerms.ts"
 import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, shortened, type TopicSpec, type Who } from "./Rule.ts"
+import { topicSpecOf } from "./topicSpecOf.ts"
 
 export function* parseAclConfig(file: string, text: string): Steps<ParsedRules> {
   const errors: Array<RuleError> = []
@@ -206,22 +206,9 @@ class RuleReader {
 
   private topic(term: Term): ReadonlyArray<TopicSpec> {
     if (term._tag === "Text") {
-      const filter = term.text.split("/").map((level) => level === "$u" ? "%u" : level === "$c" ? "%c" : level).join(
-        "/"
-      )
-        .replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")
-      const [unknown] = /\$\{\w+\}/.exec(filter) ?? []
-      if (unknown !== undefined) {
-        this.error(term, `${unknown} is not known here; there are \${username} and \${clientid}`)
-      }
-      // EMQX replaces its own placeholders anywhere, but %u and %c only as whole levels.
-      const isPart = term.text.split("/").some((level) =>
-        /.\$\{(?:username|clientid)\}|\$\{(?:username|clientid)\}./.test(level)
-      )
-      if (validateTopicFilter(filter)) {
-        return [{ filter, exact: false, placeholders: isPart ? "anywhere" : "levels" }]
-      }
-      this.error(term, `${show(term)} is not a topic filter`)
+      const spec = topicSpecOf(term.text.replace(/(?<=^|\/)\$([uc])(?=\/|$)/g, "%$1"), "text")
+      if (!(spec instanceof InputError)) return [spec]
+      this.error(term, spec.reason)
       return []
     }
     const [eq, value] = pairOf(term) ?? []

@@ -5,6 +5,7 @@ import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, type Who } from "./Rule.ts"
+import { topicSpecOf } from "./topicSpecOf.ts"
 
 const words: ReadonlyMap<string, Pick<Rule, "effect" | "action">> = new Map([
   ["read", { effect: "allow", action: "subscribe" }],
@@ -39,10 +40,15 @@ export function* parseMosquittoAcl(file: string, text: string): Steps<ParsedRule
       continue
     }
     const isPattern = keyword === "pattern"
+    const topic = isPattern ? topicSpecOf(grant.filter, "name") : undefined
+    if (topic instanceof InputError) {
+      errors.push({ line, message: `${keyword}: ${topic.reason}` })
+      continue
+    }
     const rule: Rule = {
       ...grant.access,
       who: isPattern ? { _tag: "All" } : who,
-      topics: [{ filter: grant.filter, exact: false, placeholders: isPattern ? "anywhere" : "none" }],
+      topics: [topic ?? { filter: grant.filter, exact: false, placeholders: "none" }],
       qos: anyQoS,
       retain: undefined,
       line

@@ -11,6 +11,7 @@ import { InputError } from "../../std/InputError.ts"
 import { AddressRange } from "./AddressRange.ts"
 import { NamePattern } from "./NamePattern.ts"
 import { anyQoS, type ParsedRules, type Rule, type RuleError, showValue, type TopicSpec, type Who } from "./Rule.ts"
+import { topicSpecOf } from "./topicSpecOf.ts"
 
 type Table = { readonly [key: string]: unknown }
 
@@ -96,8 +97,8 @@ const readPart = ({ linesBefore, text }: Part) => {
 }
 
 /** Reads one rule from a table of any source. If there are errors, the rule must not be used. */
-export const readRuleTable = (table: Table, line: number) => {
-  const reader = new TableReader(table, line, () => undefined)
+export const readRuleTable = (table: Table, line: number, isStored = false) => {
+  const reader = new TableReader(table, line, () => undefined, isStored)
   const rule = reader.rule()
   return { rule, errors: reader.errors }
 }
@@ -130,8 +131,11 @@ class TableReader {
   private readonly table: Table
   private readonly line: number
   private readonly lineOf: (key: string) => number | undefined
+  /** 0.3.0 stored unknown placeholders as text. Such a rule must not disappear, because its other topics count. */
+  private readonly isStored: boolean
 
-  constructor(table: Table, line: number, lineOf: (key: string) => number | undefined) {
+  constructor(table: Table, line: number, lineOf: (key: string) => number | undefined, isStored = false) {
+    this.isStored = isStored
     this.table = table
     this.line = line
     this.lineOf = lineOf
@@ -201,13 +205,11 @@ class TableReader {
     if (topics === undefined) return undefined
     return listOf(topics).flatMap((one): ReadonlyArray<TopicSpec> => {
       if (typeof one === "string" && validateTopicFilter(one)) {
-        if (one.split("/").some((level) => level.length > 2 && /%[uc]/.test(level))) {
-          this.error(
-            "topics",
-            `%u and %c stand for a whole level, got ${showValue(one)}; { eq = "text" } takes them as they are`
-          )
-        }
-        return [{ filter: one, exact: false, placeholders: "levels" }]
+        const spec = topicSpecOf(one, "error")
+        if (!(spec instanceof InputError)) return [spec]
+        if (this.isStored) return [{ filter: one, exact: false, placeholders: "levels" }]
+        this.error("topics", `${spec.reason}; { eq = "text" } takes a topic as it is`)
+        return []
       }
       if (isTree(one) && Object.keys(one).length === 1 && typeof one["eq"] === "string" && one["eq"] !== "") {
         return [{ filter: one["eq"], exact: true, placeholders: "none" }]

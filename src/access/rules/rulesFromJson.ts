@@ -2,10 +2,10 @@
 // two forms: lists of topics by action, and a list of rules in the broker's own form or in EMQX's words. If one part
 // cannot be read, the result is an error, never fewer rules.
 import { Predicate } from "effect"
-import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { InputError } from "../../std/InputError.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
-import { anyQoS, type Rule, type RuleFile, showValue } from "./Rule.ts"
+import { anyQoS, type Rule, type RuleFile, showValue, type TopicSpec } from "./Rule.ts"
+import { topicSpecOf } from "./topicSpecOf.ts"
 
 /** The highest number of topics and rules for one client. */
 const atMost = 1_000
@@ -40,11 +40,12 @@ const fromLists = (file: string, value: object): RuleFile | InputError => {
     if (!Array.isArray(filters)) return new InputError(`${key}: expected a list of topic filters`)
     topics += filters.length
     if (topics > atMost) return new InputError(`more than ${atMost} topics`)
-    const specs = filters.map((filter: unknown) => typeof filter === "string" ? specOf(filter) : undefined)
-    const wrong = specs.indexOf(undefined)
-    if (wrong >= 0) return new InputError(`${key}: expected a topic filter, got ${showValue(filters[wrong])}`)
-    const line = rules.length + 1
-    rules.push({ ...everyone, effect: "allow", action, topics: specs.filter((spec) => spec !== undefined), line })
+    const specs: Array<TopicSpec> = []
+    for (const spec of filters.map(specOf)) {
+      if (spec instanceof InputError) return new InputError(`${key}: ${spec.reason}`)
+      specs.push(spec)
+    }
+    rules.push({ ...everyone, effect: "allow", action, topics: specs, line: rules.length + 1 })
   }
   rules.push({ ...everyone, effect: "deny", action: "pubsub", topics: undefined, line: 0 })
   return { file, rules, dialect: "first_match" }
@@ -85,12 +86,8 @@ const inOurWords = (rule: object): { readonly [key: string]: unknown } =>
     })
   )
 
-/** As in the lists of a token, placeholders have to be whole levels. Otherwise the filter counts as an error. */
-const specOf = (filter: string): NonNullable<Rule["topics"]>[number] | undefined => {
-  if (filter.startsWith("eq ") && filter.length > 3) {
-    return { filter: filter.slice(3), exact: true, placeholders: "none" }
-  }
-  if (!validateTopicFilter(filter)) return undefined
-  if (filter.split("/").some((level) => level.length > 2 && /%[uc]/.test(level))) return undefined
-  return { filter, exact: false, placeholders: "levels" }
+const specOf = (filter: unknown): TopicSpec | InputError => {
+  if (typeof filter !== "string") return new InputError(`expected a topic filter, got ${showValue(filter)}`)
+  const isExact = filter.startsWith("eq ") && filter.length > 3
+  return isExact ? { filter: filter.slice(3), exact: true, placeholders: "none" } : topicSpecOf(filter, "error")
 }

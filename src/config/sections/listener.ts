@@ -28,7 +28,7 @@ export const usualPorts: { readonly [Type in ListenerType]: number } = { tcp: 18
 export const certificateNames = ["none", "user_name_cn", "user_name_dn", "client_id_cn", "client_id_dn"] as const
 
 const isMountpoint = (value: string): boolean =>
-  value === "" || (!/[+#\0]/.test(value) && !value.startsWith("$") && Buffer.byteLength(value) <= 1024)
+  value === "" || (!/[+#\0]/.test(value) && !/^\$(?!\{)/.test(value) && Buffer.byteLength(value) <= 1024)
 
 export const anyText = text("a text", () => true)
 
@@ -162,10 +162,10 @@ const fields = {
     Networks whose clients are disconnected at once. It takes precedence over allow.`,
   mountpoint: setting("mountpoint", "Mount point", mountPoint, "")`
     A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those
-    that they receive. So several groups of clients can share a broker without seeing each other's messages. %c is the
-    client id, %u the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x:
-    2 or 4) if that name contains /, + or #. The same holds if the name begins with $ and the mount point begins with
-    the name.`,
+    that they receive. So several groups of clients can share a broker without seeing each other's messages. %c or
+    \${clientid} is the client id, %u or \${username} the user name; a "/" must follow, as in "users/%u/". A client
+    is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #. The same holds if the name begins
+    with $ and the mount point begins with the name.`,
   zone: setting("zone", "Zone", anyText, "")`
     The zone whose limits apply to these clients; see [zones].`,
   authentication: setting("authentication", "Authenticators", listenerLinks, [])`

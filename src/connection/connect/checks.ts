@@ -12,6 +12,7 @@ import { markName } from "../../mqtt/bridgeMark.ts"
 import { controlCharacter, hasControl, haveControl } from "../../mqtt/controlCharacters.ts"
 import { PacketType } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
+import { TopicTemplate } from "../../config/TopicTemplate.ts"
 import { ReasonCode, reasonName, type Refusal } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels } from "../../mqtt/Topic.ts"
 import type { ClientConnection } from "../../session/ClientConnection.ts"
@@ -210,7 +211,7 @@ function chooseMountpoint(attempt: ConnectAttempt): CheckResult {
     return undefined
   }
   const setting = `listeners.${listener.name}.mountpoint`
-  if (!listener.mountpoint.includes("%u")) {
+  if (!new TopicTemplate(listener.mountpoint, "anywhere").has("userName")) {
     return refuse(ReasonCode.ClientIdentifierNotValid, `no name for ${setting}: ${badName}`)
   }
   return refuse(

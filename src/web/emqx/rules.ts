@@ -4,6 +4,7 @@
 import { Effect, Record, Schema } from "effect"
 import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import type { RuleTable } from "../../access/rules/RuleDatabase.ts"
+import { TopicTemplate } from "../../config/TopicTemplate.ts"
 import type { NewRule } from "../../manage/accessRules/api.ts"
 import { asksBuiltInRules, changeRules, listRules } from "../../manage/accessRules/handlers.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
@@ -87,17 +88,12 @@ export const tableOf = (rule: EmqxRule, owner: RuleOwner): RuleTable | InputErro
   if (condition !== undefined) {
     return new InputError(`The rule for ${rule.topic} has ${condition}, which the broker does not support.`)
   }
-  if (/%[uc]/.test(rule.topic)) {
-    return new InputError(`The topic ${rule.topic} contains %u or %c. Write \${username} or \${clientid}.`)
-  }
-  const topic = rule.topic.replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")
+  // Stored in the short form, which nodes of 0.3.0 know too.
+  const template = new TopicTemplate(rule.topic, "levels")
+  const topic = template.short
   const isExact = topic.startsWith("eq ")
-  const unknown = /\$\{[^$}]*\}/.exec(topic)?.[0]
-  if (unknown !== undefined) {
-    return new InputError(
-      `The topic ${rule.topic} contains ${unknown}. The broker knows only \${username} and \${clientid}.`
-    )
-  }
+  const unknown = template.error()
+  if (unknown !== undefined) return new InputError(`The topic ${rule.topic} is not valid: ${unknown}.`)
   if (isExact && topic !== rule.topic) {
     return new InputError(`The topic ${rule.topic} cannot have both eq and a placeholder.`)
   }

@@ -35,7 +35,7 @@ describe("acl.config", () => {
 {allow, {ipaddrs, ["x"]}, all, ["a"]}.`
       ),
       [
-        "1: ${zone} is not known here; there are ${username} and ${clientid}",
+        "1: ${zone} is not a placeholder here; there are ${username} or %u, and ${clientid} or %c",
         `2: "(?" other than "(?:", got {clientid, {re, "(?=a)"}}`,
         "3: expected publish, subscribe or pubsub, got {publish, [{qos, 3}]}",
         `4: expected addresses or ranges as "10.0.0.0/8", got {ipaddrs, ["x"]}`
@@ -164,7 +164,7 @@ anonymous = false`
         `4: topics: expected a topic filter or { eq = "text" }, got "a/#/b"`,
         `4: topics: expected a topic filter or { eq = "text" }, got 7`,
         `4: topics: expected a topic filter or { eq = "text" }, got {"eq":"x","and":1}`,
-        `4: topics: %u and %c stand for a whole level, got "dev-%c"; { eq = "text" } takes them as they are`,
+        `4: topics: %u and %c stand for a whole level, got "dev-%c"; \${username} and \${clientid} may be a part of one; { eq = "text" } takes a topic as it is`,
         `6: usr: unknown key; did you mean user?`,
         `8: action: expected "publish" or "subscribe" or "pubsub", got "read"`,
         `9: qos: expected 0, 1 or 2 or a list of these, got 3`,

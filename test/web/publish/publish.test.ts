@@ -89,6 +89,14 @@ describe("POST /api/v1/publish", () => {
     assert.strictEqual((await publish({ topic: "$SYS/x", payload: "" }, broker.as.administrator)).status, 403)
   })
 
+  it("refuses a placeholder in the topics of a key, because it would be plain text", async () => {
+    const key = { name: "own", role: "publisher", topics: ["orders/${username}/#"] }
+    assert.include(
+      JSON.stringify((await adminCall(broker, "POST", "/api/v1/keys/", key)).body),
+      "cannot have placeholders"
+    )
+  })
+
   it("publishes a list in its order and gives a result for each message", async () => {
     const subscriber = await client()
     await subscriber.subscribe("l/#")

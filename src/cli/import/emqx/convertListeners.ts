@@ -1,6 +1,7 @@
 // Converts the listeners of the original emqttd, EMQ and EMQX. Plain code without I/O. A listener with an unknown key
 // or value is closed.
 import { isTlsType, type ListenerType, usualPorts } from "../../../config/sections/listener.ts"
+import { TopicTemplate } from "../../../config/TopicTemplate.ts"
 import { isLoopback } from "../../../platform/addresses.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { type FlatSetting, flatSetting } from "../flatSettings.ts"
@@ -174,9 +175,10 @@ class Listener {
   #mountPoint(): void {
     const line = this.#ownOrOfZone("mountpoint")
     if (line === undefined) return
-    const ours = line.value.replaceAll("${username}", "%u").replaceAll("${clientid}", "%c")
-    if (ours.includes("${")) this.#close(line, "a mount point can have only ${username} and ${clientid}")
-    this.#set("mountpoint", ours, line)
+    const template = new TopicTemplate(line.value, "anywhere")
+    const isKnown = template.error() === undefined
+    if (!isKnown) this.#close(line, "a mount point can have only ${username} and ${clientid}")
+    else this.#set("mountpoint", template.short, line)
   }
 
   #origins(): void {
