@@ -67,10 +67,10 @@ const readsOwnJson = [
   // Records of the store, and its export.
   "access/accounts/",
   "access/bans/Ban.ts",
-  "access/certificates/ClientCertificates.ts",
   "access/keys/ApiKey.ts",
   "access/rules/RuleDatabase.ts",
   "access/users/User.ts",
+  "store/RecordKind.ts",
   "store/Loss.ts",
   "store/postgres/MemberStores.ts",
   "store/postgres/cluster/PgSharedDatabase.ts",

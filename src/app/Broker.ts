@@ -224,7 +224,7 @@ export class Broker {
 
       // 2. Core
       const live = new LiveSettings(settings, foundation.log)
-      const access = yield* startAccess(foundation, live, rules, store, stored.state)
+      const access = yield* startAccess(foundation, live, rules, store)
       foundation.log.explain = (by) => access.builtIn.rules.texts.explain(by)
       access.builtIn.keys.useFile(keysInFile)
       http?.follow(live, access)

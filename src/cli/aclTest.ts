@@ -97,7 +97,7 @@ const readBuiltInRules = Effect.fnUntraced(function* (settings: Settings) {
     authorization.sources.every(({ type }) => type !== "built_in")
   if (none) return rules
   const reader = yield* openReader(yield* memberStore(settings))
-  yield* eachRecord(reader, ruleKind, ({ key, value }) => {
+  yield* eachRecord(reader, ruleKind.name, ({ key, value }) => {
     const rule = keptRuleOf(key, value)
     if (rule !== undefined) rules.push(rule)
   })

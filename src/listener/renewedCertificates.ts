@@ -4,7 +4,7 @@
 import { createHash, X509Certificate } from "node:crypto"
 import { readdirSync, readFileSync } from "node:fs"
 import * as path from "node:path"
-import { type Upload, uploadOf } from "../access/uploads/Upload.ts"
+import { accountPrefix, type Upload, uploadOf } from "../access/uploads/Upload.ts"
 import { type AcmeSettings, directoryUrl, domainsOf } from "../config/sections/acme.ts"
 import { isCalendarSet } from "../otp/SteadyClock.ts"
 import { pemBlocks } from "../platform/pem.ts"
@@ -13,7 +13,6 @@ import { tryOr } from "../std/errors.ts"
 
 /** The beginnings of the names. An upload from ACME has the chain and its key, so a pair is never half there. */
 export const acmePrefix = "emqttd-acme-certificate-"
-const accountPrefix = "emqttd-acme-account-"
 const renewedPrefix = "emqttd-renewed-"
 
 export const shortDigest = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 12)
@@ -23,12 +22,6 @@ export const accountStem = (acme: AcmeSettings): string => accountPrefix + short
 /** `configured` is the certificate that the settings name, in PEM. */
 export const renewedStem = (configured: string): string =>
   renewedPrefix + shortDigest((pemBlocks(configured, "CERTIFICATE")[0] ?? "").replace(/\s/g, ""))
-
-export const isAccountName = (name: string): boolean => name.startsWith(accountPrefix)
-
-/** The name under which a joining node brings its account key. `acmeAccount` prefers each key that was there before. */
-export const joinedAccountName = (name: string, time: number): string =>
-  `${name.slice(0, accountPrefix.length + shortDigest("").length)}.joined${time}${name.slice(name.lastIndexOf("-"))}`
 
 export const renewedNamesIn = (folder: string): ReadonlyArray<string> =>
   tryOr(() => readdirSync(folder), []).filter((name) =>

@@ -1,28 +1,25 @@
 // The records of one kind that all nodes of a cluster share, such as users or bans. All of them are in memory.
 // cluster/replicas/RecordReplica.ts follows the journal, and brings the changes of other nodes.
 // A change counts at once. It returns its journal batch, so the caller can wait until it is on disk.
+import type { Settings } from "../config/Settings.ts"
+import { invariant } from "../std/invariant.ts"
 import type { Journal } from "./Journal.ts"
+import type { RecordKind } from "./RecordKind.ts"
 import type { RecordLoaders } from "./StoredState.ts"
 
 export type RecordJournal = Pick<Journal, "deleteRecord" | "putRecord">
 
-interface RecordDefinition<A> {
-  readonly kind: string
-  /** Returns undefined if the record is invalid. */
-  decode(key: string, value: Uint8Array): A | undefined
-  encode(entry: A): Uint8Array
-  /** Returns the limit in force for the number of records. By default there is none. */
-  readonly limit?: () => number
-}
-
 export abstract class ReplicatedRecords<A> {
-  readonly definition: RecordDefinition<A>
+  readonly kind: RecordKind<A>
   protected readonly entries = new Map<string, A>()
   private readonly journal: RecordJournal
+  private readonly limitInForce: () => number
 
-  constructor(journal: RecordJournal, definition: RecordDefinition<A>) {
+  /** `limit` returns the limit of the kind under the settings in force. */
+  constructor(journal: RecordJournal, kind: RecordKind<A>, limit: () => number) {
     this.journal = journal
-    this.definition = definition
+    this.kind = kind
+    this.limitInForce = limit
   }
 
   get size(): number {
@@ -33,17 +30,25 @@ export abstract class ReplicatedRecords<A> {
     return this.size >= this.limit
   }
 
+  get limit(): number {
+    return this.limitInForce()
+  }
+
+  hasRoomFor(key: string): boolean {
+    return this.entries.has(key) || !this.isFull
+  }
+
   /** Takes a record from the store, so nothing is written. Returns false if it is invalid. */
   load(key: string, value: Uint8Array): boolean {
-    const entry = this.definition.decode(key, value)
+    const entry = this.kind.codec.decode(key, value)
     if (entry !== undefined) this.restore(key, entry)
     return entry !== undefined
   }
 
   /** Takes a record from another node. Null means that it was removed there. Returns false if it is refused. */
   take(key: string, value: Uint8Array | null): boolean {
-    if (value === null) return this.acceptRemoval(key)
-    const entry = this.definition.decode(key, value)
+    if (value === null) return this.kind.deletion !== "never" && this.acceptRemoval(key)
+    const entry = this.kind.codec.decode(key, value)
     return entry !== undefined && this.accept(key, entry, value)
   }
 
@@ -64,24 +69,61 @@ export abstract class ReplicatedRecords<A> {
     return true
   }
 
-  protected get limit(): number {
-    return this.definition.limit?.() ?? Infinity
-  }
-
-  protected hasRoomFor(key: string): boolean {
-    return this.entries.has(key) || !this.isFull
-  }
-
-  protected write(key: string, entry: A, value = this.definition.encode(entry)): number {
+  protected write(key: string, entry: A, value = this.kind.codec.encode(entry)): number {
     this.entries.set(key, entry)
-    return this.journal.putRecord(this.definition.kind, key, value)
+    return this.journal.putRecord(this.kind.name, key, value)
   }
 
   protected erase(key: string): number {
     this.entries.delete(key)
-    return this.journal.deleteRecord(this.definition.kind, key)
+    return this.journal.deleteRecord(this.kind.name, key)
+  }
+}
+
+/** Records whose key is their name. A kind needs no class of its own unless it has an index or a side effect. */
+export class NamedRecords<A extends { readonly name: string }> extends ReplicatedRecords<A> {
+  /** In no particular order. */
+  all(): Iterable<A> {
+    return this.entries.values()
+  }
+
+  find(name: string): A | undefined {
+    return this.entries.get(name)
+  }
+
+  /** The caller checks `hasRoomFor`, because other nodes refuse records above the limit. */
+  put(entry: A): { readonly batch: number } {
+    return { batch: this.write(entry.name, entry) }
+  }
+
+  /** Returns undefined if there is no such record. */
+  remove(name: string): { readonly batch: number } | undefined {
+    return this.entries.has(name) ? { batch: this.erase(name) } : undefined
+  }
+}
+
+/** The records of several kinds on one node. A kind that has no class in `own` gets `NamedRecords`. */
+export class NodeRecords {
+  readonly all: ReadonlyArray<ReplicatedRecords<unknown>>
+
+  constructor(
+    journal: RecordJournal,
+    kinds: ReadonlyArray<RecordKind>,
+    settings: () => Settings,
+    own: NodeRecords["all"]
+  ) {
+    this.all = kinds.map((kind) =>
+      own.find((records) => records.kind === kind) ??
+        new NamedRecords(journal, kind as RecordKind<never>, () => kind.limit(settings()))
+    )
+  }
+
+  of<A extends { readonly name: string }>(kind: RecordKind<A>): NamedRecords<A> {
+    const found = this.all.find((records) => records.kind === kind)
+    invariant(found instanceof NamedRecords, `manage/recordKinds.ts lists the kind ${kind.name}`)
+    return found
   }
 }
 
 export const loadersOf = (...all: ReadonlyArray<ReplicatedRecords<unknown>>): RecordLoaders =>
-  Object.fromEntries(all.map((records) => [records.definition.kind, ({ key, value }) => records.load(key, value)]))
+  Object.fromEntries(all.map((records) => [records.kind.name, ({ key, value }) => records.load(key, value)]))

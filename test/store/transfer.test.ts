@@ -79,9 +79,9 @@ it("an export counts what earlier releases cannot use", () => {
   }
   newer.count(["user", "delayed"].map((kind) => recordLine({ kind, key: "a", value: bytes("") })))
   assert.deepStrictEqual(newer.warnings, [
-    "release 0.1.0 cannot use messages for bridges and message rules: 2 in this export",
-    "release 0.2.0 and earlier cannot use delayed messages: 1 in this export",
-    "release 0.2.0 and earlier cannot use messages in the queues of shared groups: 2 in this export"
+    "releases before 0.2.0 cannot use messages for bridges and message rules: 2 in this export",
+    "releases before 0.3.0 cannot use delayed messages: 1 in this export",
+    "releases before 0.3.0 cannot use messages in the queues of shared groups: 2 in this export"
   ])
 })
 

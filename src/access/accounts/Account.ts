@@ -2,6 +2,7 @@
 // separate from an MQTT user of the same name. The record is JSON, and never contains the password itself.
 import { Effect, Result, Schema } from "effect"
 import { isDotName } from "../../platform/isDotName.ts"
+import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import {
   decoyOf,
   formatPasswordHash,
@@ -21,8 +22,6 @@ export interface Account {
   readonly since: number
 }
 
-export const accountKind = "account"
-
 const Stored = Schema.fromJsonString(Schema.Struct({
   password: Schema.String,
   role: Schema.Literals(accountRoles),
@@ -41,6 +40,19 @@ export const accountOf = (name: string, value: Uint8Array): Account | undefined 
   const passwordHash = parsePasswordHash(password)
   return passwordHash && { name, passwordHash, role, since }
 }
+
+export const accountKind = {
+  name: "account",
+  title: "accounts",
+  since: "0.3.0",
+  codec: { decode: accountOf, encode: storedAccount },
+  limit: () => 1_000,
+  join: mergeByKey,
+  deletion: "permanent",
+  damage: "lock",
+  backup: "whole",
+  export: "warn"
+} satisfies RecordKind<Account>
 
 export const accountNameError = (name: string): string | undefined => {
   if (!isKeyName(name)) return "the name of an account has 1 to 64 letters a-z, digits and . _ @ -"

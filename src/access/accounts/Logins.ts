@@ -3,19 +3,17 @@
 // Invariants: a record has only hashes of its cookie. A login counts only while its password or key is unchanged.
 // A login ends by the broker's clock. Each node converts the end when it gets the record, so later steps do not matter.
 // The key of a record is one of a fixed number of slots. So the tombstones of a cluster are bounded too.
-import { Result, Schema } from "effect"
+import { Schema } from "effect"
 import { createHmac, randomInt } from "node:crypto"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import { increment } from "../../std/collections.ts"
-import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
+import { type NamedRecords, type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { formatPasswordHash } from "../authentication/passwords/PasswordHash.ts"
-import { type ApiKey, makeSecret } from "../keys/ApiKey.ts"
+import { type ApiKey, keyRoles, makeSecret } from "../keys/ApiKey.ts"
 import type { ApiKeys } from "../keys/ApiKeys.ts"
 import { hashOf } from "../keys/LoginLinks.ts"
 import type { Account } from "./Account.ts"
-import type { Accounts } from "./Accounts.ts"
-
-export const loginKind = "login"
 
 /** The account, API key or link with which a browser has logged in. */
 export type LoginHolder =
@@ -48,7 +46,20 @@ const Login = Schema.Struct({
 })
 type Login = typeof Login.Type
 
-const decode = Schema.decodeUnknownResult(Schema.fromJsonString(Login))
+export const loginKind = {
+  name: "login",
+  title: "logins",
+  since: "0.3.0",
+  codec: jsonCodec(Login),
+  limit: () => keyRoles.length * (slotCounts.link + slotCounts.key + slotCounts.account),
+  // An operator who logs in to a new node can still make it join from the dashboard.
+  join: { needsConsent: () => false, kept: () => [] },
+  deletion: "permanent",
+  // A lost login gives nobody a right.
+  damage: "report",
+  backup: "whole",
+  export: "silent"
+} satisfies RecordKind<Login>
 
 /** The cookie is the key of the HMAC, so the record is no help in guessing a short secret of `http.keys_file`. */
 const proofOf = (secret: string, holder: LoginHolder): string => {
@@ -65,7 +76,7 @@ const isCurrent = (login: Login, now: number): boolean =>
   now < endOf(login) && endOf(login) - now <= loginMillis[login.by] + hourMillis
 
 interface Holders {
-  readonly accounts: Pick<Accounts, "find">
+  readonly accounts: Pick<NamedRecords<Account>, "find">
   readonly keys: Pick<ApiKeys, "find">
 }
 
@@ -75,11 +86,7 @@ export class Logins extends ReplicatedRecords<Login> {
   private readonly clock: Pick<SteadyClock, "fromSystemTime" | "now" | "toSystemTime">
 
   constructor(journal: RecordJournal, holders: Holders, clock: Logins["clock"]) {
-    super(journal, {
-      kind: loginKind,
-      decode: (_, value) => Result.getOrUndefined(decode(new TextDecoder().decode(value))),
-      encode: (login) => new TextEncoder().encode(JSON.stringify(login))
-    })
+    super(journal, loginKind, loginKind.limit)
     this.holders = holders
     this.clock = clock
   }

@@ -7,11 +7,24 @@ import type { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { evictOldest } from "../../std/BoundedMap.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { type Ban, banKey, type BanKind, banKinds, decodeBan, encodeBan } from "./Ban.ts"
 import { BanList, type Banned } from "./BanList.ts"
 
-export const banRecords = "ban"
+export const banKind = {
+  name: "ban",
+  title: "bans",
+  since: "0.1.0",
+  codec: { decode: (_key, value) => decodeBan(value), encode: encodeBan },
+  limit: ({ bans }: { readonly bans: BansSettings }) => bans.maxBans,
+  join: mergeByKey,
+  // Clients can cause any number of bans for flapping, and a ban that comes back gives nobody a right.
+  deletion: "expires",
+  damage: "lock",
+  backup: "whole",
+  export: "silent"
+} satisfies RecordKind<Ban>
 
 export interface BansParts {
   readonly journal: Journal
@@ -35,8 +48,7 @@ export class Bans extends ReplicatedRecords<Ban> {
   private sweptAt = 0
 
   constructor(settings: BansSettings, parts: BansParts) {
-    const decode = (_key: string, value: Uint8Array) => decodeBan(value)
-    super(parts.journal, { kind: banRecords, decode, encode: encodeBan, limit: () => this.settings.maxBans })
+    super(parts.journal, banKind, () => banKind.limit({ bans: this.settings }))
     this.settings = settings
     this.parts = parts
     this.flapping = new Flapping(settings)

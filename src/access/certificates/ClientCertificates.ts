@@ -1,10 +1,9 @@
 // The client certificates that the broker has issued, and their revocations. The records have no keys and no secrets.
 // They are a grow-only set: a revocation is a record of its own, and no record is ever replaced by another state or
 // deleted. So no merge, limit or clock can undo a revocation.
-import { Result, Schema } from "effect"
+import { Schema } from "effect"
+import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
-
-export const clientCertificateKind = "client_certificate"
 
 /** Only issuing checks this limit. A revocation and the records of other nodes always have room. */
 export const maxClientCertificates = 100_000
@@ -23,19 +22,37 @@ const Stored = Schema.Struct({
 })
 export type ClientCertificate = typeof Stored.Type
 
-const decodeStored = Schema.decodeUnknownResult(Schema.fromJsonString(Stored))
+const json = jsonCodec(Stored)
 
 const revokedPrefix = "revoked "
 
-export const isRevocationKey = (key: string): boolean => key.startsWith(revokedPrefix)
+const isRevocationKey = (key: string): boolean => key.startsWith(revokedPrefix)
 
 const keyOf = ({ revoked_at, serial }: ClientCertificate): string =>
   revoked_at === null ? serial : revokedPrefix + serial
 
 const decode = (key: string, value: Uint8Array): ClientCertificate | undefined => {
-  const read = Result.getOrUndefined(decodeStored(Buffer.from(value).toString()))
+  const read = json.decode(key, value)
   return read !== undefined && keyOf(read) === key ? read : undefined
 }
+
+export const clientCertificateKind = {
+  name: "client_certificate",
+  title: "client certificates and revocations",
+  since: "0.3.0",
+  codec: { ...json, decode },
+  limit: () => maxClientCertificates,
+  join: {
+    needsConsent: (key) => !isRevocationKey(key),
+    // Revocations always stay, because the settings file of the node may still trust its former CA for clients.
+    kept: (rows, merge) => rows.filter(({ key }) => merge !== undefined || isRevocationKey(key)),
+    describe: ({ length }) => [`client certificates: ${length}`]
+  },
+  deletion: "never",
+  damage: "lock",
+  backup: "whole",
+  export: "warn"
+} satisfies RecordKind<ClientCertificate>
 
 export class ClientCertificates extends ReplicatedRecords<ClientCertificate> {
   /** Called after each revocation, also one of another node. */
@@ -44,8 +61,7 @@ export class ClientCertificates extends ReplicatedRecords<ClientCertificate> {
   private readonly revokedIds = new Set<string>()
 
   constructor(journal: RecordJournal) {
-    const encode = (entry: ClientCertificate) => Buffer.from(JSON.stringify(entry))
-    super(journal, { kind: clientCertificateKind, decode, encode, limit: () => maxClientCertificates })
+    super(journal, clientCertificateKind, clientCertificateKind.limit)
   }
 
   /** The number of certificates. A revoked one has two records. */
@@ -78,9 +94,5 @@ export class ClientCertificates extends ReplicatedRecords<ClientCertificate> {
   protected override accept(_key: string, entry: ClientCertificate, value: Uint8Array): boolean {
     this.put(entry, value)
     return true
-  }
-
-  protected override acceptRemoval(): boolean {
-    return false
   }
 }

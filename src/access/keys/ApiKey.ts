@@ -22,8 +22,6 @@ export interface ApiKey {
   readonly expiresAt: number | null
 }
 
-export const keyKind = "api_key"
-
 const Stored = Schema.fromJsonString(Schema.Struct({
   secret_sha256: Schema.String,
   role: Schema.Literals(keyRoles),

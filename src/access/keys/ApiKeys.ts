@@ -1,10 +1,22 @@
 // The keys for the HTTP API: those in the store, which `emqttd ctl keys` changes, and those of `http.keys_file`.
 import type { Journal } from "../../store/Journal.ts"
-import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
-import { type ApiKey, hashSecret, hasSecret, keyKind, keyOf, storedKey } from "./ApiKey.ts"
+import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
+import { NamedRecords } from "../../store/ReplicatedRecords.ts"
+import { type ApiKey, hashSecret, hasSecret, keyOf, storedKey } from "./ApiKey.ts"
 
-/** Limit of keys in the store. Keys are for programs and not for devices, so few are needed. */
-const maximumKeys = 10_000
+export const keyKind = {
+  name: "api_key",
+  title: "API keys",
+  since: "0.2.0",
+  codec: { decode: keyOf, encode: storedKey },
+  // Keys are for programs and not for devices, so few are needed.
+  limit: () => 10_000,
+  join: mergeByKey,
+  deletion: "permanent",
+  damage: "lock",
+  backup: "whole",
+  export: "warn"
+} satisfies RecordKind<ApiKey>
 
 /** Checking an unknown name takes as long as checking a wrong secret. */
 const nobody: ApiKey = {
@@ -16,11 +28,11 @@ const nobody: ApiKey = {
   expiresAt: 0
 }
 
-export class ApiKeys extends ReplicatedRecords<ApiKey> {
+export class ApiKeys extends NamedRecords<ApiKey> {
   private fromFile: ReadonlyMap<string, ApiKey> = new Map()
 
   constructor(journal: Journal) {
-    super(journal, { kind: keyKind, decode: keyOf, encode: storedKey, limit: () => maximumKeys })
+    super(journal, keyKind, keyKind.limit)
   }
 
   /** Takes the keys of `http.keys_file`. A key of the store with the same name takes precedence. */
@@ -29,12 +41,12 @@ export class ApiKeys extends ReplicatedRecords<ApiKey> {
   }
 
   /** Returns the keys in force, in no particular order. */
-  *all(): Iterable<ApiKey> {
+  override *all(): Iterable<ApiKey> {
     yield* this.entries.values()
     for (const key of this.fromFile.values()) if (!this.entries.has(key.name)) yield key
   }
 
-  find(name: string): ApiKey | undefined {
+  override find(name: string): ApiKey | undefined {
     return this.entries.get(name) ?? this.fromFile.get(name)
   }
 
@@ -48,14 +60,5 @@ export class ApiKeys extends ReplicatedRecords<ApiKey> {
     const key = this.find(name)
     const isRight = hasSecret(key ?? nobody, secret)
     return key !== undefined && isRight && (key.expiresAt === null || now < key.expiresAt) ? key : undefined
-  }
-
-  put(key: ApiKey): { readonly batch: number } {
-    return { batch: this.write(key.name, key) }
-  }
-
-  /** Returns undefined if the store has no such key. */
-  remove(name: string): { readonly batch: number } | undefined {
-    return this.entries.has(name) ? { batch: this.erase(name) } : undefined
   }
 }

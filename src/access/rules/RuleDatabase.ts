@@ -8,6 +8,7 @@ import { randomBytes } from "node:crypto"
 import { InputError } from "../../std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
+import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { readRuleTable } from "./parseTomlRules.ts"
 import type { Rule, RuleFile } from "./Rule.ts"
@@ -24,7 +25,6 @@ export interface KeptRule {
   readonly rule: Rule
 }
 
-export const ruleKind = "rule"
 /** The name of this source. Decisions show it in place of a file name. */
 export const builtIn = "built_in"
 
@@ -62,9 +62,9 @@ export const keptRuleOf = (key: string, value: Uint8Array): Ranked | undefined =
 }
 
 /** Gives the stored rules of a joining node ranks and numbers after those of its cluster. `time` is in ms since 1970. */
-export const rankedLast = (rows: ReadonlyArray<RecordRow>, time: number): ReadonlyArray<RecordRow> =>
+const rankedLast = (rows: ReadonlyArray<RecordRow>, time: number): ReadonlyArray<RecordRow> =>
   rows.flatMap(({ key, value }) => keptRuleOf(key, value) ?? []).map((rule, index) => ({
-    kind: ruleKind,
+    kind: ruleKind.name,
     key: keyOf(time * 1_000 + index * stepInRow),
     value: stored({ ...rule, number: 1_000_001 + index })
   }))
@@ -87,7 +87,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
 
   /** `changed` puts the new rules in force. */
   constructor(journal: Journal, maximum: () => number, changed: (rules: RuleSet) => void) {
-    super(journal, { kind: ruleKind, decode: keptRuleOf, encode: stored, limit: maximum })
+    super(journal, ruleKind, maximum)
     this.changed = changed
   }
 
@@ -253,3 +253,20 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
 
 const stored = ({ number, table }: KeptRule): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({ number, rule: table }))
+
+export const ruleKind = {
+  name: "rule",
+  title: "access rules",
+  since: "0.1.0",
+  codec: { decode: keptRuleOf, encode: stored },
+  limit: ({ authorization }) => authorization.maxBuiltInRules,
+  join: {
+    ...mergeByKey,
+    kept: (rows, merge): ReadonlyArray<RecordRow> => merge ? rankedLast(rows, merge.time) : [],
+    describe: ({ length }) => [`access rules: ${length}`]
+  },
+  deletion: "permanent",
+  damage: "lock",
+  backup: "whole",
+  export: "silent"
+} satisfies RecordKind<Ranked>

@@ -2,6 +2,7 @@
 // one, and a reload changes its settings. A user who is changed or removed during an exchange cannot complete that
 // exchange.
 import type { Settings } from "../../config/Settings.ts"
+import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import type { User } from "../users/User.ts"
 import { ScramExchange } from "./ScramExchange.ts"
@@ -13,8 +14,20 @@ export interface ScramSettings {
   readonly iterations: number
 }
 
-/** The kind of the store record that holds the secret. */
-export const scramKind = "scram"
+/** The only record has the secret from which the salts of unknown users are made. */
+export const scramKind = {
+  name: "scram",
+  title: "SCRAM secrets",
+  since: "0.1.0",
+  codec: { decode: (_key, value) => value, encode: (value) => value },
+  limit: () => 1,
+  // Each node makes its secret at the start, and it gives nobody a right.
+  join: { ...mergeByKey, needsConsent: () => false },
+  deletion: "never",
+  damage: "lock",
+  backup: "whole",
+  export: "silent"
+} satisfies RecordKind<Uint8Array>
 
 /** SCRAM authenticates the users of [auth_users]. So if a listener lists its authenticators, it needs "users". */
 export const offersScram = ({ listeners }: Pick<Settings, "listeners">, listener: string): boolean => {
@@ -36,7 +49,7 @@ export class Scram extends ReplicatedRecords<Uint8Array> {
     find: (name: string) => User | undefined,
     secret: Uint8Array
   ) {
-    super(journal, { kind: scramKind, decode: (_key, value) => value, encode: (value) => value })
+    super(journal, scramKind, scramKind.limit)
     this.settings = settings
     this.find = find
     this.secret = secret
@@ -74,9 +87,5 @@ export class Scram extends ReplicatedRecords<Uint8Array> {
     this.write(key, secret)
     this.secret = secret
     return true
-  }
-
-  protected override acceptRemoval(): boolean {
-    return false
   }
 }

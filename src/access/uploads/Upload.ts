@@ -2,9 +2,11 @@
 // digest of the content, so a name means the same content on every node and for ever.
 import { Result } from "effect"
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto"
-import { isUploadName, uploadKind } from "../../config/guard/filesFolder.ts"
+import { isUploadName } from "../../config/guard/filesFolder.ts"
 import { decodePem } from "../../platform/decodeText.ts"
+import { hasPrivateKey } from "../../platform/pem.ts"
 import type { RecordRow } from "../../store/Engine.ts"
+import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 
 export interface Upload {
   /** Such as "server-3fa9c2d107be.pem". Stored settings name the file by it. */
@@ -88,7 +90,7 @@ export const readUpload = (fileName: string, bytes: Uint8Array): Result.Result<U
   })
 
 export const uploadRecord = ({ name, text }: Upload): RecordRow => ({
-  kind: uploadKind,
+  kind: uploadKind.name,
   key: name,
   value: Buffer.from(text)
 })
@@ -98,3 +100,40 @@ export const uploadOf = (name: string, value: Uint8Array): Upload | undefined =>
   const text = Buffer.from(value).toString()
   return isUploadName(name) && name.endsWith(`-${digestOf(text)}.pem`) ? { name, text } : undefined
 }
+
+/** The names of the uploads that have a CA of this broker begin with these. */
+export const caNames = { server: "emqttd-authority", client: "emqttd-client-authority" } as const
+
+export const isCaName = (name: string): boolean => Object.values(caNames).some((stem) => name.startsWith(`${stem}-`))
+
+/** The name of an ACME account key has this prefix, and then 12 digits that identify the ACME directory. */
+export const accountPrefix = "emqttd-acme-account-"
+
+export const isAccountName = (name: string): boolean => name.startsWith(accountPrefix)
+
+/** The name under which a joining node brings its account key. `acmeAccount` prefers each key that was there before. */
+const joinedAccountName = (name: string, time: number): string =>
+  `${name.slice(0, accountPrefix.length + 12)}.joined${time}${name.slice(name.lastIndexOf("-"))}`
+
+export const uploadKind = {
+  name: "upload",
+  title: "uploads",
+  since: "0.3.0",
+  codec: { decode: uploadOf, encode: ({ text }) => Buffer.from(text) },
+  limit: () => 500,
+  join: {
+    ...mergeByKey,
+    // With a second CA, the cluster might sign its next certificate with one that its clients do not trust.
+    // The key of an external account works only once, so the cluster keeps its ACME account, or else needs this one.
+    kept: (rows, merge) =>
+      merge === undefined
+        ? []
+        : rows.filter(({ key }) => !isCaName(key)).map((row) =>
+          isAccountName(row.key) ? { ...row, key: joinedAccountName(row.key, merge.time) } : row
+        )
+  },
+  deletion: "permanent",
+  damage: "lock",
+  backup: { withoutSecrets: (upload) => hasPrivateKey(upload.text) ? null : upload },
+  export: "warn"
+} satisfies RecordKind<Upload>

@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto"
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import * as path from "node:path"
 import { databaseFiles } from "../../config/database/databasesIn.ts"
-import { isUploadName, uploadKind, uploadsFolder } from "../../config/guard/filesFolder.ts"
+import { isUploadName, uploadsFolder } from "../../config/guard/filesFolder.ts"
 import { type KeyError, pathsOf, tablesOf } from "../../config/guard/tablesOf.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -13,9 +13,9 @@ import { errorCode } from "../../std/errors.ts"
 import { InputError } from "../../std/InputError.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
-import { type Upload, uploadOf, uploadRecord } from "./Upload.ts"
+import { type Upload, uploadKind } from "./Upload.ts"
 
-export const maxUploads = 500
+export const maxUploads = uploadKind.limit()
 
 /** Only the broker's user can read the file. The workers of a node may write it at the same time. Throws. */
 export const writeUpload = (folder: string, { name, text }: Upload): void => {
@@ -38,8 +38,7 @@ export class Uploads extends ReplicatedRecords<Upload> {
   private readonly followers: Array<() => void> = []
 
   constructor(node: Settings["node"], journal: Journal, log: EventLog) {
-    const encode = (upload: Upload) => uploadRecord(upload).value
-    super(journal, { kind: uploadKind, decode: uploadOf, encode, limit: () => maxUploads })
+    super(journal, uploadKind, uploadKind.limit)
     this.folder = uploadsFolder(node)
     this.log = log
   }

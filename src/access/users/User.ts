@@ -1,6 +1,7 @@
 // A user that the node keeps itself, and its record in the store. The record is JSON, so `emqttd store export` shows
 // it. The record never contains the password itself.
 import { Result, Schema } from "effect"
+import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { formatPasswordHash, parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
 import { type ScramKeys, type ScramMechanism, scramMechanisms } from "../scram/ScramKeys.ts"
 
@@ -12,8 +13,6 @@ export interface User {
   /** The keys for each mechanism that `auth_scram.mechanisms` named when the password was set. */
   readonly scram: ReadonlyMap<ScramMechanism, ScramKeys>
 }
-
-export const userKind = "user"
 
 const Keys = Schema.Struct({
   salt: Schema.String,
@@ -67,3 +66,16 @@ export const userOf = (name: string, value: Uint8Array): User | undefined => {
   }
   return { name, passwordHash, superuser, scram: keys }
 }
+
+export const userKind = {
+  name: "user",
+  title: "users",
+  since: "0.1.0",
+  codec: { decode: userOf, encode: storedUser },
+  limit: ({ auth_users }) => auth_users.maxUsers,
+  join: mergeByKey,
+  deletion: "permanent",
+  damage: "lock",
+  backup: "whole",
+  export: "silent"
+} satisfies RecordKind<User>

@@ -1,13 +1,13 @@
 // The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
 // start, and the management API changes them.
 import type { Journal } from "../../store/Journal.ts"
-import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { isGenerated } from "../authentication/passwords/PasswordHash.ts"
-import { storedUser, type User, userKind, userOf } from "./User.ts"
+import { type User, userKind } from "./User.ts"
 
 const hasChosenPassword = (user: User | undefined): boolean => user !== undefined && !isGenerated(user.passwordHash)
 
-export class UserDatabase extends ReplicatedRecords<User> {
+export class UserDatabase extends NamedRecords<User> {
   /** Called after each change, wherever it came from. Cached results may be wrong after a change. */
   onChange: () => void = () => {}
   /** The names in order. Made when they are needed, and again after a change. */
@@ -16,7 +16,7 @@ export class UserDatabase extends ReplicatedRecords<User> {
 
   /** `maximum` returns the limit of the settings in force. */
   constructor(journal: Journal, maximum: () => number) {
-    super(journal, { kind: userKind, decode: userOf, encode: storedUser, limit: maximum })
+    super(journal, userKind, maximum)
   }
 
   /** False if the passwords of all users are generated, so that no check needs a slow hash. */
@@ -26,10 +26,6 @@ export class UserDatabase extends ReplicatedRecords<User> {
 
   hasRoomForMore(count: number): boolean {
     return this.size + count <= this.limit
-  }
-
-  find(name: string): User | undefined {
-    return this.entries.get(name)
   }
 
   /**
@@ -42,15 +38,6 @@ export class UserDatabase extends ReplicatedRecords<User> {
     return first < 0
       ? []
       : names.slice(first + skip, first + skip + limit).flatMap((name) => this.entries.get(name) ?? [])
-  }
-
-  put(user: User): { readonly batch: number } {
-    return { batch: this.write(user.name, user) }
-  }
-
-  /** Returns undefined if there is no such user. */
-  remove(name: string): { readonly batch: number } | undefined {
-    return this.entries.has(name) ? { batch: this.erase(name) } : undefined
   }
 
   private countChange(name: string, user: User | undefined): void {

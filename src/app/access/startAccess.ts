@@ -2,23 +2,25 @@
 // `[authentication]`, and bans.
 import { Effect } from "effect"
 import { randomBytes } from "node:crypto"
-import { Accounts } from "../../access/accounts/Accounts.ts"
+import { accountKind } from "../../access/accounts/Account.ts"
 import { Logins } from "../../access/accounts/Logins.ts"
 import { Bans } from "../../access/bans/Bans.ts"
 import { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
 import { ApiKeys } from "../../access/keys/ApiKeys.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
-import { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
+import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { Scram } from "../../access/scram/Scram.ts"
 import { Uploads } from "../../access/uploads/Uploads.ts"
+import { userKind } from "../../access/users/User.ts"
 import { UserDatabase } from "../../access/users/UserDatabase.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { recordKinds } from "../../manage/recordKinds.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { lockReason } from "../../store/Losses.ts"
-import { loadersOf } from "../../store/ReplicatedRecords.ts"
-import { recordState, type StoredState } from "../../store/StoredState.ts"
+import { loadersOf, NamedRecords, NodeRecords } from "../../store/ReplicatedRecords.ts"
+import { damageIn, recordState } from "../../store/StoredState.ts"
 import type { LiveSettings } from "../LiveSettings.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { ProgramParts } from "../ProgramParts.ts"
@@ -41,15 +43,14 @@ export const startAccess = Effect.fn("startAccess")(function* (
   foundation: Foundation,
   live: LiveSettings,
   rules: AccessRules,
-  store: DurableStore,
-  storedSettings: StoredState
+  store: DurableStore
 ) {
   const { clock: { now }, counters, log, onOverload, settings } = foundation
   const { journal, losses } = store
   const bans = new Bans(settings.bans, { journal, counters, log, now: Date.now })
   const builtIn = yield* loadBuiltInAccess(foundation, store, rules.inForce, bans)
-  const damage = yield* Effect.forEach([builtIn.state, storedSettings], (state) => state.damage(losses.all))
-  if (damage.some(({ size }) => size > 0)) {
+  const locking = recordKinds.flatMap(({ damage, name }) => damage === "lock" ? name : [])
+  if ((yield* damageIn("record", locking)(losses.all)).size > 0) {
     losses.lock()
     rules.inForce.lock = { allowed: false, file: undefined, line: 0, by: lockReason }
     losses.whenUnlocked(() => rules.inForce.lock = undefined)
@@ -68,10 +69,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
   return { rules, builtIn: { ...builtIn, passwords: authentication.passwords }, authentication, bans, replaceRules }
 })
 
-/**
- * Reads the node's own users, access rules (the rule source "built_in"), API keys, accounts, logins, uploads, client
- * certificates and bans from the store at the start.
- */
+/** Reads the records of the state "access" from the store: users, access rules, API keys, bans and the others. */
 const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   { log, scheduler, settings }: Foundation,
   store: DurableStore,
@@ -80,21 +78,21 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
 ): Effect.fn.Return<Omit<BuiltInAccess, "passwords">, StoreFailure> {
   const { journal } = store
   let inUse = settings
-  const rules = new RuleDatabase(journal, () => inUse.authorization.maxBuiltInRules, (changed) => {
+  const rules = new RuleDatabase(journal, () => ruleKind.limit(inUse), (changed) => {
     inForce.authorization = inForce.authorization.replacing(changed)
     inForce.replaced?.()
   })
-  const users = new UserDatabase(journal, () => inUse.auth_users.maxUsers)
+  const users = new UserDatabase(journal, () => userKind.limit(inUse))
   const keys = new ApiKeys(journal)
-  const accounts = new Accounts(journal)
+  const accounts = new NamedRecords(journal, accountKind, accountKind.limit)
   const logins = new Logins(journal, { accounts, keys }, scheduler.clock)
   const uploads = new Uploads(settings.node, journal, log)
   const clientCertificates = new ClientCertificates(journal)
   const scram = new Scram(journal, settings.auth_scram, (name) => users.find(name), randomBytes(32))
-  const state = recordState(store, loadersOf(rules, users, keys, accounts, scram, uploads, clientCertificates, bans))
+  const own = [rules, users, keys, accounts, logins, scram, uploads, clientCertificates, bans]
+  const records = new NodeRecords(journal, recordKinds.filter(({ state }) => state === undefined), () => inUse, own)
+  const state = recordState(store, loadersOf(...records.all))
   yield* state.restore
-  // A lost login gives nobody a right, so it does not lock the node.
-  yield* recordState(store, loadersOf(logins)).restore
   inForce.authorization = inForce.authorization.replacing(rules.set)
   return {
     rules,
@@ -105,6 +103,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     uploads,
     clientCertificates,
     scram,
+    records,
     state,
     settings: () => inUse,
     change: (next) => {

@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import { createHash } from "node:crypto"
 import { join } from "node:path"
 import { accountKind } from "../../access/accounts/Account.ts"
-import { keyKind } from "../../access/keys/ApiKey.ts"
+import { keyKind } from "../../access/keys/ApiKeys.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { userKind } from "../../access/users/User.ts"
 import type { OwnData } from "../../cluster/membership/JoinGuard.ts"
@@ -20,9 +20,8 @@ import { timestampOf } from "../../cluster/replicas/Timestamps.ts"
 import { memberKind } from "../../cluster/routes/ClusterRoutes.ts"
 import { nodeDefaults } from "../../config/sections/node.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { revisionKind } from "../../config/stored/Revision.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { readRevisions } from "../../manage/config/stored/Revisions.ts"
+import { readRevisions, revisionKind } from "../../manage/config/stored/Revisions.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, StoreFailure } from "../../store/Engine.ts"
 import { recordState } from "../../store/StoredState.ts"
@@ -33,7 +32,7 @@ import type { ReplicatedParts } from "./startReplication.ts"
 type Reader = Pick<Engine, "readRecords">
 
 const emptyStore: Reader = { readRecords: () => Effect.succeed([]) }
-const accessKinds = [userKind, ruleKind, keyKind, accountKind]
+const accessKinds = [userKind, ruleKind, keyKind, accountKind].map(({ name }) => name)
 
 /** Returns undefined if the cluster consists of the workers of one node. */
 export const readOwnData = Effect.fnUntraced(function* (
@@ -66,7 +65,7 @@ export const provenanceAtStart = Effect.fnUntraced(function* (
   settings: Settings
 ): Effect.fn.Return<Provenance | undefined, StoreFailure> {
   const stored = yield* readProvenance(reader, settings)
-  const rows = yield* Effect.forEach([revisionKind, ...accessKinds], (kind) => reader.readRecords(kind, "", 1))
+  const rows = yield* Effect.forEach([revisionKind.name, ...accessKinds], (kind) => reader.readRecords(kind, "", 1))
   const isKnown = wasMember(stored) || stored.origin !== "" || stored.accepts !== undefined
   if (isKnown && rows.flat().length > 0) return stored
   if (wasMember(stored) || settings.node.worker > 1) return undefined

@@ -1,6 +1,6 @@
-// Starts the replication of data that is the same on every node of the cluster: retained messages, users, access rules,
-// API keys, accounts, logins, stored settings, uploads, bans and orders for bridges. Their timestamps are read from the
-// store before the first link is up. An entry without a timestamp counts as older than the entries of other nodes.
+// Starts the replication of data that is the same on every node of the cluster: retained messages, and the records of
+// manage/recordKinds.ts. Their timestamps are read from the store before the first link is up. An entry without a
+// timestamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
 import { RecordReplica, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
@@ -11,13 +11,13 @@ import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { recordsBarrier } from "../../manage/cluster/awaitReplicas.ts"
 import type { PreparedNode, RestoredNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { Revisions } from "../../manage/config/stored/Revisions.ts"
+import { recordKinds } from "../../manage/recordKinds.ts"
 import type { BuiltInAccess } from "../../manage/server/ManagedNode.ts"
 import type { BridgeRegister } from "../../session/bridges/BridgeRegister.ts"
 import { dedupKind, StoredWindows } from "../../session/move/DedupWindow.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
-import { replicatedKinds } from "./replicatedKinds.ts"
 
 const digestMillis = 10_000
 
@@ -25,11 +25,10 @@ export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 
 export const makeReplicas = (
   { cluster, links, tokens }: PreparedNode,
-  { bans, cluster: services, journal, retainer, scheduler, settings, topics }: ConnectionServices,
+  { cluster: services, journal, retainer, scheduler, settings, topics }: ConnectionServices,
   replicated: ReplicatedParts,
   bridges: BridgeRegister
 ) => {
-  const parts = { ...replicated, bans, bridges }
   const now = () => scheduler.now
   const shared = {
     bus: links,
@@ -48,7 +47,7 @@ export const makeReplicas = (
   })
   const records: RecordReplica = new RecordReplica({
     ...shared,
-    kept: new Map(replicatedKinds.map(({ kind, part }) => [kind, parts[part]])),
+    kept: new Map([...replicated.records.all, replicated.revisions, bridges].map((one) => [one.kind.name, one])),
     wake: () => cluster.post(() => records.flush())
   })
   return { retained, records }
@@ -70,7 +69,7 @@ export const startReplication = Effect.fnUntraced(function* (
     yield* restore(awaitedKind, reconciler.awaited)
     yield* restore(dedupKind, windows)
     reconciler.restored(windows)
-    for (const { kind } of replicatedKinds) {
+    for (const { name: kind } of recordKinds) {
       yield* eachRecord(engine, kind, (row) => losses.isUndecodable(row) || records.has(kind, row.key, row.value))
     }
     records.forgetMissing()

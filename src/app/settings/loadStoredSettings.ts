@@ -2,10 +2,10 @@
 import { Effect } from "effect"
 import { Uploads } from "../../access/uploads/Uploads.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { noRevision, type Revision, revisionKind, revisionOf } from "../../config/stored/Revision.ts"
+import { noRevision, type Revision, revisionOf } from "../../config/stored/Revision.ts"
 import { storedSettingsMode } from "../../config/stored/withStored.ts"
 import { hasHadStored, readApplied } from "../../manage/config/stored/appliedFile.ts"
-import { Revisions } from "../../manage/config/stored/Revisions.ts"
+import { revisionKind, Revisions } from "../../manage/config/stored/Revisions.ts"
 import {
   checkOnNode,
   mergeValidator,
@@ -27,7 +27,7 @@ export const loadStoredSettings = Effect.fnUntraced(function* (
   http: HttpListeners | undefined
 ) {
   const found: Array<Revision> = []
-  const state = recordState(store, { [revisionKind]: loader(revisionOf, (revision) => found.push(revision)) })
+  const state = recordState(store, { [revisionKind.name]: loader(revisionOf, (revision) => found.push(revision)) })
   yield* state.restore
   const revisions = new Revisions(store.journal, found.splice(0))
   if (storedSettingsMode(base) !== "on") return { revisions, state, usable: withoutStored(base) }

@@ -8,12 +8,12 @@ import { nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { SettingsSource } from "../../config/SettingsSource.ts"
 import { type Change, changeValues } from "../../config/stored/changeValues.ts"
 import { tableOf } from "../../config/stored/keys.ts"
-import { noRevision, recordOf, revisionAfter, revisionKind } from "../../config/stored/Revision.ts"
+import { noRevision, recordOf, revisionAfter } from "../../config/stored/Revision.ts"
 import { errorLine, storedOrigin, withStored } from "../../config/stored/withStored.ts"
 import type { Named } from "../../config/table.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { readApplied, writeApplied } from "../../manage/config/stored/appliedFile.ts"
-import { readLatestRevision } from "../../manage/config/stored/Revisions.ts"
+import { readLatestRevision, revisionKind } from "../../manage/config/stored/Revisions.ts"
 import { checkOnNode, type UsableSettings, usableSettings } from "../../manage/config/stored/usableSettings.ts"
 import { errorCode } from "../../std/errors.ts"
 import { type Engine, noChanges, type RecordRow, type StoreFailure } from "../../store/Engine.ts"
@@ -66,7 +66,7 @@ export const storeSettings = Effect.fnUntraced(function* (
   const loaded = yield* Effect.mapError(Effect.fromResult(withStored(base, values)), invalid)
   const time = yield* Clock.currentTimeMillis
   const revision = revisionAfter(parent, { author, node: nodeNameOf(base.settings), time, settles: [], values })
-  const record = { kind: revisionKind, key: revision.id, value: recordOf(revision) }
+  const record = { kind: revisionKind.name, key: revision.id, value: recordOf(revision) }
   yield* engine.commit({ ...noChanges, records: [...records, record] }, engine.highest.committedAt)
   yield* writeApplied(base.settings.node.dataDir, revision.id, base.settings, loaded.settings)
   return loaded

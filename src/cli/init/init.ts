@@ -75,8 +75,8 @@ const setUp = Effect.fnUntraced(function* (flags: InitFlags, shared: SharedFlags
     author: "emqttd init",
     set: Record.filter(wanted, (_, key) => isFree(key)),
     records: [
-      { kind: userKind, key: user, value: firstUser },
-      ...account === undefined ? [] : [{ kind: accountKind, key: account.name, value: storedAccount(account) }],
+      { kind: userKind.name, key: user, value: firstUser },
+      ...account === undefined ? [] : [{ kind: accountKind.name, key: account.name, value: storedAccount(account) }],
       ...tls?.uploads.map(uploadRecord) ?? []
     ]
   })

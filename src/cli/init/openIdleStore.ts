@@ -3,11 +3,10 @@
 import { Effect } from "effect"
 import { accountKind } from "../../access/accounts/Account.ts"
 import { ruleKind } from "../../access/rules/RuleDatabase.ts"
-import { type Upload, uploadOf } from "../../access/uploads/Upload.ts"
+import { type Upload, uploadKind, uploadOf } from "../../access/uploads/Upload.ts"
 import { userKind } from "../../access/users/User.ts"
-import { uploadKind } from "../../config/guard/filesFolder.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { revisionKind } from "../../config/stored/Revision.ts"
+import { revisionKind } from "../../manage/config/stored/Revisions.ts"
 import { fixedAt } from "../../config/stored/withStored.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
 import { adminSocketPath } from "../../manage/server/socket.ts"
@@ -53,17 +52,17 @@ export const openIdleStore = Effect.fnUntraced(function* (base: LoadedSettings) 
     ofFirstWorker,
     (level, message) => void (level === "info" || printNotice(message))
   )
-  if ((yield* engine.readRecords(revisionKind, "", 1)).length > 0) {
+  if ((yield* engine.readRecords(revisionKind.name, "", 1)).length > 0) {
     return yield* refuse(`the broker in ${settings.node.dataDir} is set up already: it has stored settings.`)
   }
   const userNames: Array<string> = []
   const accountNames: Array<string> = []
   const uploads: Array<Upload> = []
   let ruleCount = 0
-  yield* eachRecord(engine, userKind, ({ key }) => userNames.push(key))
-  yield* eachRecord(engine, accountKind, ({ key }) => accountNames.push(key))
-  yield* eachRecord(engine, ruleKind, () => ruleCount++)
-  yield* eachRecord(engine, uploadKind, ({ key, value }) => {
+  yield* eachRecord(engine, userKind.name, ({ key }) => userNames.push(key))
+  yield* eachRecord(engine, accountKind.name, ({ key }) => accountNames.push(key))
+  yield* eachRecord(engine, ruleKind.name, () => ruleCount++)
+  yield* eachRecord(engine, uploadKind.name, ({ key, value }) => {
     const upload = uploadOf(key, value)
     if (upload !== undefined) uploads.push(upload)
   })

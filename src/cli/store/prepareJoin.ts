@@ -5,25 +5,20 @@
 import { Clock, Effect } from "effect"
 import { rmSync } from "node:fs"
 import { join } from "node:path"
-import { accountKind } from "../../access/accounts/Account.ts"
-import { banRecords } from "../../access/bans/Bans.ts"
-import { keyKind } from "../../access/keys/ApiKey.ts"
-import { ruleKind } from "../../access/rules/RuleDatabase.ts"
-import { userKind } from "../../access/users/User.ts"
-import { archivedKinds, changesForJoin, isCa } from "../../app/cluster/changesForJoin.ts"
-import { filesFolder, uploadKind } from "../../config/guard/filesFolder.ts"
+import { isAccountName, isCaName, uploadKind } from "../../access/uploads/Upload.ts"
+import { archivedKinds, changesForJoin } from "../../app/cluster/changesForJoin.ts"
+import { filesFolder } from "../../config/guard/filesFolder.ts"
 import { nodeNameOf } from "../../config/nodeAddresses.ts"
-import { tomlValue } from "../../config/renderSettings.ts"
 import type { Settings } from "../../config/Settings.ts"
-import { shownValue } from "../../config/stored/shownValues.ts"
 import { settingsOfWorker } from "../../config/workerSettings.ts"
-import { acmePrefix, isAccountName, renewedNamesIn } from "../../listener/renewedCertificates.ts"
-import { readLatestRevision } from "../../manage/config/stored/Revisions.ts"
+import { acmePrefix, renewedNamesIn } from "../../listener/renewedCertificates.ts"
+import { recordKinds } from "../../manage/recordKinds.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { replaceDataFile, syncFolder } from "../../platform/dataFiles.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import { type Engine, storeFailure } from "../../store/Engine.ts"
+import { type Engine, type RecordRow, storeFailure } from "../../store/Engine.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
+import type { Merge } from "../../store/RecordKind.ts"
 import { headerLine } from "../../store/transfer/exportStore.ts"
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
 import { openAllReaders } from "../../store/workers/workerStores.ts"
@@ -42,10 +37,11 @@ export const prepareJoin = Effect.fnUntraced(function* (
   archive: string,
   log: LogSink
 ) {
+  const asMerge = merge ? { node: nodeNameOf(settings), time: yield* Clock.currentTimeMillis } : undefined
   // The readers fail if there is no store, where an engine would create one.
   const { content, workers } = yield* Effect.scoped(Effect.gen(function* () {
     const stores = yield* openAllReaders(settings)
-    const lists = yield* Effect.forEach(stores, ({ reader }) => contentOf(reader))
+    const lists = yield* Effect.forEach(stores, ({ reader }) => contentOf(reader, asMerge))
     return { content: [...new Set(lists.flat())].map(plain), workers: stores.map(({ worker }) => worker) }
   }))
   const report = content.length === 0 ? ["This node has no settings, users, access rules or API keys."] : [
@@ -69,12 +65,11 @@ export const prepareJoin = Effect.fnUntraced(function* (
     syncFolder(settings.node.dataDir)
   })
 
-  const asMerge = { node: nodeNameOf(settings), time: yield* Clock.currentTimeMillis }
   const cas = new Set<string>()
   for (const engine of engines.toReversed()) {
-    const changes = yield* changesForJoin(engine, merge && engine === engines[0] ? asMerge : undefined)
+    const changes = yield* changesForJoin(engine, engine === engines[0] ? asMerge : undefined)
     yield* engine.commit(changes, engine.highest.committedAt)
-    for (const { key } of changes.records.filter(isCa)) cas.add(key)
+    for (const { key, kind } of changes.records) if (kind === uploadKind.name && isCaName(key)) cas.add(key)
   }
   // The broker would take the keys of ACME back from the folder. A start writes those again that the store has kept.
   const folder = filesFolder(settings.node.dataDir)
@@ -99,22 +94,21 @@ export const onFile = <A>(action: "create" | "read" | "write", file: string, wor
     catch: (error) => storeFailure("other", `cannot ${action} ${file}: ${fileErrorReason(error)}`)
   })
 
-const titles = [[userKind, "users"], [keyKind, "API keys"], [accountKind, "accounts"], [uploadKind, "uploads"], [
-  banRecords,
-  "bans"
-]] as const
 const maxNames = 20
 
-const contentOf = Effect.fnUntraced(function* (store: Pick<Engine, "readRecords">) {
-  const { values } = yield* readLatestRevision(store)
-  const lines = [...values].map(([key, value]) => `${key} = ${tomlValue(shownValue(key, value))}`)
-  for (const [kind, title] of titles) {
-    const names: Array<string> = []
-    yield* eachRecord(store, kind, (row) => isCa(row) || names.push(row.key))
-    const more = names.length > maxNames ? ` and ${names.length - maxNames} more` : ""
-    if (names.length > 0) lines.push(`${title}: ${names.slice(0, maxNames).join(", ")}${more}`)
+const keysOf = (title: string, rows: ReadonlyArray<RecordRow>): string => {
+  const more = rows.length > maxNames ? ` and ${rows.length - maxNames} more` : ""
+  return `${title}: ${rows.slice(0, maxNames).map(({ key }) => key).join(", ")}${more}`
+}
+
+/** Describes the records that the node gives up, or those that it brings with a merge. */
+const contentOf = Effect.fnUntraced(function* (store: Pick<Engine, "readRecords">, merge: Merge | undefined) {
+  const lines: Array<string> = []
+  for (const { join: { describe, kept, needsConsent }, name, title } of recordKinds) {
+    const stored: Array<RecordRow> = []
+    yield* eachRecord(store, name, (row) => needsConsent(row.key) && stored.push(row))
+    const rows = merge === undefined ? stored : kept(stored, merge)
+    if (rows.length > 0) lines.push(...describe?.(rows) ?? [keysOf(title, rows)])
   }
-  let rules = 0
-  yield* eachRecord(store, ruleKind, () => rules++)
-  return rules === 0 ? lines : [...lines, `access rules: ${rules}`]
+  return lines
 })

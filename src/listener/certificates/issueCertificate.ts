@@ -6,7 +6,7 @@ import { Effect, Result } from "effect"
 import { X509Certificate } from "node:crypto"
 import { buildDate } from "../../otp/SteadyClock.ts"
 import { pemBlocks, privateKeyIn } from "../../platform/pem.ts"
-import { readUpload, type Upload } from "../../access/uploads/Upload.ts"
+import { caNames, readUpload, type Upload } from "../../access/uploads/Upload.ts"
 import { ascending } from "../../std/collections.ts"
 import {
   type CertifiedKey,
@@ -21,12 +21,8 @@ import {
   type Side
 } from "./makeCertificate.ts"
 
-const caNames = { server: "emqttd-authority", client: "emqttd-client-authority" } as const
 /** This upload has the certificates of the CAs for clients, without their keys. Listeners name it in `ca`. */
 const trustedName = "emqttd-client-ca"
-
-export const isCaName = (upload: string): boolean =>
-  Object.values(caNames).some((name) => upload.startsWith(`${name}-`))
 
 /** Both sides of a split may have made a CA. All nodes get the same order. */
 const casIn = (uploads: ReadonlyArray<Upload>, side: Side): ReadonlyArray<CertifiedKey> =>

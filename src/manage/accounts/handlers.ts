@@ -1,7 +1,6 @@
 // Lists, adds, changes and removes the accounts of operators.
 import { Effect, Semaphore } from "effect"
 import { accountNameError, accountPasswordError, hashAccountPassword } from "../../access/accounts/Account.ts"
-import { maxAccounts } from "../../access/accounts/Accounts.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
@@ -57,7 +56,7 @@ export const handlers: Handlers<typeof AccountsApi> = (node) => {
       if (accounts.find(name) !== undefined) {
         return yield* new Refused({ message: `there is an account ${name} already`, code: "already_exists" })
       }
-      if (accounts.isFull) return yield* refuse(`there are ${maxAccounts} accounts already`)
+      if (accounts.isFull) return yield* refuse(`there are ${accounts.limit} accounts already`)
       const { batch } = accounts.put({ name, passwordHash, role, since: Date.now() })
       yield* commit("account added", { account: name, role }, batch)
     }),

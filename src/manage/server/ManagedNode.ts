@@ -2,7 +2,7 @@
 // stands here because the broker starts the management API, so the handlers cannot import the broker.
 // A request that only reads takes plain values and never waits for an actor. A change is a message.
 import { Effect } from "effect"
-import type { Accounts } from "../../access/accounts/Accounts.ts"
+import type { Account } from "../../access/accounts/Account.ts"
 import type { Logins } from "../../access/accounts/Logins.ts"
 import type { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
 import type { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
@@ -27,6 +27,7 @@ import type { Plugins } from "../../plugin/Plugins.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Engine } from "../../store/Engine.ts"
 import type { Losses } from "../../store/Losses.ts"
+import type { NamedRecords, NodeRecords } from "../../store/ReplicatedRecords.ts"
 import type { NodeState, StoredState } from "../../store/StoredState.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
 import type { NodeSettings } from "../config/stored/NodeSettings.ts"
@@ -65,13 +66,15 @@ export interface BuiltInAccess {
   readonly scram: Scram
   readonly rules: RuleDatabase
   readonly keys: ApiKeys
-  readonly accounts: Accounts
+  readonly accounts: NamedRecords<Account>
   readonly logins: Logins
   /** The queue that all checks of passwords share. */
   readonly passwords: PasswordChecks
   /** The certificates and keys that stored settings name. */
   readonly uploads: Uploads
   readonly clientCertificates: ClientCertificates
+  /** These records, and those of the kinds in manage/recordKinds.ts that have no class of their own. */
+  readonly records: NodeRecords
   readonly state: StoredState
   /** Returns the settings in force. */
   readonly settings: () => Settings

@@ -5,6 +5,7 @@
 import { decodeMade, encodeMade, type MadeBridge, madeBridgeName } from "../../config/madeBridges.ts"
 import { bridgeZone } from "../../config/sessionIds.ts"
 import { getOrInsert } from "../../std/collections.ts"
+import type { RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { BridgeSpread } from "./BridgeSpread.ts"
 
@@ -30,23 +31,31 @@ export interface BridgeSize {
   readonly older: number | undefined
 }
 
-/** This limit keeps another node from filling the memory of this one. */
-const maxEntries = 100_000
-
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
+
+export const bridgeKind = {
+  name: "bridge",
+  title: "bridges",
+  since: "0.2.0",
+  codec: { decode: (_key, value) => decoder.decode(value), encode: (text) => encoder.encode(text) },
+  // This keeps another node from filling the memory of this one.
+  limit: () => 100_000,
+  // The operator has made these entries. The bridges write the others by themselves.
+  join: { needsConsent: (key) => /^(?:made|order) /.test(key), kept: () => [] },
+  deletion: "permanent",
+  damage: "report",
+  backup: "whole",
+  export: "silent",
+  state: "bridge_queues"
+} satisfies RecordKind<string>
 
 export class BridgeRegister extends ReplicatedRecords<string> {
   private readonly spreads = new Map<string, BridgeSpread>()
   private readonly followers: Array<() => void> = []
 
   constructor(journal: RecordJournal) {
-    super(journal, {
-      kind: bridgeRecords,
-      decode: (_key, value) => decoder.decode(value),
-      encode: (text) => encoder.encode(text),
-      limit: () => maxEntries
-    })
+    super(journal, bridgeKind, bridgeKind.limit)
   }
 
   /** `changed` is called when an entry has changed, here or on another node. */

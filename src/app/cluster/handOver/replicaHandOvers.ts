@@ -6,8 +6,8 @@ import type { Peer } from "../../../cluster/Bus.ts"
 import type { Replica } from "../../../cluster/replicas/Replica.ts"
 import { bucketCount, type Timestamp, winsOver } from "../../../cluster/replicas/Timestamps.ts"
 import { requestKind } from "../../../cluster/requests/RequestKind.ts"
-import { revisionKind } from "../../../config/stored/Revision.ts"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
+import { revisionKind } from "../../../manage/config/stored/Revisions.ts"
 import { untilNone } from "../../../otp/until.ts"
 import type { SessionServices } from "../../../session/SessionServices.ts"
 import { sumOf } from "../../../std/collections.ts"
@@ -97,12 +97,12 @@ export const replicaHandOvers = (
       })
     }
   }
-  const isSetting = (key: string) => key.startsWith(revisionKind)
+  const isSetting = (key: string) => key.startsWith(revisionKind.name)
   return {
     retained: handOverOf(retained, () => true),
     // A member may keep a revision that this node has deleted.
     settings: handOverOf(records, ([key, { deleted }]) => isSetting(key) && !deleted),
     // A member of an earlier release takes no logins. They are no reason to stay.
-    access: handOverOf(records, ([key]) => !isSetting(key) && !key.startsWith(loginKind))
+    access: handOverOf(records, ([key]) => !isSetting(key) && !key.startsWith(loginKind.name))
   }
 }

@@ -4,6 +4,7 @@
 // is not deleted before it is merged.
 import { Effect } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import { tomlValue } from "../../../config/renderSettings.ts"
 import { isMerge, type IsValid, mergeRevisions } from "../../../config/stored/mergeRevisions.ts"
 import {
   changedKeys,
@@ -11,23 +12,57 @@ import {
   noRevision,
   recordOf,
   type Revision,
-  revisionKind,
+  revisionAfter,
   revisionOf,
   winnerFirst,
   withLineage
 } from "../../../config/stored/Revision.ts"
+import { shownValue, withoutSecrets } from "../../../config/stored/shownValues.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
-import type { Engine, StoreFailure } from "../../../store/Engine.ts"
+import type { Engine, RecordRow, StoreFailure } from "../../../store/Engine.ts"
+import { type Merge, mergeByKey, type RecordKind } from "../../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../../store/ReplicatedRecords.ts"
 import { loader } from "../../../store/StoredState.ts"
 
 /** The length of the history. The store has one more revision, from which the oldest difference starts. */
 export const maxRevisions = 100
 
+const latestValuesIn = (rows: ReadonlyArray<RecordRow>): Revision["values"] =>
+  (rows.flatMap(({ key, value }) => revisionOf(key, value) ?? []).sort(winnerFirst)[0] ?? noRevision).values
+
+/** Makes the only revision of a node that brings its settings into a cluster. */
+const joining = (values: Revision["values"], merge: Merge): ReadonlyArray<RecordRow> => {
+  const made = revisionAfter(noRevision, { ...merge, author: "emqttd store prepare-join", settles: [], values })
+  // Edits with the number 0 lose against each edit of the cluster.
+  const revision = { ...withLineage({ ...made, number: 0 }, noRevision), number: 1 }
+  return values.size === 0 ? [] : [{ kind: revisionKind.name, key: revision.id, value: recordOf(revision) }]
+}
+
+/** The key is the id of the revision. */
+export const revisionKind = {
+  name: "settings_revision",
+  title: "revisions of stored settings",
+  since: "0.3.0",
+  codec: { decode: revisionOf, encode: recordOf },
+  limit: () => maxRevisions + 1,
+  join: {
+    ...mergeByKey,
+    kept: (rows, merge): ReadonlyArray<RecordRow> => merge ? joining(latestValuesIn(rows), merge) : [],
+    describe: (rows) => [...latestValuesIn(rows)].map(([key, value]) => `${key} = ${tomlValue(shownValue(key, value))}`)
+  },
+  // Only old revisions are deleted. One that comes back loses against the latest.
+  deletion: "expires",
+  damage: "lock",
+  // A secret becomes ********, which no node applies. So a restored node names the missing secrets.
+  backup: { withoutSecrets: (revision) => ({ ...revision, values: withoutSecrets(revision.values) }) },
+  export: "warn",
+  state: "settings"
+} satisfies RecordKind<Revision>
+
 /** Reads the store without a broker. The winner comes first. */
 export const readRevisions = Effect.fnUntraced(function* (reader: Pick<Engine, "readRecords">) {
   const revisions: Array<Revision> = []
-  yield* eachRecord(reader, revisionKind, loader(revisionOf, (revision) => revisions.push(revision)))
+  yield* eachRecord(reader, revisionKind.name, loader(revisionOf, (revision) => revisions.push(revision)))
   return revisions.sort(winnerFirst)
 })
 
@@ -42,7 +77,7 @@ export class Revisions extends ReplicatedRecords<Revision> {
 
   /** `stored` are the revisions that the store has. */
   constructor(journal: RecordJournal, stored: ReadonlyArray<Revision>) {
-    super(journal, { kind: revisionKind, decode: revisionOf, encode: recordOf })
+    super(journal, revisionKind, revisionKind.limit)
     for (const revision of stored) this.restore(revision.id, revision)
   }
 

@@ -1,0 +1,28 @@
+// All kinds of records that the nodes of a cluster share. A new kind needs only its line here. Its handlers get the
+// records with `node.builtIn.records.of(kind)`.
+import { accountKind } from "../access/accounts/Account.ts"
+import { loginKind } from "../access/accounts/Logins.ts"
+import { banKind } from "../access/bans/Bans.ts"
+import { clientCertificateKind } from "../access/certificates/ClientCertificates.ts"
+import { keyKind } from "../access/keys/ApiKeys.ts"
+import { ruleKind } from "../access/rules/RuleDatabase.ts"
+import { scramKind } from "../access/scram/Scram.ts"
+import { uploadKind } from "../access/uploads/Upload.ts"
+import { userKind } from "../access/users/User.ts"
+import { bridgeKind } from "../session/bridges/BridgeRegister.ts"
+import type { RecordKind } from "../store/RecordKind.ts"
+import { revisionKind } from "./config/stored/Revisions.ts"
+
+export const recordKinds: ReadonlyArray<RecordKind> = [
+  revisionKind,
+  userKind,
+  keyKind,
+  accountKind,
+  loginKind,
+  scramKind,
+  uploadKind,
+  clientCertificateKind,
+  banKind,
+  ruleKind,
+  bridgeKind
+]
