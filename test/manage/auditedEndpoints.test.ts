@@ -112,7 +112,9 @@ it("no secret of a request or a response reaches the audit log, and no dry run d
     const withSecrets = body && JSON.parse(body, (name, value) => /password|secret/.test(name) ? secret : value)
     const [, added] = await withEntries(() => send({ method, path, body: withSecrets }))
     // The examples of these find nothing to change.
-    if (["config.change", "delayed.cancelAll", "retained.removeAll", "store.acceptLosses"].includes(id)) {
+    if (
+      ["config.change", "delayed.cancelAll", "retained.removeAll", "sessions.endAll", "store.acceptLosses"].includes(id)
+    ) {
       expect(added, id).toEqual([])
     }
   }

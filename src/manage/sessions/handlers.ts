@@ -7,7 +7,7 @@ import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Session } from "../../session/Session.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
 import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
-import { commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
+import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { DeletionQuery, ListedSession, SessionsApi } from "./api.ts"
@@ -66,10 +66,10 @@ const endMatching = Effect.fnUntraced(function* (node: ManagedNode, { dry_run, .
   }
   const isDryRun = dry_run === "true"
   const ended = yield* runInSlices(node, () => endEach(node, filter, isDryRun))
-  if (!isDryRun && ended.sessions > 0) {
-    const fields = { ...filter, sessions: ended.sessions, messages: ended.messages }
-    yield* commitChange(node, "sessions ended by the administrator", fields)
-  }
+  const fields = { ...filter, sessions: ended.sessions, messages: ended.messages }
+  yield* isDryRun || ended.sessions === 0
+    ? changedNothing
+    : commitChange(node, "sessions ended by the administrator", fields)
   return { dry_run: isDryRun, ...ended }
 })
 
