@@ -153,6 +153,16 @@ export const replaceDataFile = (file: string, content: string | Uint8Array): voi
   fs.renameSync(`${file}.new`, file)
 }
 
+/** Not for a database that this process has open, because closing the file releases its locks. */
+export const syncFile = (file: string): void => {
+  const handle = fs.openSync(file, "r+")
+  try {
+    fs.fsyncSync(handle)
+  } finally {
+    fs.closeSync(handle)
+  }
+}
+
 /**
  * Makes the names in a directory survive a power failure. That is not possible on Windows, on some file systems, and
  * without the right to read the directory.

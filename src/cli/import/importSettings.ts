@@ -14,6 +14,7 @@ import { unixPath } from "../../platform/hostPort.ts"
 import { isWithin, networksOf } from "../../platform/network.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
+import { standardStream } from "../../terminal/standardStreams.ts"
 import { Conversion } from "./Conversion.ts"
 import { convertRewriteFile } from "./convertTopics.ts"
 import { installationAround } from "./emqx/Installation.ts"
@@ -66,6 +67,11 @@ const convert = Effect.fnUntraced(function* (file: string) {
 })
 
 export const importSettings = Effect.fnUntraced(function* (file: string, output: string | undefined) {
+  if (file === standardStream) {
+    return yield* exitWith(ExitCode.Usage, [
+      "emqttd: import needs the path of the file, to find the files that it names"
+    ])
+  }
   const conversion = yield* Effect.catch(convert(file), ({ message }) => failed(message))
   if (conversion === undefined) {
     return yield* failed(`${file}: these are not settings of Mosquitto, the original emqttd, EMQ or EMQX`)
@@ -75,7 +81,7 @@ export const importSettings = Effect.fnUntraced(function* (file: string, output:
     "docs/reference/import.md compares the other defaults and limits"
   )
   const toml = (yield* ensureStart(conversion)).toToml()
-  if (output === undefined) return yield* Console.log(toml.trimEnd())
+  if (output === undefined || output === standardStream) return yield* Console.log(toml.trimEnd())
   const fs = yield* FileSystem.FileSystem
   // The file may contain passwords, so other users must not read it.
   const written = yield* Effect.result(fs.writeFileString(output, toml, { flag: "wx", mode: 0o640 }))

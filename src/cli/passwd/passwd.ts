@@ -21,6 +21,7 @@ import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
 import { readNames } from "../../terminal/readNames.ts"
+import { standardStream } from "../../terminal/standardStreams.ts"
 
 export interface PasswdAsked {
   readonly generate: boolean
@@ -157,7 +158,7 @@ const generate = Effect.fnUntraced(function* (asked: PasswdAsked) {
 })
 
 export const passwd = Effect.fnUntraced(function* (asked: PasswdAsked) {
-  const bad = usageError(asked)
+  const bad = asked.file === standardStream ? "the password file cannot be standard output" : usageError(asked)
   if (bad !== undefined) return yield* exitWith(ExitCode.Usage, [said(bad)])
   // Reports an invalid file before the password prompt. The file may change meanwhile, so `change` reads it again.
   yield* readLines(asked.file)

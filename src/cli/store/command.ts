@@ -45,19 +45,21 @@ export const storeCommand = <R>(load: Effect.Effect<LoadedSettings, ExitWith, R>
 
   const backup = Command.make(
     "backup",
-    { file: file("The file to create. It must not exist yet.") },
+    { file: file("The file to create. It must not exist yet. - is standard output.") },
     ({ file }) => run((jobs, settings) => jobs.backup(settings, file))
   ).pipe(
     Command.withDescription(
       "Copy the SQLite databases of the node and all its workers, as of one moment. The broker may be running."
     ),
     Command.withShortDescription("Copy the SQLite databases to one file"),
-    Command.withExamples([{ command: "emqttd store backup /backup/emqttd.sqlite" }])
+    Command.withExamples([{ command: "emqttd store backup /backup/emqttd.sqlite" }, {
+      command: "emqttd store backup - | gzip > emqttd.sqlite.gz"
+    }])
   )
 
   const restore = Command.make(
     "restore",
-    { file: file("A file that `backup` or `ctl cluster backup` created") },
+    { file: file("A file that `backup` or `ctl cluster backup` created, or - for standard input") },
     ({ file }) => run((jobs, settings) => jobs.restore(settings, file))
   ).pipe(
     Command.withDescription(
@@ -68,7 +70,7 @@ export const storeCommand = <R>(load: Effect.Effect<LoadedSettings, ExitWith, R>
 
   const exportTo = Command.make(
     "export",
-    { file: optionalArgument("file", "The file to create (default: standard output)") },
+    { file: optionalArgument("file", "The file to create (default or -: standard output)") },
     ({ file }) => run((jobs, settings) => jobs.exportTo(settings, file))
   ).pipe(
     Command.withDescription(
@@ -83,7 +85,7 @@ export const storeCommand = <R>(load: Effect.Effect<LoadedSettings, ExitWith, R>
 
   const importFrom = Command.make(
     "import",
-    { file: file("A file that `export` wrote") },
+    { file: file("A file that `export` wrote, or - for standard input") },
     ({ file }) => run((jobs, settings) => jobs.importFrom(settings, file))
   ).pipe(
     Command.withDescription("Fill an empty store from an export. Stop the broker first."),

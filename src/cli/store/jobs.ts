@@ -21,16 +21,26 @@ import { openNodeEngine } from "../../store/openEngine.ts"
 import { attempt } from "../../store/sqlite/openReader.ts"
 import { salvage } from "../../store/sqlite/salvage.ts"
 import { requireNoRestore, takeLock } from "../../store/sqlite/takeLock.ts"
-import { exportStore } from "../../store/transfer/exportStore.ts"
+import { checkStore, exportStore } from "../../store/transfer/exportStore.ts"
 import { enterOwners, type ImportRefused, importStores, requireEmpty } from "../../store/transfer/importStores.ts"
 import { type Line, recordLine } from "../../store/transfer/lines.ts"
 import { memberStore, type WorkerStore } from "../../store/workers/WorkerStore.ts"
 import { findStores, keepsNothing, openAllReaders, openReader } from "../../store/workers/workerStores.ts"
 import { ExitCode, exitWith, failIfInterrupted, orExit } from "../../terminal/Exit.ts"
 import { aligned } from "../../terminal/render.ts"
+import {
+  chunksOf,
+  refuseTerminal,
+  standardInput,
+  standardOutput,
+  standardStream,
+  writeAll
+} from "../../terminal/standardStreams.ts"
+import { printError } from "../client/StandardOutput.ts"
 import { prepareDataDirectory } from "../dataDirectory.ts"
 import { isBrokerRunning } from "../init/openIdleStore.ts"
 import { type JoinFlags, onFile, prepareJoin } from "./prepareJoin.ts"
+import { backupFromInput, backUpToOutput, roomOfOutput } from "./streamBackup.ts"
 
 const runJob = <A>(work: Effect.Effect<A, StoreFailure | ImportRefused>) => failIfInterrupted(orExit(work))
 
@@ -52,17 +62,14 @@ const suffix = Effect.map(
 export const check = Effect.fnUntraced(function* (settings: Settings) {
   const errors: Array<string> = []
   for (const store of yield* runJob(findStores(settings))) {
-    errors.push(...(yield* Effect.catch(checkStore(store), ({ message }) => Effect.succeed([message]))))
+    errors.push(...(yield* Effect.catch(errorsOf(store), ({ message }) => Effect.succeed([message]))))
   }
   if (errors.length > 0) return yield* exitWith(ExitCode.InputOutput, errors.map((error) => `emqttd: ${error}`))
 })
 
-/** Returns the errors. */
-const checkStore = Effect.fnUntraced(function* (store: WorkerStore) {
+const errorsOf = Effect.fnUntraced(function* (store: WorkerStore) {
   const reader = yield* openReader(store)
-  let rows = -1
-  yield* exportStore(reader, (lines) => Effect.sync(() => rows += lines.length))
-  const errors = [...(yield* reader.errors), ...[...reader.damaged].map((row) => `damaged row: ${row}`)]
+  const { errors, rows } = yield* checkStore(reader)
   if (errors.length === 0) yield* Console.log(`ok: ${reader.description}: ${rows} rows read`)
   return errors.map((error) => `${reader.description}: ${error}`)
 }, Effect.scoped)
@@ -211,16 +218,28 @@ const onlySqlite = (settings: Settings, instead: string) =>
 
 export const backup = Effect.fnUntraced(function* (settings: Settings, file: string) {
   yield* onlySqlite(settings, "pg_dump")
-  const stores = yield* runJob(backUpNode(settings, file))
-  yield* Console.log(
-    `${file}: ${megabytes(fs.statSync(file).size)}${stores > 1 ? `, the stores of ${stores} workers` : ""}`
-  )
+  const isSynced = settings.store.durability === "fsync"
+  const job = { stores: yield* runJob(findStores(settings)), isSynced, verifiesRows: false }
+  const summary = (bytes: number, stores: number) =>
+    `${megabytes(bytes)}${stores > 1 ? `, the stores of ${stores} workers` : ""}`
+  if (file === standardStream) {
+    yield* refuseTerminal(process.stdout, "emqttd store backup - > FILE")
+    const { bytes, stores } = yield* runJob(backUpToOutput(job, settings.node.dataDir))
+    return printError(`stdout: ${summary(bytes, stores)}`)
+  }
+  const stores = yield* runJob(backUpNode({ ...job, to: file }))
+  yield* Console.log(`${file}: ${summary(fs.statSync(file).size, stores)}`)
 })
 
 export const restore = Effect.fnUntraced(function* (settings: Settings, from: string) {
   yield* onlySqlite(settings, "pg_restore")
+  if (from === standardStream) yield* refuseTerminal(process.stdin, "emqttd store restore - < FILE")
   yield* prepared(settings)
-  for (const { file, isInBackup, kept } of yield* runJob(restoreBackup(settings, from, yield* suffix, log))) {
+  const restored = yield* runJob(Effect.scoped(Effect.gen(function* () {
+    const backup = from === standardStream ? yield* backupFromInput(settings.node.dataDir) : from
+    return yield* restoreBackup(settings, backup, yield* suffix, log)
+  })))
+  for (const { file, isInBackup, kept } of restored) {
     const replaced = kept === undefined ? "" : `. The replaced database is now ${kept}`
     yield* Console.log(`${file}: ${isInBackup ? "restored" : "not in the backup"}${replaced}`)
   }
@@ -239,18 +258,12 @@ export const prepareForJoin = Effect.fnUntraced(function* (settings: Settings, f
 
 const prepared = (settings: Settings) => orExit(prepareDataDirectory(settings.node.dataDir))
 
-const writeAll = (handle: number, text: string, file: string) =>
-  onFile("write", file, () => {
-    const bytes = Buffer.from(text)
-    for (let at = 0; at < bytes.length;) at += fs.writeSync(handle, bytes, at)
-  })
-
-export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string | undefined) {
-  const name = file ?? "stdout"
+export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: string = standardStream) {
+  const name = file === standardStream ? "stdout" : file
   const newer = new NewerContent()
   const damaged = yield* runJob(Effect.scoped(Effect.gen(function* () {
     const stores = yield* openAllReaders(settings)
-    const handle = file === undefined ? 1 : yield* Effect.acquireRelease(
+    const handle = file === standardStream ? standardOutput : yield* Effect.acquireRelease(
       onFile("create", file, () => fs.openSync(file, "wx", 0o600)),
       (opened, exit) =>
         Effect.sync(() => {
@@ -259,10 +272,14 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
           if (Exit.isFailure(exit)) fs.rmSync(file, { force: true })
         })
     )
-    const write = (lines: ReadonlyArray<Line>) => {
-      newer.count(lines)
-      return writeAll(handle, lines.map((line) => `${JSON.stringify(line)}\n`).join(""), name)
-    }
+    const room = yield* attempt(name, () => roomOfOutput(settings.store.engine === "sqlite" ? stores : [], handle))
+    const write = (lines: ReadonlyArray<Line>) =>
+      onFile("write", name, () => {
+        newer.count(lines)
+        const bytes = Buffer.from(lines.map((line) => `${JSON.stringify(line)}\n`).join(""))
+        room.take(bytes.length)
+        writeAll(handle, bytes)
+      })
     const found: Array<string> = []
     for (const { reader, worker } of stores) {
       yield* exportStore(reader, write, stores.map((store) => store.worker))
@@ -286,7 +303,7 @@ export const exportTo = Effect.fnUntraced(function* (settings: Settings, file: s
 export const importFrom = Effect.fnUntraced(function* (settings: Settings, file: string) {
   yield* prepared(settings)
   const { lines, stores } = yield* runJob(Effect.scoped(Effect.gen(function* () {
-    const handle = yield* Effect.acquireRelease(
+    const handle = file === standardStream ? standardInput : yield* Effect.acquireRelease(
       onFile("read", file, () => fs.openSync(file, "r")),
       (opened) => Effect.sync(() => fs.closeSync(opened))
     )
@@ -329,17 +346,12 @@ const openEmpty = Effect.fnUntraced(function* (member: Settings, log: LogSink) {
   return yield* openNodeEngine(member, log)
 })
 
-const chunkSize = 1 << 20
-
 /** It never holds the whole file in memory. */
 function* linesOf(handle: number): Generator<string, void> {
   const decoder = new StringDecoder("utf8")
-  const chunk = new Uint8Array(chunkSize)
   let rest = ""
-  while (true) {
-    const size = fs.readSync(handle, chunk, 0, chunkSize, null)
-    if (size === 0) break
-    const lines = (rest + decoder.write(chunk.subarray(0, size))).split("\n")
+  for (const chunk of chunksOf(handle)) {
+    const lines = (rest + decoder.write(chunk)).split("\n")
     rest = lines.pop() ?? ""
     yield* lines
   }

@@ -7,9 +7,10 @@ import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { isOnNetwork, nodeNameOf } from "../../config/nodeAddresses.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nameAsWorker, nodeOfWorker } from "../../config/workerSettings.ts"
+import { mayHaveData } from "../../store/transfer/emptyStore.ts"
 import { readStoredMember } from "../../store/workers/storedMember.ts"
 import { type WorkerStore, workerStore } from "../../store/workers/WorkerStore.ts"
-import { findStores, keepsNothing, mayHaveData, openReader } from "../../store/workers/workerStores.ts"
+import { findStores, keepsNothing, openReader } from "../../store/workers/workerStores.ts"
 import { orExit } from "../../terminal/Exit.ts"
 
 export const fitStores = Effect.fnUntraced(

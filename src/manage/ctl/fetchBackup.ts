@@ -9,11 +9,13 @@ import { beginBundle } from "../../store/backup/backupFile.ts"
 import { ExitCode, exitWith, failIfInterrupted } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 import { plain } from "../../terminal/render.ts"
+import { standardStream } from "../../terminal/standardStreams.ts"
 import type { BackupStore } from "../backups/api.ts"
-import { ask } from "./subcommand.ts"
+import { ask, wrongUsage } from "./subcommand.ts"
 
 export const fetchBackup = Effect.fnUntraced(
   function* (given: string) {
+    if (given === standardStream) return yield* wrongUsage("a cluster backup is a directory, so it cannot go to stdout")
     const directory = path.resolve(given)
     const cannotCreate = (reason: string) =>
       exitWith(ExitCode.InputOutput, [`emqttd: cannot create ${given}: ${reason}`])

@@ -7,6 +7,7 @@ import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 import { namedArgument } from "../../terminal/flags.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
+import { readStandardInput, standardStream } from "../../terminal/standardStreams.ts"
 import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The name of the upload, as the list shows it")
@@ -25,10 +26,14 @@ const list = Command.make("list", {}, () =>
     ]))).pipe(Command.withDescription("List the uploaded files, and the settings that use them"))
 
 const add = Command.make("add", {
-  file: namedArgument("file", "A file on this machine with certificates, a key or revocation lists")
+  file: namedArgument(
+    "file",
+    "A file on this machine with certificates, a key or revocation lists, or - for standard input"
+  )
 }, ({ file }) =>
   Effect.gen(function* () {
-    const bytes = yield* Effect.tryPromise({ try: () => readFile(file), catch: fileErrorReason }).pipe(
+    const read = () => file === standardStream ? Promise.resolve().then(readStandardInput) : readFile(file)
+    const bytes = yield* Effect.tryPromise({ try: read, catch: fileErrorReason }).pipe(
       Effect.catch((reason) => exitWith(ExitCode.InputOutput, [`emqttd: ${plain(file)}: ${reason}`]))
     )
     const payload = { name: basename(file), content: bytes.toString("base64"), encoding: "base64" } as const

@@ -3,12 +3,14 @@
 // The copy has no name once it is complete, so it vanishes with `end` or with the process.
 import { Deferred, Effect } from "effect"
 import * as fs from "node:fs"
+import * as path from "node:path"
 import type { Worker } from "node:worker_threads"
 import { threads } from "../../platform/threads.ts"
 import { errorMessage } from "../../std/errors.ts"
 import { type StoreFailure, storeFailure } from "../Engine.ts"
-import { failureOf } from "../sqlite/openReader.ts"
+import { attempt, failureOf } from "../sqlite/openReader.ts"
 import { pieceBytes, removeDatabase } from "./backupFile.ts"
+import { CopyRoom } from "./CopyRoom.ts"
 
 export interface CopyJob {
   readonly file: string
@@ -43,6 +45,7 @@ export class LiveCopy {
     Copied: Deferred.makeUnsafe()
   }
   private copy: { readonly handle: number; readonly size: number } | undefined
+  private room: CopyRoom | undefined
   private isEnded = false
 
   constructor(file: string, options: Pick<CopyJob, "files" | "hasSecrets">) {
@@ -79,7 +82,10 @@ export class LiveCopy {
         else resume(Effect.fail(failureOf(this.job.to)(error)))
       })
     })
-    return Effect.andThen(Deferred.await(this.stages.Copied), piece)
+    // The caller may write its file to the disk of this store.
+    const { file, files, to } = this.job
+    const requireRoom = attempt(file, () => (this.room ??= new CopyRoom(files, path.dirname(to))).require(pieceBytes))
+    return Deferred.await(this.stages.Copied).pipe(Effect.andThen(requireRoom), Effect.andThen(piece))
   }
 
   end(): void {

@@ -7,15 +7,16 @@
 // without that table, and they refuse a bundle.
 // The file appears only when it is complete, and only its owner can read it.
 import { Effect } from "effect"
+import { createHash } from "node:crypto"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import type { DatabaseSync } from "node:sqlite"
 import { maxWorkers } from "../../config/workerSettings.ts"
-import { syncFolder } from "../../platform/dataFiles.ts"
+import { syncFile, syncFolder } from "../../platform/dataFiles.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { storeFailure } from "../Engine.ts"
 import { StoreError } from "../sqlite/failures.ts"
-import { requireSoundStructure } from "../sqlite/integrity.ts"
+import { requireSoundPages, requireSoundWal } from "../sqlite/integrity.ts"
 import { attempt } from "../sqlite/openReader.ts"
 import { numberOf, requireStore } from "../sqlite/schema.ts"
 import { bytesIn } from "../sqlite/Statements.ts"
@@ -24,12 +25,6 @@ import { bytesIn } from "../sqlite/Statements.ts"
 const bundleId = 0x656d_7162
 
 export const pieceBytes = 1024 * 1024
-
-export const syncFile = (file: string): void => {
-  const handle = fs.openSync(file, "r+")
-  fs.fsyncSync(handle)
-  fs.closeSync(handle)
-}
 
 /** Removes a database with the files that SQLite and the engine put beside it. */
 export const removeDatabase = (file: string): void => {
@@ -47,8 +42,11 @@ export const temporaryFile = (file: string, shownAs = file) =>
     () => Effect.sync(() => removeDatabase(file))
   )
 
-/** The backup gets its name with `finish`. If the scope ends before that, nothing is left. */
-const beginBackup = Effect.fnUntraced(function* (to: string) {
+/**
+ * The backup gets its name with `finish`. If the scope ends before that, nothing is left. `wasInUse` says that a broker
+ * was running on the store.
+ */
+export const beginBackup = Effect.fnUntraced(function* (to: string) {
   if (fs.existsSync(to)) return yield* Effect.fail(storeFailure("other", `${to}: this file exists already`))
   const unfinished = yield* temporaryFile(`${to}.unfinished`, to)
   const finish = (wasInUse: boolean) =>
@@ -65,13 +63,6 @@ const beginBackup = Effect.fnUntraced(function* (to: string) {
     })
   return { unfinished, finish }
 })
-
-/** `wasInUse` says that a broker was running on the store. */
-export const writeCopy = Effect.fnUntraced(function* (store: DatabaseSync, to: string, wasInUse: boolean) {
-  const { finish, unfinished } = yield* beginBackup(to)
-  yield* attempt(to, () => store.prepare("VACUUM INTO ?").run(unfinished))
-  yield* finish(wasInUse)
-}, Effect.scoped)
 
 export const beginBundle = Effect.fnUntraced(function* (to: string) {
   const { finish, unfinished } = yield* beginBackup(to)
@@ -90,11 +81,26 @@ export const beginBundle = Effect.fnUntraced(function* (to: string) {
         PRIMARY KEY(worker, position))`)
     return database.prepare("INSERT INTO piece VALUES(?, ?, ?)")
   })
+  const written = createHash("sha256")
+  const readBack = () => {
+    const read = createHash("sha256")
+    database.exec("PRAGMA shrink_memory")
+    for (const { bytes } of database.prepare("SELECT bytes FROM piece ORDER BY rowid").iterate()) {
+      read.update(bytesIn(bytes))
+    }
+    if (!read.digest().equals(written.digest())) {
+      throw new StoreError("damaged", `${to}: it differs from what was written`)
+    }
+    close(database)
+  }
   return {
     /** Adds the bytes that stand at this position in the file of this worker's store. */
     add: (worker: number, position: number, bytes: Uint8Array) =>
-      attempt(to, () => insert.run(worker, position, bytes)),
-    finish: (wasInUse: boolean) => Effect.andThen(attempt(to, () => close(database)), finish(wasInUse))
+      attempt(to, () => {
+        insert.run(worker, position, bytes)
+        written.update(bytes)
+      }),
+    finish: (wasInUse: boolean) => Effect.andThen(attempt(to, readBack), finish(wasInUse))
   }
 })
 
@@ -117,7 +123,8 @@ export const openBackup = Effect.fnUntraced(function* (file: string) {
     (database) => Effect.sync(() => database.close())
   )
   return yield* attempt(file, (): Backup => {
-    requireSoundStructure(database, file)
+    requireSoundWal(file)
+    requireSoundPages(database, file)
     const stores = numberOf(database, "application_id") === bundleId ? ofBundle(database, file) : ofCopy(database, file)
     const isWholeNode = database.prepare("SELECT 1 FROM sqlite_master WHERE name = 'backup'").all().length > 0
     const wasInUse = isWholeNode && database.prepare("SELECT 1 FROM backup WHERE in_use").all().length > 0

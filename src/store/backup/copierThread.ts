@@ -6,11 +6,11 @@ import * as path from "node:path"
 import type { DatabaseSync } from "node:sqlite"
 import { parentPort, workerData } from "node:worker_threads"
 import { createFreshDataFile } from "../../platform/dataFiles.ts"
-import { newDatabase, sqlite } from "../../platform/sqlite.ts"
-import { sumOf } from "../../std/collections.ts"
+import { newDatabase } from "../../platform/sqlite.ts"
 import { StoreError, storeError } from "../sqlite/failures.ts"
-import { requireSoundStructure } from "../sqlite/integrity.ts"
 import { beginSnapshot, holdCommits } from "../sqlite/snapshots.ts"
+import { CopyRoom } from "./CopyRoom.ts"
+import { copySnapshot, tidyCopy } from "./copySnapshot.ts"
 import type { CopyJob, CopyOrder, CopyReport } from "./LiveCopy.ts"
 
 /** The member that leads the backup waits 2 s for the holds of the others. */
@@ -29,16 +29,6 @@ const awaitOrder = async (order: keyof typeof orders): Promise<void> => {
   if (await orders[order].promise === "end") throw new StoreError("other", "the backup has ended")
 }
 
-/** The copy must not fill the disk of the store. */
-const requireRoom = (): void => {
-  const sizeOf = (name: string) => fs.statSync(name, { throwIfNoEntry: false })?.size ?? 0
-  const needed = 1.25 * sumOf(files, (one) => sizeOf(one) + sizeOf(`${one}-wal`))
-  const { bavail, bsize } = fs.statfsSync(path.dirname(to))
-  if (bavail * bsize >= needed) return
-  const megabytes = Math.ceil(needed / 1e6)
-  throw new StoreError("full", `store ${file}: the backup of this node needs ${megabytes} MB of free space beside it`)
-}
-
 const takeSnapshot = async (database: DatabaseSync): Promise<void> => {
   const hold = holdCommits(file)
   let timer: ReturnType<typeof setTimeout> | undefined
@@ -55,7 +45,8 @@ const takeSnapshot = async (database: DatabaseSync): Promise<void> => {
 }
 
 const copy = async (): Promise<void> => {
-  requireRoom()
+  const room = new CopyRoom(files, path.dirname(to))
+  room.require(room.storedBytes)
   const database = newDatabase(file, { readOnly: true })
   try {
     database.exec("PRAGMA busy_timeout = 1000")
@@ -63,13 +54,15 @@ const copy = async (): Promise<void> => {
     await awaitOrder("hold")
     await takeSnapshot(database)
     report({ _tag: "Released" })
-    requireSoundStructure(database, file)
     createFreshDataFile(to)
-    await sqlite().backup(database, to)
+    await copySnapshot(database, to, () => room.require())
   } finally {
     database.close()
   }
-  if (!hasSecrets) (await import("./removeSecrets.ts")).removeSecrets(to)
+  tidyCopy(to, file)
+  if (hasSecrets) return
+  const { removeSecrets } = await import("./removeSecrets.ts")
+  removeSecrets(to, () => room.require(fs.statSync(to).size))
 }
 
 // LiveCopy.ts ends the thread after either report.

@@ -45,10 +45,11 @@ const replace = (file: string, records: Records): void => {
   if (errors.length > 0) throw new Error(errors.join("; "))
 }
 
-/** Blocks its thread. Throws if the copy may still have a secret. */
-export const removeSecrets = (file: string): void => {
+/** Blocks its thread. Throws if the copy may still have a secret. VACUUM needs room for a further copy. */
+export const removeSecrets = (file: string, requireRoom: () => void): void => {
   const records = Effect.runSync(replacementsIn(file))
   if (records.length === 0) return
+  requireRoom()
   replace(file, records)
   // Free pages have former records, and those rows are kept that were once damaged.
   const database = newDatabase(file)

@@ -7,17 +7,18 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import type { Settings } from "../../config/Settings.ts"
 import type { LogSink } from "../../metrics/EventLog.ts"
-import { createDataFolder, createFreshDataFile, syncFolder } from "../../platform/dataFiles.ts"
+import { createDataFolder, createFreshDataFile, syncFile, syncFolder } from "../../platform/dataFiles.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
 import { eachSession } from "../eachRecord.ts"
 import { growingChanges } from "../Engine.ts"
 import { attempt } from "../sqlite/openReader.ts"
+import { isRescueOf } from "../sqlite/Rescue.ts"
 import { requireStore } from "../sqlite/schema.ts"
 import { openSqlite } from "../sqlite/SqliteEngine.ts"
 import { markRestore, takeLock, unmarkRestore } from "../sqlite/takeLock.ts"
 import { possibleStores, workerStore } from "../workers/WorkerStore.ts"
 import { findStores } from "../workers/workerStores.ts"
-import { type Backup, openBackup, removeDatabase, syncFile } from "./backupFile.ts"
+import { type Backup, openBackup, removeDatabase } from "./backupFile.ts"
 
 export interface RestoredStore {
   readonly file: string
@@ -30,7 +31,8 @@ export interface RestoredStore {
 /** `suffix` becomes a part of the names of the replaced stores. */
 export const restoreBackup = Effect.fnUntraced(
   function* (settings: Settings, from: string, suffix: string, log: LogSink) {
-    const backup = yield* openBackup(from)
+    const rescued = possibleStores(settings).find(({ file }) => isRescueOf(file, from))
+    const backup = { ...yield* openBackup(from), ...rescued && { workers: [rescued.worker] } }
     const present = backup.isWholeNode ? (yield* findStores(settings)).map(({ worker }) => worker) : []
     const stores = [...new Set([...backup.workers, ...present])].map((worker) => ({
       worker,

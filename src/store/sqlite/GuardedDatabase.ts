@@ -1,5 +1,6 @@
 // The writer's connection to the database. It finds damage, contains it and reports what is lost. Its callers see only intact
 // rows.
+import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
@@ -11,6 +12,7 @@ import { BrokenStructure, StoreError, storeError } from "./failures.ts"
 import { checkChunkHeads } from "./indexEntries.ts"
 import { entryOf, formatOf, layouts, type TableLayout } from "./layout.ts"
 import { migrate } from "./migrate.ts"
+import { OpenFiles } from "./OpenFiles.ts"
 import { Header, type Pages, Use, withPages } from "./pages/Pages.ts"
 import { pageBytes } from "./pages/scanWal.ts"
 import { isTreeSound, readSchema, type SchemaEntry } from "./pages/trees.ts"
@@ -29,6 +31,9 @@ export interface Opened {
 export class GuardedDatabase {
   /** A salvage replaces it. */
   database: DatabaseSync
+  /** The database, and the files that SQLite keeps beside it. Both are empty until the database has been read. */
+  mainFile = new OpenFiles([])
+  sideFiles = new OpenFiles([])
   private readonly options: OpenOptions
   private readonly notice: LogSink
   private readonly onLoss: (loss: Loss) => void
@@ -47,12 +52,21 @@ export class GuardedDatabase {
   }
 
   close(): void {
-    this.database.close()
+    if (this.database.isOpen) this.database.close()
+  }
+
+  /** Moves the whole write-ahead log into the database, through the open files. */
+  emptyWal(): void {
+    const { busy } = this.database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").get() ?? {}
+    if (busy !== 0) throw new StoreError("locked", `store ${this.options.name}: another process reads it`)
   }
 
   private open(): Opened {
     const { notice, options } = this
     const version = prepareSchema(this.database, options.name, options.sync)
+    const target = fs.realpathSync(options.file)
+    this.mainFile = new OpenFiles([options.file])
+    this.sideFiles = new OpenFiles([`${target}-wal`, `${target}-shm`])
     limitCache(this.database, options.cacheBytes)
     const statements = new Statements(this.database)
     const losses = new LossRecorder(logDamage(options.name, notice), this.onLoss)
@@ -71,7 +85,10 @@ export class GuardedDatabase {
       return this.settled(work)
     } catch (error) {
       if (error instanceof StoreError || storeError("", error).kind !== "damaged") throw error
+      // A salvage reads the files by their paths.
+      if ((this.mainFile.findDisplaced() ?? this.sideFiles.findDisplaced()) !== undefined) throw error
       this.database.close()
+      this.mainFile = this.sideFiles = new OpenFiles([])
       try {
         this.salvage(error instanceof BrokenStructure ? error.message : "a page")
       } finally {

@@ -1,7 +1,7 @@
 // The engine that stores everything in one SQLite database. A separate thread (writer.ts) uses the database; the event
 // loop only encodes batches and decodes responses. If the thread dies, its open requests fail, and the next request
 // starts a new thread.
-import { Effect } from "effect"
+import { Effect, Latch } from "effect"
 import { statfsSync } from "node:fs"
 import * as path from "node:path"
 import type { Worker } from "node:worker_threads"
@@ -44,6 +44,7 @@ const maxStarts = 3
 
 class Writer {
   readonly losses = new LossFeed()
+  readonly displaced = Latch.makeUnsafe()
   usedBytes: number | undefined
   space: Space | undefined
   private readonly options: OpenOptions
@@ -113,6 +114,7 @@ class Writer {
     this.unheard = null
     if (message._tag === "Notice") return this.log(...message.line)
     if (message._tag === "Loss") return this.losses.report(message.loss)
+    if (message._tag === "Displaced") return void this.displaced.openUnsafe()
     if (message._tag === "Space") {
       this.space = message.space
       this.usedBytes = message.usedBytes
@@ -172,7 +174,22 @@ class SqliteEngine extends PageReader implements Engine {
   get tidy() {
     return Effect.map(this.writer.ask({ _tag: "Tidy" }), (result) => result === true)
   }
+
+  /** Fails while the files of the store are not in their place (OpenFiles.ts). */
+  get checkFiles(): Effect.Effect<void, StoreFailure> {
+    return Effect.asVoid(this.writer.ask({ _tag: "CheckFiles" }))
+  }
+
+  /** Waits until the writer has found that without a commit. */
+  get whenDisplaced(): Effect.Effect<void> {
+    const { displaced } = this.writer
+    return Effect.asVoid(Effect.andThen(displaced.await, displaced.close))
+  }
 }
+
+/** Undefined for the other engines. */
+export const filesOf = (engine: Engine | undefined): Pick<SqliteEngine, "checkFiles" | "whenDisplaced"> | undefined =>
+  engine instanceof SqliteEngine ? engine : undefined
 
 /** When the scope ends, the database is closed, and SQLite moves its log into the database file. */
 export const openSqlite = (options: SqliteOptions): OpenEngine =>

@@ -11,9 +11,11 @@ import type { Read, ReadResult } from "../log/LogStore.ts"
 import { runNow } from "../log/Tables.ts"
 import type { Loss } from "../Loss.ts"
 import { highWatermarkOf, type Space } from "../Space.ts"
-import { storeError } from "./failures.ts"
+import { StoreError, storeError } from "./failures.ts"
 import { GuardedDatabase, type Opened } from "./GuardedDatabase.ts"
+import { OpenFiles } from "./OpenFiles.ts"
 import type { OpenOptions } from "./protocol.ts"
+import { Rescue, rescuesOf } from "./Rescue.ts"
 import { Reserve } from "./Reserve.ts"
 import type { Statements } from "./Statements.ts"
 import { markUsed, requireNoRestore, requireNotEmptied, takeLock } from "./takeLock.ts"
@@ -33,11 +35,14 @@ const shrinkSteps = 8
 const minWriteBytes = 64 * 1024
 /** The work of a checkpoint step that has not fitted on the disk. */
 const smallStepBytes = 8 * 1024
+/** A busy store looks at the paths of its files this often. A rescue also saves the commits in between. */
+const fileCheckMillis = 20
 
 export class StoreFile {
   private readonly options: OpenOptions
   private readonly notice: LogSink
-  private readonly lock: DatabaseSync
+  private lock: DatabaseSync
+  private lockFile: OpenFiles
   private readonly onLoss: (loss: Loss) => void
   private guard: GuardedDatabase
   /** True if the disk had no room for shared memory. Backups cannot open the database meanwhile. */
@@ -54,6 +59,10 @@ export class StoreFile {
   private walCheckpointAt = firstWalCheckpointPages
   /** Only the first failure of maintenance is logged, until it succeeds again. */
   private isMaintenanceFailing = false
+  /** Set while a file is not in its place. The store takes no commits then, and does no maintenance. */
+  displacement: StoreError | undefined
+  private rescue: Rescue | undefined
+  private filesCheckedAt = -Infinity
 
   constructor(options: OpenOptions, notice: LogSink, onLoss: (loss: Loss) => void = () => {}) {
     this.options = options
@@ -62,6 +71,7 @@ export class StoreFile {
     this.limits = { ...options.limits }
     this.space = { limitBytes: options.maxBytes, maxWriteBytes: Infinity, isReserveLow: false }
     this.lock = takeLock(options)
+    this.lockFile = new OpenFiles([`${options.file}.lock`])
     try {
       requireNoRestore(options)
       requireNotEmptied(options)
@@ -83,6 +93,10 @@ export class StoreFile {
     })
     // The copy for a backup has no disk to watch, and needs no mark.
     if (options.storesOnDisk !== undefined) this.logFailure(() => markUsed(options.file))
+    for (const copy of rescuesOf(options.file)) {
+      const remedy = `stop the broker and run "emqttd store restore ${copy}"; if you have done that, delete the copy`
+      notice("warning", `store ${options.name}: an earlier run has lost its file, and saved the data`, { remedy })
+    }
     this.watchDisk()
   }
 
@@ -92,6 +106,7 @@ export class StoreFile {
 
   /** Returns the size of the used pages in bytes. Call `afterCommit` when the response has been sent. */
   commit(batch: Uint8Array): number {
+    if (!this.isInPlace) throw this.displacement
     this.isBatchPending = true
     this.guard.use((opened) => {
       while (opened.store.isFull) this.checkpointStep(opened)
@@ -120,6 +135,7 @@ export class StoreFile {
 
   /** Follows the free space, which other programs change too, and completes the reserve. */
   watchDisk(): void {
+    if (!this.isInPlace) return
     const watch = (opened: Opened) => {
       this.measure(opened)
       if (this.isNearLimit) this.checkpointAll(opened)
@@ -144,6 +160,7 @@ export class StoreFile {
 
   /** Does a checkpoint step, or returns free pages to the file system. Returns true if there is more to do. */
   tidy(): boolean {
+    if (!this.isInPlace) return false
     return this.guard.use((opened) => {
       const { statements, store } = opened
       const hasWork = store.wantsCheckpoint
@@ -174,16 +191,80 @@ export class StoreFile {
 
   /** Leaves an empty log, so the next start has nothing to replay. */
   close(): void {
+    this.checkFiles()
+    this.rescue?.save(this.guard.database, true)
     this.maintain((opened) => {
       this.checkpointAll(opened)
       const free = opened.statements.pragma("freelist_count")
       if (free <= 4 * vacuumPages && !this.reserve.isDiskFull) this.withRoom(opened, () => this.vacuum(opened, free))
     })
     try {
-      this.disconnect()
+      if (this.displacement === undefined) this.disconnect()
+      else this.guard.close()
     } finally {
       this.lock.close()
     }
+  }
+
+  /** Looks whether the paths still lead to the open files, and sets `displacement`. */
+  checkFiles(): void {
+    const wasInPlace = this.displacement === undefined
+    try {
+      this.requireDatabase()
+      this.renewSideFiles()
+      this.displacement = undefined
+    } catch (error) {
+      this.displacement = storeError(this.options.name, error)
+      if (wasInPlace) this.notice("error", this.displacement.message, {})
+    }
+    this.filesCheckedAt = performance.now()
+  }
+
+  private get isInPlace(): boolean {
+    if (performance.now() - this.filesCheckedAt >= fileCheckMillis) this.checkFiles()
+    return this.displacement === undefined
+  }
+
+  private requireDatabase(): void {
+    const displaced = this.guard.mainFile.findDisplaced()
+    if (displaced !== undefined) {
+      this.rescue ??= new Rescue(this.options)
+      // The next start would apply the write-ahead log to another database, or a moved database would lack it.
+      if (this.rescue.save(this.guard.database)) this.logFailure(() => this.guard.emptyWal())
+      throw this.rescue.failure(displaced.isMissing)
+    }
+    this.rescue?.discard()
+    this.rescue = undefined
+  }
+
+  /** The database is in its place, so the files beside it can be made anew without a loss. */
+  private renewSideFiles(): void {
+    const { guard, options, reserve } = this
+    const [lock, side] = [this.lockFile.findDisplaced(), guard.sideFiles.findDisplaced()]
+    if (lock !== undefined) {
+      const former = this.lock
+      this.lock = takeLock(options)
+      this.lockFile = new OpenFiles([lock.file])
+      former.close()
+    }
+    if (side !== undefined) {
+      try {
+        // The last attempt may have failed after that.
+        if (guard.database.isOpen) guard.emptyWal()
+      } catch (error) {
+        const { kind, message } = storeError(options.name, error)
+        const remedy = "Correct that before you stop the broker"
+        throw new StoreError(kind, `${side.file} was deleted or replaced, and is not saved yet (${message}). ${remedy}`)
+      }
+      guard.close()
+      // SQLite would replay an outdated copy of the log.
+      for (const ending of ["-wal", "-shm"]) fs.rmSync(reserve.file + ending, { force: true })
+      this.guard = this.connect()
+      this.open()
+    }
+    const file = (side ?? lock)?.file
+    if (file === undefined) return
+    this.notice("warning", `store ${options.name}: a file in use was deleted or replaced; nothing is lost`, { file })
   }
 
   private connect(): GuardedDatabase {
@@ -321,6 +402,7 @@ export class StoreFile {
 
   /** Runs work that can wait if it fails: the log keeps all changes, and the next commit tries again. */
   private maintain(work: (opened: Opened) => void): void {
+    if (!this.isInPlace) return
     this.logFailure(() => {
       this.guard.use(work)
       this.isMaintenanceFailing = false

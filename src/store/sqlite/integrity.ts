@@ -19,18 +19,31 @@ export const isWalDamaged = (file: string, isSynced: boolean): boolean => {
   }
 }
 
-/** One line for each. With any of them, reads may miss rows and not notice it. */
-export const structureErrors = (database: DatabaseSync, file: string, isSynced: boolean): ReadonlyArray<string> => [
-  ...isWalDamaged(file, isSynced) ? ["the write-ahead log is damaged before its last commit"] : [],
-  ...database.prepare(`PRAGMA integrity_check(${maxErrors})`).all()
+const walDamage = "the write-ahead log is damaged before its last commit"
+
+const pageErrors = (database: DatabaseSync): ReadonlyArray<string> =>
+  database.prepare(`PRAGMA integrity_check(${maxErrors})`).all()
     .map((row) => String(Object.values(row)[0]))
     .filter((line) => line !== "ok")
+
+/** One line for each. With any of them, reads may miss rows and not notice it. */
+export const structureErrors = (database: DatabaseSync, file: string, isSynced: boolean): ReadonlyArray<string> => [
+  ...isWalDamaged(file, isSynced) ? [walDamage] : [],
+  ...pageErrors(database)
 ]
 
-/** A copy keeps a damaged row with its wrong checksum. But it would lack hidden rows, and look intact. */
-export const requireSoundStructure = (database: DatabaseSync, file: string, isSynced = false): void => {
-  const [error] = structureErrors(database, file, isSynced)
-  if (error === undefined) return
+const damage = (file: string, error: string): StoreError => {
   const reason = error.replaceAll("\n", " ")
-  throw new StoreError("damaged", `store ${file}: the file is damaged (${reason}); see "emqttd store repair --help"`)
+  return new StoreError("damaged", `store ${file}: the file is damaged (${reason}); see "emqttd store repair --help"`)
+}
+
+/** A copy keeps a damaged row with its wrong checksum. But it would lack hidden rows, and look intact. */
+export const requireSoundPages = (database: DatabaseSync, name: string): void => {
+  const [error] = pageErrors(database)
+  if (error !== undefined) throw damage(name, error)
+}
+
+/** A copy would lack the later commits. */
+export const requireSoundWal = (file: string, isSynced = false): void => {
+  if (isWalDamaged(file, isSynced)) throw damage(file, walDamage)
 }

@@ -2,20 +2,20 @@
 import { Effect } from "effect"
 import * as fs from "node:fs"
 import type { DatabaseSync } from "node:sqlite"
-import { newDatabase } from "../../platform/sqlite.ts"
 import { type OpenReader, type StoreFailure, storeFailure } from "../Engine.ts"
 import { LogStore } from "../log/LogStore.ts"
 import { LossRecorder, nameOf } from "../log/LossRecorder.ts"
 import { PageReader } from "../log/PageReader.ts"
 import { runNow } from "../log/Tables.ts"
 import type { WorkerStore } from "../workers/WorkerStore.ts"
+import { connectReader } from "./connectReader.ts"
 import { storeError } from "./failures.ts"
-import { isWalDamaged, structureErrors } from "./integrity.ts"
+import { structureErrors } from "./integrity.ts"
 import { requireStore } from "./schema.ts"
-import { beginSnapshot, holdCommits } from "./snapshots.ts"
+import { beginSnapshot, beginSnapshots, holdCommits } from "./snapshots.ts"
 import { SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
-import { exclusiveMode, lacksSharedMemory } from "./walSpace.ts"
+import { isInUse } from "./takeLock.ts"
 
 export const failureOf = (name: string) => (error: unknown): StoreFailure => {
   const { kind, message } = storeError(name, error)
@@ -25,24 +25,13 @@ export const failureOf = (name: string) => (error: unknown): StoreFailure => {
 export const attempt = <A>(name: string, work: () => A): Effect.Effect<A, StoreFailure> =>
   Effect.try({ try: work, catch: failureOf(name) })
 
-/** On a full disk only a writer can read. It deletes the write-ahead log at its end, so that has to be intact. */
-const connect = (file: string, readOnly: boolean): DatabaseSync => {
-  if (!lacksSharedMemory(file) || isWalDamaged(file, true)) return newDatabase(file, { readOnly })
-  const database = newDatabase(file)
-  database.exec(exclusiveMode)
-  return database
-}
-
-export const openDatabase = Effect.fnUntraced(function* (file: string, readOnly: boolean) {
+const openDatabase = Effect.fnUntraced(function* (file: string) {
   if (!fs.existsSync(file)) return yield* Effect.fail(storeFailure("other", `${file}: there is no store`))
-  const database = yield* Effect.acquireRelease(
-    attempt(file, () => connect(file, readOnly)),
-    (database) => Effect.ignore(attempt(file, () => database.close()))
+  const { database } = yield* Effect.acquireRelease(
+    attempt(file, () => connectReader(file)),
+    ({ database, lock }) => Effect.forEach([database, lock], (one) => Effect.ignore(attempt(file, () => one?.close())))
   )
-  yield* attempt(file, () => {
-    requireStore(database, file)
-    database.exec("PRAGMA busy_timeout = 5000")
-  })
+  yield* attempt(file, () => requireStore(database, file))
   return database
 })
 
@@ -52,13 +41,17 @@ export const openSnapshots = Effect.fnUntraced(function* <Store extends { readon
 ) {
   const snapshots = yield* Effect.forEach(
     stores,
-    (store) => Effect.map(openDatabase(store.file, true), (database) => ({ database, store }))
+    (store) => Effect.map(openDatabase(store.file), (database) => ({ database, store }))
   )
   yield* Effect.scoped(Effect.gen(function* () {
     for (const { file } of stores.length > 1 ? stores : []) {
       yield* Effect.acquireRelease(attempt(file, () => holdCommits(file)), (hold) => Effect.sync(() => hold.close()))
+        .pipe(
+          Effect.catchIf(({ kind }) => kind === "read_only" || kind === "failing", () => Effect.void)
+        )
     }
-    for (const { database, store } of snapshots) yield* attempt(store.file, () => beginSnapshot(database))
+    const mayChange = () => stores.length > 1 && stores.some(({ file }) => isInUse(file))
+    yield* attempt(stores[0]?.file ?? "", () => beginSnapshots(snapshots.map(({ database }) => database), mayChange()))
   }))
   return snapshots
 })
@@ -66,7 +59,7 @@ export const openSnapshots = Effect.fnUntraced(function* <Store extends { readon
 /** `isSynced` says that the broker syncs each commit. */
 export const openSqliteReader = (file: string, isSynced = false): OpenReader =>
   Effect.flatMap(
-    openDatabase(file, true),
+    openDatabase(file),
     (database) => Effect.andThen(attempt(file, () => beginSnapshot(database)), readSnapshot(database, file, isSynced))
   )
 

@@ -32,6 +32,7 @@ export type Ask =
   | { readonly _tag: "Commit"; readonly batch: ArrayBuffer; readonly length: number }
   | Read
   | { readonly _tag: "Tidy" }
+  | { readonly _tag: "CheckFiles" }
   | { readonly _tag: "Close" }
 
 export type StoreResult = StoredHighest | ReadResult | boolean | null
@@ -44,4 +45,5 @@ export type FromWriter =
   | { readonly _tag: "Failed"; readonly id: number; readonly kind: StoreFailureKind; readonly message: string }
   | { readonly _tag: "Notice"; readonly line: Parameters<LogSink> }
   | { readonly _tag: "Space"; readonly space: Space; readonly usedBytes: number }
+  | { readonly _tag: "Displaced" }
   | { readonly _tag: "Loss"; readonly loss: Loss }

@@ -4,7 +4,8 @@
 // and a cluster recovers from that.
 import type { DatabaseSync } from "node:sqlite"
 import { newDatabase } from "../../platform/sqlite.ts"
-import { storeError } from "./failures.ts"
+import { StoreError, storeError } from "./failures.ts"
+import { numberOf } from "./schema.ts"
 
 /** How long a commit of the broker may take before `holdCommits` gives up, in ms. */
 const patienceMillis = 1_500
@@ -29,4 +30,26 @@ export const holdCommits = (file: string): DatabaseSync => {
 export const beginSnapshot = (database: DatabaseSync): void => {
   database.exec("BEGIN")
   database.prepare("PRAGMA schema_version").get()
+}
+
+/**
+ * A process that may only read cannot hold commits back. So this takes the snapshots twice: if no store has changed in
+ * between, they are of one moment. `mayChange` is false for one store, and if no broker runs.
+ */
+export const beginSnapshots = (databases: ReadonlyArray<DatabaseSync>, mayChange: boolean): void => {
+  const begin = () =>
+    databases.map((database) => {
+      beginSnapshot(database)
+      return numberOf(database, "data_version")
+    }).join()
+  let former = begin()
+  if (!mayChange) return
+  const deadline = performance.now() + patienceMillis
+  do {
+    for (const database of databases) database.exec("COMMIT")
+    const versions = begin()
+    if (versions === former) return
+    former = versions
+  } while (performance.now() < deadline)
+  throw new StoreError("locked", "the workers keep changing their stores; this needs write access, or a stopped broker")
 }

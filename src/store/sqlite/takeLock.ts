@@ -41,18 +41,28 @@ export const takeLock = ({ file, name }: Pick<OpenOptions, "file" | "name">): Da
   }
 }
 
-/** True if a broker holds the lock. */
-export const isInUse = (file: string): boolean => {
-  if (!fs.existsSync(`${file}.lock`)) return false
+/** No broker gets the lock until the result is closed. Throws if one has it. It writes nothing. */
+export const shareLock = (file: string): DatabaseSync | undefined => {
+  if (!fs.existsSync(`${file}.lock`)) return undefined
   const lock = newDatabase(`${file}.lock`, { readOnly: true })
   try {
+    lock.exec("BEGIN")
     lock.prepare("PRAGMA schema_version").get()
+    return lock
+  } catch (error) {
+    lock.close()
+    throw error
+  }
+}
+
+/** True if a broker holds the lock. */
+export const isInUse = (file: string): boolean => {
+  try {
+    shareLock(file)?.close()
     return false
   } catch (error) {
     if (storeError(file, error).kind === "locked") return true
     throw error
-  } finally {
-    lock.close()
   }
 }
 

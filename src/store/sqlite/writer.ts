@@ -19,6 +19,7 @@ let idle: ReturnType<typeof setTimeout> | undefined
 let quiet: ReturnType<typeof setTimeout> | undefined
 let watching: ReturnType<typeof setInterval> | undefined
 let reported: Space | undefined
+let isDisplaced = false
 
 const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): void =>
   parentPort?.postMessage(message, [...transfer])
@@ -32,9 +33,16 @@ const reportSpace = (): void => {
   say({ _tag: "Space", space: reported, usedBytes: store.usedBytes })
 }
 
+const reportDisplacement = (): void => {
+  const wasDisplaced = isDisplaced
+  isDisplaced = store?.displacement !== undefined
+  if (isDisplaced && !wasDisplaced) say({ _tag: "Displaced" })
+}
+
 const watchDisk = (): void => {
   store?.watchDisk()
   reportSpace()
+  reportDisplacement()
 }
 
 const resultOf = (ask: Ask): StoreResult => {
@@ -52,6 +60,11 @@ const resultOf = (ask: Ask): StoreResult => {
       return store.commit(new Uint8Array(ask.batch, 0, ask.length))
     case "Tidy":
       return store.tidy()
+    case "CheckFiles":
+      store.checkFiles()
+      reportDisplacement()
+      if (store.displacement !== undefined) throw store.displacement
+      return null
     case "Close":
       clearTimeout(idle)
       clearTimeout(quiet)

@@ -1,7 +1,7 @@
 // Says whether a store is empty, and empties a store whose content is elsewhere now.
 import { Effect } from "effect"
 import { eachRecord, eachRetained, eachSession } from "../eachRecord.ts"
-import { type Engine, growingChanges, type StoreFailure } from "../Engine.ts"
+import { type Engine, growingChanges, type StoreFailure, type StoreReader } from "../Engine.ts"
 import { curveKind } from "../StoredState.ts"
 import { provenanceKind, storedMemberKind } from "../workers/storedMember.ts"
 
@@ -12,6 +12,11 @@ export const isEmpty = Effect.fnUntraced(function* (
   return (yield* store.recordKinds).every((kind) => [storedMemberKind, provenanceKind, curveKind].includes(kind)) &&
     (yield* store.readSessions(0, 1)).length === 0 &&
     (yield* store.readRetained("", 1)).length === 0
+})
+
+/** A damaged store may only look empty. */
+export const mayHaveData = Effect.fnUntraced(function* (reader: StoreReader) {
+  return !(yield* isEmpty(reader)) || reader.damaged.size > 0 || (yield* reader.errors).length > 0
 })
 
 /**

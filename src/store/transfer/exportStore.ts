@@ -1,7 +1,7 @@
 // Reads a whole store page by page, for an export, and for a check that only reads every row once.
 import { Effect } from "effect"
 import { eachPage, eachRecordPage } from "../eachRecord.ts"
-import type { ReadableStore, StoredSession, StoreFailure } from "../Engine.ts"
+import type { ReadableStore, StoredSession, StoreFailure, StoreReader } from "../Engine.ts"
 import {
   deliveryLine,
   exportVersion,
@@ -49,4 +49,11 @@ export const exportStore = Effect.fnUntraced(function* <E>(
   for (const kind of yield* reader.recordKinds) {
     yield* eachRecordPage(reader, kind, (page) => write(page.map(recordLine)))
   }
+})
+
+/** Reads each row once. Returns their number, and one line for each error. */
+export const checkStore = Effect.fnUntraced(function* (reader: StoreReader) {
+  let rows = -1
+  yield* exportStore(reader, (lines) => Effect.sync(() => rows += lines.length))
+  return { rows, errors: [...(yield* reader.errors), ...[...reader.damaged].map((row) => `damaged row: ${row}`)] }
 })

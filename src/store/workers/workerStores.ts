@@ -5,7 +5,7 @@ import * as fs from "node:fs"
 import type { Settings } from "../../config/Settings.ts"
 import { errorMessage } from "../../std/errors.ts"
 import { type OpenReader, type StoreFailure, storeFailure, type StoreReader } from "../Engine.ts"
-import { isEmpty } from "../transfer/emptyStore.ts"
+import { mayHaveData } from "../transfer/emptyStore.ts"
 import { possibleStores, type WorkerStore } from "./WorkerStore.ts"
 
 interface OpenStore extends WorkerStore {
@@ -34,11 +34,6 @@ export const openReader = ({ file, store }: WorkerStore): OpenReader =>
   store.engine === "postgres"
     ? Effect.flatMap(postgres, ({ openReader }) => openReader(store))
     : Effect.flatMap(sqlite, ({ openSqliteReader }) => openSqliteReader(file, store.durability === "fsync"))
-
-/** A damaged store may only look empty. */
-export const mayHaveData = Effect.fnUntraced(function* (reader: StoreReader) {
-  return !(yield* isEmpty(reader)) || reader.damaged.size > 0 || (yield* reader.errors).length > 0
-})
 
 /** Reads the first store and all further ones that are not empty, as of one moment. The node may be running. */
 export const openAllReaders = Effect.fnUntraced(function* (
