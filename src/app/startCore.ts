@@ -10,10 +10,10 @@ import type { Overload } from "../listener/Overload.ts"
 import type { PreparedNode } from "../manage/cluster/ClusteredNode.ts"
 import { RuleSessions } from "../messageRules/RuleSession.ts"
 import { Output } from "../mqtt/Output.ts"
-import { nextRound, untilNextRound } from "../otp/beats.ts"
-import type { Scheduler } from "../otp/Scheduler.ts"
+import { nextBeat } from "../otp/beats.ts"
 import { Supervisor } from "../otp/Supervisor.ts"
-import { type Timed, TimerWheel } from "../otp/TimerWheel.ts"
+import { Ticker } from "../otp/Ticker.ts"
+import type { Timed, TimerWheel } from "../otp/TimerWheel.ts"
 import { BridgeMarks } from "../publish/BridgeMarks.ts"
 import { DelayedMessages } from "../publish/delayed/DelayedMessages.ts"
 import { makePublish } from "../publish/publish.ts"
@@ -36,10 +36,9 @@ import { nodePrefix } from "../sys/Sys.ts"
 import type { AccessControl } from "./access/startAccess.ts"
 import { bridgeIdentity } from "./bridgeIdentity.ts"
 import type { LiveSettings } from "./LiveSettings.ts"
-import type { Foundation, SlowActors } from "./makeFoundation.ts"
+import type { Foundation } from "./makeFoundation.ts"
 import { type DurableStore, startStoreWorkers } from "./store/openStore.ts"
 import { spaceWarnings } from "./store/spaceWarnings.ts"
-import type { StoredClock } from "./store/StoredClock.ts"
 
 export interface Core {
   readonly root: Supervisor
@@ -61,8 +60,6 @@ export interface CoreParts {
   readonly clusteredNode: PreparedNode | undefined
 }
 
-const wheelSlots = 4096
-
 /** Ten crashes in ten seconds end the process. */
 const critical = { times: 10, withinMillis: 10_000 }
 /** A session counts its own crashes, and the broker ends one that crashes again and again (Session). */
@@ -72,7 +69,7 @@ export const startCore = Effect.fn("startCore")(function* (
   parts: CoreParts
 ): Effect.fn.Return<Core, never, Scope.Scope> {
   const { clusteredNode, foundation, live, store } = parts
-  const { counters, log, onCrash, overload, scheduler, slowActors } = foundation
+  const { counters, log, onCrash, overload, scheduler } = foundation
   const root = yield* Supervisor.make({ name: "emqttd", intensity: critical, onCrash })
   const sessionSupervisor = yield* Supervisor.make({
     name: "sessions",
@@ -80,7 +77,8 @@ export const startCore = Effect.fn("startCore")(function* (
     onCrash,
     shutdown: "together"
   })
-  const wheel = new TimerWheel<Timed>(tickMillis, wheelSlots, scheduler.refresh())
+  const ticker = new Ticker(scheduler, tickMillis, tickMillisAt(slowdownOf(foundation.settings)))
+  const { wheel } = ticker
   const retainer = makeRetainer(foundation, store, wheel)
   const marks = new BridgeMarks({
     names: () => ({ current: identity(), former: sessions.bridges.identities }),
@@ -90,7 +88,12 @@ export const startCore = Effect.fn("startCore")(function* (
     capacity: foundation.settings.router.bridgedMessages
   })
   const groups: GroupQueues = new GroupQueues(() => services)
-  const router = makeRouter(foundation, clusteredNode, { marks, queues: groups }, () => sessions.subscriptions())
+  const router = makeRouter(
+    foundation,
+    clusteredNode,
+    { marks, queues: groups, onSystemWanted: ticker.rouse },
+    () => sessions.subscriptions()
+  )
   clusteredNode?.routes.use(router)
   const streams = yield* startStreams(foundation, store, router)
   const services = makeServices(parts, { wheel, retainer, router, groups, streams }, () => sessions.all())
@@ -117,10 +120,10 @@ export const startCore = Effect.fn("startCore")(function* (
   for (const warning of spaceWarnings(foundation.settings)) log.warning(warning, {})
   startStoreWorkers(root, foundation, store)
   const workers = {
-    clock: runClock(services, overload, slowActors, store.clock),
+    clock: runClock(ticker, parts, services),
     router,
     retainer,
-    streams: maintainStreams(streams, services.scheduler),
+    streams: maintainStreams(services),
     registry: sessions
   }
   for (const [id, start] of Object.entries(workers)) {
@@ -155,7 +158,7 @@ const makeRetainer = (
 const makeRouter = (
   { counters, log, scheduler, settings }: Foundation,
   clusteredNode: PreparedNode | undefined,
-  parts: Pick<RouterOptions, "marks" | "queues">,
+  parts: Pick<RouterOptions, "marks" | "queues" | "onSystemWanted">,
   subscriptionsOfSessions: () => ReturnType<Sessions["subscriptions"]>
 ): Router =>
   new Router({
@@ -266,64 +269,33 @@ const startStreams = Effect.fnUntraced(function* (
 })
 
 /** Deletes old messages, and lets readers look for nodes that have come back. */
-const maintainStreams = (streams: Streams, scheduler: Scheduler): Effect.Effect<never> =>
-  Effect.forever(Effect.andThen(nextRound(scheduler, 1_000), Effect.sync(() => streams.onSecond())))
+const maintainStreams = ({ scheduler, streams, wheel }: ConnectionServices): Effect.Effect<never> => {
+  const nextSecond = Effect.callback<void>((resume) => {
+    const timed = { onTimer: () => resume(Effect.void), neededAt: streams.isUnused ? Infinity : 0 }
+    const timer = wheel.schedule(nextBeat(scheduler.now + 500, 1_000), timed)
+    return Effect.sync(() => wheel.cancel(timer))
+  })
+  return Effect.forever(Effect.andThen(nextSecond, Effect.sync(() => streams.onSecond())))
+}
 
-/** A tick that is late by more than this number of ticks means that the whole process was paused. */
-const pauseTicks = 5
-/** The time of one poll for new data. Deno reads its sockets in another thread, which needs some milliseconds. */
-const roundMillis = 20
-/** After this many rounds without data from a socket, all sockets have been read. */
-const quietRounds = 5
-/** Under steady load there is always new data. So deadlines wait for at most this many rounds. */
-const maxRounds = 50
-
-/**
- * The clock of a node usually ticks ten times a second. Each tick wakes the parts whose deadlines have passed. After a
- * pause of the whole process (a snapshot, a migration, a slow disk) the sockets are read first, so that clients do not
- * seem to have been silent. One pause is not an overload.
- */
+/** Runs the deadlines and the regular checks. One pause of the whole process is not an overload. */
 const runClock = (
-  { bans, counters, log, memory, scheduler, settings, wheel }: ConnectionServices,
-  overload: Overload,
-  slowActors: SlowActors,
-  clock: StoredClock
-): Effect.Effect<never> =>
-  Effect.suspend(() => {
-    const periodMillis = tickMillisAt(slowdownOf(settings))
-    const pauseMillis = pauseTicks * periodMillis
-    let pausedBefore = false
-    const delays = counters.times.eventLoopDelay
-    const tick = (late: number) => {
-      const now = scheduler.refresh()
-      delays.record(Math.max(0, late))
-      const paused = late > pauseMillis
-      overload.tick(now, paused && !pausedBefore ? 0 : late)
-      pausedBefore = paused
+  ticker: Ticker,
+  { clusteredNode, foundation: { overload, slowActors }, store: { clock } }: CoreParts,
+  { bans, counters, log, memory }: ConnectionServices
+): Effect.Effect<never> => {
+  let wasPause = false
+  return ticker.run({
+    tick: (now, late, isPause) => {
+      counters.times.eventLoopDelay.record(late)
+      overload.tick(now, isPause && !wasPause ? 0 : late)
+      wasPause = isPause
       bans.tick(now)
       memory.tick(now)
       log.settle()
       slowActors.tick(now)
       clock.tick(log)
-      wheel.advance(now, (timed) => timed.onTimer())
-    }
-    const round = Effect.suspend(() => {
-      const before = scheduler.refresh()
-      const millis = untilNextRound(before, periodMillis)
-      return Effect.flatMap(Effect.sleep(millis), () => {
-        const late = scheduler.refresh() - before - millis
-        const ticked = Effect.sync(() => tick(late))
-        return late > pauseMillis ? Effect.andThen(socketsRead(scheduler), ticked) : ticked
-      })
-    })
-    return Effect.forever(round)
+    },
+    needsEachTick: () => clusteredNode !== undefined || overload.isReached || memory.needsEachTick
   })
-
-/** Data from a socket wakes an actor, which takes a turn of the scheduler. */
-const socketsRead = Effect.fnUntraced(function* (scheduler: Scheduler) {
-  for (let quiet = 0, rounds = 0; quiet < quietRounds && rounds < maxRounds; rounds++) {
-    const { turns } = scheduler
-    yield* Effect.sleep(roundMillis)
-    quiet = scheduler.turns === turns && !scheduler.busy ? quiet + 1 : 0
-  }
-})
+}

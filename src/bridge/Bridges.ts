@@ -332,9 +332,11 @@ export class Bridges implements Extension {
 const everyMillis = 1_000
 
 /**
- * Looks at all bridges once a second: it measures how many messages they carry, and warns when their queues fill up.
+ * Looks at all bridges once a second, or less often on a quiet node. It measures how many messages they carry, and
+ * warns when their queues fill up.
  */
 class BridgeWatch extends Actor implements Timed {
+  readonly neededAt = Infinity
   private readonly wheel: TimerWheel<Timed>
   private readonly look: (now: number) => void
   private timer: Timer<Timed> | undefined

@@ -222,6 +222,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.incoming?.limit(limits)
   }
 
+  /** Packets postpone the keep alive without moving the timer. */
+  get neededAt(): number {
+    return this.phase === Phase.Connected ? this.dueAt : 0
+  }
+
   onTimer(): void {
     if (this.phase === Phase.Closed && !this.isDraining) this.socket.destroy()
     else this.wake()

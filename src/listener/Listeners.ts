@@ -6,6 +6,7 @@ import { Effect, Exit, Scope, Semaphore } from "effect"
 import { defaultListener, defaultWebSocketListener, type ListenerSettings, type Settings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { nextRound, quietMillis } from "../otp/beats.ts"
 import { type CrashReport, Supervisor } from "../otp/Supervisor.ts"
 import type { Tcp, TcpListener } from "../platform/Tcp.ts"
 import { sumOf } from "../std/collections.ts"
@@ -27,8 +28,6 @@ export interface ListenersOptions extends Omit<ListenerOptions, "settings" | "su
   readonly filesForHttp: number
 }
 
-/** How often the certificate files are checked, in ms. */
-const watchMillis = 5_000
 /**
  * Time limit for the end of all connections of a closed listener, in ms. Each connection closes its client within this
  * time.
@@ -87,7 +86,9 @@ export class Listeners {
 
   /** Polls the files instead of watching them. A poll also notices replaced links, which containers use. */
   private get watchCertificates(): Effect.Effect<never> {
-    return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), this.reloadCertificates))
+    return Effect.forever(
+      Effect.andThen(nextRound(this.options.services.scheduler, quietMillis), this.reloadCertificates)
+    )
   }
 
   /** All listeners of the settings, open or not. */

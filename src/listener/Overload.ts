@@ -137,7 +137,7 @@ export class Overload implements NodeOverload {
     return this.refused(setting, reasonCode)
   }
 
-  /** Called ten times a second. `late` is the delay of the call in ms. */
+  /** Called on each tick of the node. `late` is the delay of the call in ms. */
   tick(now: number, late: number): void {
     const { maxEventLoopLagMillis } = this.settings.overload
     // A single long pause or a changed clock is not an overload. So each delay counts only a quarter, and adds at most
@@ -162,6 +162,10 @@ export class Overload implements NodeOverload {
   /** The limits that currently keep new clients out. */
   get reachedLimits() {
     return [...this.entered].map(([setting, { refused, since }]) => ({ setting, since, refused }))
+  }
+
+  get isReached(): boolean {
+    return this.entered.size > 0
   }
 
   get isMemoryHigh(): boolean {

@@ -16,6 +16,9 @@ import { lastPacketApart } from "./lastPacketApart.ts"
 import type { Overload } from "./Overload.ts"
 import { webSocketHandlers, type WebSocketOptions } from "./websocket/WebSocketSocket.ts"
 
+/** The runtime needs about this long for a TLS handshake, outside the turns of the scheduler. */
+const handshakeMillis = 2
+
 /** One line for the operator, and the exit code if it happens at the start: 69 for an address, 78 for a setting. */
 export class ListenerFailed extends Data.TaggedError("ListenerFailed")<{
   readonly listener: string
@@ -144,6 +147,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
             log.history.turnedAway(remoteAddress, `TLS handshake failed: ${reason}`)
             return false
           }
+          services.scheduler.worked(handshakeMillis)
           const isBanned = services.bans.keepsOut({ remoteAddress })
           const begins = !isBanned && overload.beginBelow(services.scheduler.refresh(), connection, remoteAddress)
           if (!begins) counters.tls_handshakes_refused_total++

@@ -35,6 +35,9 @@ export interface SchedulerOptions {
  */
 const stepsPerLook = 32_768
 
+/** The runtime's own work for a turn, such as reading sockets, in ms. */
+const turnOverhead = 0.25
+
 const rethrowLater = (defect: unknown) => {
   setImmediate(() => {
     throw defect
@@ -42,13 +45,10 @@ const rethrowLater = (defect: unknown) => {
 }
 
 export class Scheduler {
-  /**
-   * In milliseconds. Updated at the start of a turn, after each task, within long tasks, and when an idle scheduler
-   * gets work.
-   */
-  now: number
   /** The clock sees from this whether the broker is idle. */
   turns = 0
+  /** The duration of all turns so far, and of the work that was reported with `worked`. */
+  workMillis = 0
 
   readonly clock: SteadyClock
   readonly runningTask = new RunningTask()
@@ -59,6 +59,8 @@ export class Scheduler {
   private readonly turnGenerations: number
   private readonly onDefect: (defect: unknown, task: Task) => void
   private readonly onSlow: ((task: Task, millis: number) => void) | undefined
+  /** The last reading of the clock. */
+  private readAt: number
 
   // Two arrays alternate, so steady work neither shifts nor allocates arrays.
   private running: Array<Task> = []
@@ -84,6 +86,7 @@ export class Scheduler {
   private closed = false
   private idleSince: number
   private idleBefore = 0
+  private workAlarm: { readonly at: number; readonly ring: () => void } | undefined
 
   constructor(options: SchedulerOptions | (() => number) = {}) {
     const settings = typeof options === "function" ? { clock: options } : options
@@ -96,7 +99,15 @@ export class Scheduler {
     this.onSlow = settings.onSlow
     this.turnGenerations = settings.turnGenerations ?? 64
     this.onDefect = settings.onDefect ?? rethrowLater
-    this.now = this.idleSince = this.readClock()
+    this.readAt = this.idleSince = this.readClock()
+  }
+
+  /**
+   * In milliseconds. While tasks run or wait, this is the reading from the start of the turn, from the end of the last
+   * task, or from within a long task. An idle scheduler reads the clock, because it may have slept for long.
+   */
+  get now(): number {
+    return this.inTurn || this.scheduled !== undefined ? this.readAt : this.refresh()
   }
 
   /**
@@ -142,9 +153,23 @@ export class Scheduler {
     return this.isLate
   }
 
-  /** Reads the clock. For code that needs `now` outside a turn, and for the tick of a timer wheel. */
+  /** Reads the clock, also while tasks run or wait. */
   refresh(): number {
-    return this.now = this.readClock()
+    return this.readAt = this.readClock()
+  }
+
+  /** Counts work of the event loop. Code that works for long outside the turns calls it too. */
+  worked(millis: number): void {
+    this.workMillis += millis
+    const alarm = this.workAlarm
+    if (alarm === undefined || this.workMillis < alarm.at) return
+    this.workAlarm = undefined
+    alarm.ring()
+  }
+
+  /** Calls `ring` once, after this much further work. It replaces the former alarm. */
+  afterWork(millis: number, ring: () => void): void {
+    this.workAlarm = { at: this.workMillis + millis, ring }
   }
 
   /** True while tasks or flushes wait. */
@@ -179,14 +204,15 @@ export class Scheduler {
     this.scheduled = undefined
     this.inTurn = true
     this.turns++
-    const deadline = this.refresh() + this.turnMillis
+    const began = this.refresh()
+    const deadline = began + this.turnMillis
     let generations = this.turnGenerations
     // After a defect the cursors point past the task that threw, so the loops continue with the next task.
     for (;;) {
       try {
         while (this.runGeneration(deadline) && --generations > 0);
         // Limited to a tenth of a turn, because sockets with new data are more important.
-        const end = this.now + this.turnMillis / 10
+        const end = this.readAt + this.turnMillis / 10
         while (this.runPatient(end) && --generations > 0) this.runGeneration(end)
         break
       } catch (defect) {
@@ -209,6 +235,7 @@ export class Scheduler {
     this.inTurn = false
     this.idleSince = this.refresh()
     if (this.hasWork()) this.schedule()
+    this.worked(this.idleSince - began + turnOverhead)
   }
 
   /** Returns false if no task is left or the time limit is reached. */
@@ -240,7 +267,7 @@ export class Scheduler {
       const millis = task === undefined ? 0 : this.runTask(task)
       // After a task that overran its time limit, the next task might take just as long. So the turn ends unless that
       // much time is left.
-      if (this.now + (millis > this.taskMillis ? millis : 0) >= deadline) return false
+      if (this.readAt + (millis > this.taskMillis ? millis : 0) >= deadline) return false
     }
   }
 
@@ -254,7 +281,7 @@ export class Scheduler {
       this.tidyingCursor = 0
       this.patient = spare
     }
-    while (this.tidyingCursor < this.tidying.length && this.now < end) {
+    while (this.tidyingCursor < this.tidying.length && this.readAt < end) {
       const task = this.tidying[this.tidyingCursor++]
       if (task !== undefined) this.runTask(task)
       if (this.queued.length > 0 || this.urgent.length > 0) return true
@@ -265,7 +292,7 @@ export class Scheduler {
 
   /** Returns how long the task took, in ms. */
   private runTask(task: Task): number {
-    const started = this.now
+    const started = this.readAt
     this.current = task
     this.runningTask.set(task)
     this.isLate = false

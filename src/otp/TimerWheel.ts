@@ -1,6 +1,6 @@
 /**
  * A hashed timing wheel. It holds hundreds of thousands of deadlines (keep alives, time-outs, expiries, will delays)
- * without a runtime timer for each. Pure: its owner calls `advance` regularly.
+ * without a runtime timer for each. Pure: its owner calls `advance` regularly, or asks with `sleep` when to call it.
  * A timer fires once and never early. It fires in the first `advance` after its deadline, rounded up to a
  * whole tick.
  */
@@ -10,6 +10,11 @@ const nowhere = -1
 /** An actor that has a deadline in the broker's wheel. When the deadline passes, the actor is only woken. */
 export interface Timed {
   onTimer(): void
+  /**
+   * A quiet node does not wake for the timer before this time. The timer then fires with the next tick, at most five
+   * seconds late. Infinity is for work that can always wait so long.
+   */
+  readonly neededAt?: number
 }
 
 /**
@@ -42,8 +47,13 @@ export class TimerWheel<T> {
   private readonly heads: Array<Timer<T> | undefined>
   private current: number
   private count = 0
+  /** The tick until which the owner sleeps. */
+  private sleepsUntil = 0
+  private readonly onEarlier: (deadlineMillis: number, item: T) => void
 
-  constructor(tickMillis: number, slots: number, now: number) {
+  /** `onEarlier` gets each new deadline that lies before the end of a `sleep`. */
+  constructor(tickMillis: number, slots: number, now: number, onEarlier: TimerWheel<T>["onEarlier"] = () => {}) {
+    this.onEarlier = onEarlier
     this.tickMillis = tickMillis
     this.slots = slots
     this.heads = new Array<Timer<T> | undefined>(slots + 1).fill(undefined)
@@ -60,6 +70,7 @@ export class TimerWheel<T> {
     const timer = new Timer(item, this.tickOf(deadlineMillis))
     this.count++
     this.link(timer, timer.tick % this.slots)
+    if (timer.tick < this.sleepsUntil) this.onEarlier(deadlineMillis, item)
     return timer
   }
 
@@ -77,6 +88,7 @@ export class TimerWheel<T> {
    */
   reschedule(timer: Timer<T>, deadlineMillis: number): void {
     const tick = this.tickOf(deadlineMillis)
+    if (tick < this.sleepsUntil) this.onEarlier(deadlineMillis, timer.item)
     if (timer.slot === nowhere) {
       this.count++
     } else if (tick >= timer.tick) {
@@ -90,12 +102,28 @@ export class TimerWheel<T> {
   }
 
   /**
+   * Returns when `advance` has to be called next, but no later time than `untilMillis`. A timer does not count before
+   * the time that `neededAt` returns for it. It visits only the slots up to the result.
+   */
+  sleep(untilMillis: number, neededAt: (item: T) => number): number {
+    let first = this.tickOf(untilMillis)
+    for (let tick = this.current + 1; tick < first && tick <= this.current + this.slots; tick++) {
+      for (let timer = this.heads[tick % this.slots]; timer !== undefined; timer = timer.next) {
+        if (timer.tick < first) first = Math.min(first, Math.max(timer.tick, this.tickOf(neededAt(timer.item))))
+      }
+    }
+    this.sleepsUntil = first
+    return first * this.tickMillis
+  }
+
+  /**
    * Fires the due timers tick by tick. Timers of one tick fire in no particular order. After a pause longer than one
    * revolution, all due timers do. The callback may schedule, move and cancel timers. If it throws, the caller gets the
    * error, and the next `advance` continues with the next timer. A time before the last advance fires nothing.
    */
   advance(now: number, onDue: (item: T) => void): void {
     const target = Math.floor(now / this.tickMillis)
+    this.sleepsUntil = 0
     this.fireVisited(onDue)
     // After a long pause one revolution is enough to visit every slot.
     if (target - this.current > this.slots) this.current = target - this.slots

@@ -6,6 +6,9 @@ import { Effect } from "effect"
 /** A timer of the runtime can fire a little early, and must still fire after its beat. */
 const marginMillis = 3
 
+/** A quiet node wakes on these beats. Regular work that is not urgent uses this period, or a multiple of it. */
+export const quietMillis = 5_000
+
 export const nextBeat = (now: number, period: number): number => now - now % period + period
 
 /** Returns the delay for a timer that fires on the next beat. */

@@ -93,6 +93,8 @@ export interface RouterOptions extends Omit<RouteTableOptions, "spend"> {
   readonly onRebuild?: (
     report: { readonly subscriptions: number; readonly failed: number; readonly defect: unknown }
   ) => void
+  /** Called when this node gets its first subscription under `$SYS`. */
+  readonly onSystemWanted?: () => void
   /** For tests, which need a table that throws. */
   readonly makeTable?: (options: RouteTableOptions) => RouteTable
 }
@@ -342,7 +344,9 @@ export class Router extends MailboxActor<Request> {
 
   protected override handle(request: Request): void {
     this.handling = request
+    const { wantsSystem } = this.table
     const existed = this.apply(request)
+    if (!wantsSystem && this.table.wantsSystem) this.options.onSystemWanted?.()
     this.handling = undefined
     request.reply(existed)
   }

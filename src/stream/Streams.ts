@@ -179,6 +179,10 @@ export class Streams {
     }
   )
 
+  get isUnused(): boolean {
+    return this.byName.size + this.cursors.size === 0
+  }
+
   onSecond(): void {
     for (const stream of this.byName.values()) {
       stream.expire()

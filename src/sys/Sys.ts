@@ -86,6 +86,10 @@ export class Sys extends Actor implements Timed {
     this.arm()
   }
 
+  get neededAt(): number {
+    return this.options.router.wantsSystem ? 0 : Infinity
+  }
+
   onTimer(): void {
     this.wake()
   }

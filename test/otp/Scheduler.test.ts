@@ -256,16 +256,18 @@ describe("Scheduler", () => {
     ]])
   })
 
-  it("updates now when an idle scheduler gets work, at the start of a turn, and on refresh", async () => {
+  it("now follows the clock while it is idle, and is read once for the tasks that wait", async () => {
     let clock = 1000
     const scheduler = new Scheduler(() => clock)
     assert.strictEqual(scheduler.now, 1000)
+    clock = 1500
+    assert.strictEqual(scheduler.now, 1500)
     clock = 2000
-    assert.strictEqual(scheduler.now, 1000)
     let seen = 0
     scheduler.enqueue(task(() => void (seen = scheduler.now)))
     assert.strictEqual(scheduler.now, 2000)
     clock = 3000
+    assert.strictEqual(scheduler.now, 2000)
     await settle(scheduler)
     assert.strictEqual(seen, 3000)
     clock = 4000

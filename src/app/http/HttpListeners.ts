@@ -20,6 +20,7 @@ import { encryptedTransport, type ListenerFailed, plainTransport } from "../../l
 import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
+import { nextRound, quietMillis } from "../../otp/beats.ts"
 import { admitsBy } from "../../platform/network.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { markManagementPort } from "../../platform/outbound/addressGuard.ts"
@@ -31,9 +32,6 @@ import type { AccessControl } from "../access/startAccess.ts"
 import type { LiveSettings } from "../LiveSettings.ts"
 import type { Foundation } from "../makeFoundation.ts"
 import { loadKeysFile } from "./loadKeysFile.ts"
-
-/** The interval between two checks of the certificate files, in ms. */
-const watchMillis = 5_000
 
 /** A change of these needs a new socket. All others are read for each connection or request. */
 const tiedKeys = [
@@ -202,7 +200,7 @@ export class HttpListeners {
 
   /** Polls the files, as Listeners.ts does for the MQTT listeners. */
   private get watchCertificates(): Effect.Effect<never> {
-    return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), this.reloadCertificates))
+    return Effect.forever(Effect.andThen(nextRound(this.foundation.scheduler, quietMillis), this.reloadCertificates))
   }
 
   /** Takes the certificates whose files have changed. */

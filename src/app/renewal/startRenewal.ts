@@ -3,6 +3,7 @@
 import { Clock, Effect, Latch, type Scope } from "effect"
 import { needsSuccessor } from "../../listener/renewedCertificates.ts"
 import type { ManagedNode, RenewalFailure } from "../../manage/server/ManagedNode.ts"
+import { untilBeat } from "../../otp/beats.ts"
 import { errorMessage } from "../../std/errors.ts"
 import type { LiveSettings } from "../LiveSettings.ts"
 import type { Acme } from "./Acme.ts"
@@ -54,7 +55,7 @@ export const startRenewal = Effect.fnUntraced(function* (
   })
   const step = Effect.gen(function* () {
     yield* renewOwn
-    if (acme === undefined && live.current.acme.domains.length === 0) return lookMillis
+    if (acme === undefined && live.current.acme.domains.length === 0) return untilBeat(clock.now(), lookMillis)
     acme ??= new (yield* Effect.promise(() => import("./Acme.ts"))).Acme(node)
     return yield* acme.step()
   }).pipe(Effect.catchDefect((defect) =>

@@ -1,6 +1,7 @@
 // Starts the watchdog. The event loop counts beats in shared memory, and a thread ends the process when they stop. Then
 // systemd, the container's runtime or the parent of the workers starts the broker again.
 import { Effect, type Scope } from "effect"
+import { quietMillis, untilBeat } from "../../otp/beats.ts"
 import { threads } from "../../platform/threads.ts"
 import type { Foundation } from "../makeFoundation.ts"
 
@@ -31,10 +32,16 @@ export const startWatchdog = Effect.fnUntraced(function* (
   const thread = threads.start(import.meta.url, "./watchdogThread.ts", watch)
   thread.unref()
   thread.on("error", (error) => log.error("the watchdog has failed", { reason: String(error) }))
-  const timer = setInterval(() => Atomics.add(watch.beats, 0, 1), watch.checkMillis)
+  // On a quiet beat the event loop is awake anyway.
+  const beatMillis = Math.min(watch.checkMillis, quietMillis)
+  const beat = (): void => {
+    Atomics.add(watch.beats, 0, 1)
+    timer = setTimeout(beat, untilBeat(scheduler.clock.now(), beatMillis))
+  }
+  let timer = setTimeout(beat, 0)
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {
-      clearInterval(timer)
+      clearTimeout(timer)
       void thread.terminate()
     })
   )

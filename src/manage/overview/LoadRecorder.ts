@@ -1,5 +1,5 @@
-// Reads the counters once a second, and keeps the present load and the reasons of dropped messages. Every ten seconds
-// it adds a sample to the curves.
+// Reads the counters once a second, or less often on a quiet node. Keeps the present load and the reasons of dropped
+// messages. Every ten seconds it adds a sample to the curves.
 // Time and memory do not depend on the number of clients or messages.
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -32,8 +32,8 @@ interface Reading {
 const { stepMillis, steps } = curveRanges.hour
 /** Each save is a write to the disk, which may be a memory card. */
 const saveMillis = 5 * 60_000
-/** Six readings span five seconds. */
-const readingsKept = 6
+/** The present load is the mean of this time. */
+const presentMillis = 5_000
 const dropPauseMillis = 5 * 60_000
 
 const isDropCounter = (name: string): name is DropCounter => /^(?:deliveries|forward)_dropped_/.test(name)
@@ -41,7 +41,8 @@ const isDropCounter = (name: string): name is DropCounter => /^(?:deliveries|for
 type Services = Pick<ConnectionServices, "counters" | "scheduler" | "wheel">
 
 export class LoadRecorder {
-  readonly drops = new Map<DropCounter, Drops>()
+  readonly neededAt = Infinity
+  private readonly dropSeries = new Map<DropCounter, Drops>()
   private readonly dropTotals: Map<DropCounter, number>
   private readonly services: Services
   private readonly readings: Array<Reading> = []
@@ -65,7 +66,13 @@ export class LoadRecorder {
     this.onTimer()
   }
 
+  get drops(): ReadonlyMap<DropCounter, Drops> {
+    this.read()
+    return this.dropSeries
+  }
+
   get current(): CurrentLoad {
+    if (this.services.scheduler.now - (this.readings.at(-1)?.at ?? 0) >= 1_000) this.keep(this.read())
     const load = this.between(this.readings[0] ?? this.stepStart, this.readings.at(-1) ?? this.stepStart)
     return { ...load, connects: this.services.counters.clients_connected_total }
   }
@@ -91,9 +98,15 @@ export class LoadRecorder {
 
   onTimer(): void {
     const reading = this.read()
-    if (this.readings.push(reading) > readingsKept) this.readings.shift()
+    this.keep(reading)
     this.services.wheel.schedule(reading.at + 1_000, this)
     if (reading.at >= this.stepEnd) this.endStep(reading)
+  }
+
+  private keep(reading: Reading): void {
+    const { readings } = this
+    readings.push(reading)
+    while (reading.at - (readings[1] ?? reading).at >= presentMillis) readings.shift()
   }
 
   private endStep(reading: Reading): void {
@@ -136,9 +149,9 @@ export class LoadRecorder {
     let dropped = 0
     for (const [name, before] of this.dropTotals) {
       const total = counters[name]
-      const { count = 0, since = now, until = now } = this.drops.get(name) ?? {}
-      if (total > before) this.drops.set(name, { since, until: now, count: count + total - before })
-      else if (now - until > dropPauseMillis) this.drops.delete(name)
+      const { count = 0, since = now, until = now } = this.dropSeries.get(name) ?? {}
+      if (total > before) this.dropSeries.set(name, { since, until: now, count: count + total - before })
+      else if (now - until > dropPauseMillis) this.dropSeries.delete(name)
       this.dropTotals.set(name, total)
       dropped += total
     }

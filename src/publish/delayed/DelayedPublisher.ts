@@ -89,6 +89,10 @@ export class DelayedPublisher extends Actor implements Timed {
     delayed.onAdded = () => this.lookAgain()
   }
 
+  get neededAt(): number {
+    return this.lines.size > 0 ? 0 : (this.parts.delayed.first?.dueAt ?? Infinity) - soonMillis
+  }
+
   onTimer(): void {
     const arrivals = this.parts.counters.messages_delayed_total
     this.allowance = messagesPerTick + arrivals - this.arrivals
@@ -129,7 +133,7 @@ export class DelayedPublisher extends Actor implements Timed {
 
   /** Wakes the actor at the next tick of the broker's clock. */
   private lookAgain(): void {
-    if (!this.timer.active) this.parts.wheel.reschedule(this.timer, this.scheduler.now + 1)
+    this.parts.wheel.reschedule(this.timer, 0)
   }
 
   private mayGoOn(): boolean {

@@ -146,9 +146,14 @@ export class QueuedMemory {
     this.backpressure.review()
   }
 
+  /** With less memory in use, `tick` has nothing urgent to do. */
+  get needsEachTick(): boolean {
+    return this.bytes + this.unsent + this.unfinished.total > this.limit / 4
+  }
+
   /** `now` is a time of the broker's clock. */
   tick(now: number): void {
-    if (this.bytes + this.unsent + this.unfinished.total > this.limit / 4) this.collector?.check()
+    if (this.needsEachTick) this.collector?.check()
     if (now < this.nextSecondAt) return
     this.nextSecondAt = now + 1_000
     this.backpressure.onSecond()
