@@ -49,7 +49,7 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     openFileLimit: openFileLimit(),
     filesForHttp: connectionsOverHttp(settings)
   })
-  services.bans.onBanned = (ban) => disconnectBanned(listeners, ban)
+  services.bans.onBanned.listen((ban) => disconnectBanned(listeners, ban))
   shutdown.listeners = listeners
   live.afterChange(Effect.fnUntraced(function* ({ failedListeners, former, isReload, next }) {
     for (const name of yield* listeners.apply(live.current)) {

@@ -99,8 +99,7 @@ export const startCore = Effect.fn("startCore")(function* (
   const services = makeServices(parts, { wheel, retainer, router, groups, streams }, () => sessions.all())
   const sparkplug = () => parts.access.builtIn.settings().sparkplug
   services.publish.hooks.births = new SparkplugBirths({ ...services, settings: sparkplug })
-  const sessions: Sessions = new Sessions(services, sessionSupervisor)
-  sessions.admission.overload = overload
+  const sessions: Sessions = new Sessions(services, sessionSupervisor, overload)
   const ruleSessions = new RuleSessions(sessions)
   const identity = bridgeIdentity(foundation.settings, sessions.bridges)
   sessions.bridges.follow(() => marks.renamed())

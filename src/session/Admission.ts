@@ -5,6 +5,7 @@ import { isOfClient } from "../config/sessionIds.ts"
 import { noOwner, type Owner, ownerOf } from "../ledger/Owner.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
+import { SetOnce } from "../std/hooks.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import type { Session } from "./Session.ts"
 import type { SessionServices } from "./SessionServices.ts"
@@ -64,13 +65,13 @@ export interface NodeOverload {
 }
 
 export class Admission {
-  /** Set before the broker listens. */
-  overload: NodeOverload | null = null
-  /** Null: there are no other nodes. */
-  remote: RemoteUsage | null = null
+  /** The other nodes of a cluster. */
+  readonly remote = new SetOnce<RemoteUsage>()
   private readonly registry: AdmittingRegistry
+  private readonly overload: NodeOverload
 
-  constructor(registry: AdmittingRegistry) {
+  constructor(registry: AdmittingRegistry, overload: NodeOverload) {
+    this.overload = overload
     this.registry = registry
   }
 
@@ -92,7 +93,7 @@ export class Admission {
 
   /** A clean start resumes nothing. So it is refused before its password check, which takes memory too. */
   refusalBeforeLogin({ cleanStart }: Connect): Refusal | undefined {
-    return cleanStart && this.overload?.isMemoryHigh === true ? this.overload.refuseForMemory() : undefined
+    return cleanStart && this.overload.isMemoryHigh ? this.overload.refuseForMemory() : undefined
   }
 
   /** Returns true if it has refused the CONNECT. These reasons hold even after a claim. */
@@ -153,8 +154,8 @@ export class Admission {
 
   /** Returns false if there is nobody left to ask. Otherwise the request comes again, or `onDropped` is called. */
   private askPeers(request: OpenRequest, owner: Owner, onDropped: () => void): boolean {
-    const { registry, remote } = this
-    if (remote === null || request.found !== undefined) return false
+    const { registry, remote: { value: remote } } = this
+    if (remote === undefined || request.found !== undefined) return false
     remote.find(request.clientId, owner, (found) => {
       // A client that has given up may have a later connection by now.
       if (request.connection.hasClosed === true || !registry.request({ ...request, found })) onDropped()
@@ -169,7 +170,7 @@ export class Admission {
     const exceeded = (resource: ClusterResource) =>
       own[resource] || found?.[resource] === true
         ? undefined
-        : tallies.exceededQuota(resource, owner, 1 + (remote?.countOf(resource, owner, found?.silent) ?? 0))
+        : tallies.exceededQuota(resource, owner, 1 + (remote.value?.countOf(resource, owner, found?.silent) ?? 0))
     const limit = exceeded("connections") ?? exceeded("sessions")
     if (limit === undefined) return false
     const refuseAtQuota = () => {

@@ -5,6 +5,7 @@
 import type { Ledger } from "../ledger/Ledger.ts"
 import { noOwner, type Owner } from "../ledger/Owner.ts"
 import type { Tally } from "../ledger/Tally.ts"
+import { Signal } from "../std/hooks.ts"
 
 /** The limits for all sessions together. All zones share this object, and a change of the settings updates it. */
 export interface NodeLimits {
@@ -29,7 +30,7 @@ interface Count {
 
 export class SessionTallies {
   /** Gets each owner whose connections or sessions change, while they are counted for each owner. */
-  onChange: ((owner: Owner) => void) | null = null
+  readonly onChange = new Signal<[owner: Owner]>()
   private readonly ledger: Ledger
   private readonly limits: NodeLimits
   private readonly sessions: () => Iterable<{ readonly usage: SessionUsage }>
@@ -53,13 +54,13 @@ export class SessionTallies {
     addTo(connections, owner, sign * usage.connections)
     addTo(sessions, owner, sign * usage.sessions)
     addTo(subscriptions, owner, sign * usage.subscriptions)
-    if (connections.tally !== null || sessions.tally !== null) this.onChange?.(owner)
+    if (connections.tally !== null || sessions.tally !== null) this.onChange.emit(owner)
   }
 
   addConnection(owner: Owner, sign: 1 | -1): void {
     const { connections } = this.counts
     addTo(connections, owner, sign)
-    if (connections.tally !== null) this.onChange?.(owner)
+    if (connections.tally !== null) this.onChange.emit(owner)
   }
 
   addSubscriptions(owner: Owner, cost: number): void {

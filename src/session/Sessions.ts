@@ -12,10 +12,11 @@ import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Supervisor } from "../otp/Supervisor.ts"
 import type { Subscriber } from "../router/Route.ts"
 import type { Subscription } from "../router/Subscription.ts"
+import { SetOnce } from "../std/hooks.ts"
 import { invariant } from "../std/invariant.ts"
 import type { StoredSession } from "../store/Engine.ts"
 import { whenCommitted } from "../store/whenCommitted.ts"
-import { Admission, type AdmittingRegistry, type OpenRequest } from "./Admission.ts"
+import { Admission, type AdmittingRegistry, type NodeOverload, type OpenRequest } from "./Admission.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import { BridgeSession } from "./bridges/BridgeSession.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
@@ -56,19 +57,25 @@ export class Sessions extends MailboxActor<SessionsMessage>
   private readonly unstoredEnds = new Map<string, number>()
   /** The sessions of one zone share their services. */
   private readonly zones = new Map<string, SessionServices>()
-  /** Null: there are no other nodes. Set before the broker listens. */
-  remote: RemoteSessions | null = null
-  readonly admission: Admission = new Admission(this)
+  /** Set before the broker listens. Its `remote` changes when the cluster changes over to database ownership. */
+  readonly cluster = new SetOnce<{ readonly remote: RemoteSessions }>()
+  readonly admission: Admission
   readonly claiming: WaitingConnects = new WaitingConnects(this)
   readonly transfers: Transfers = new Transfers(this)
 
   /** Each session is a child of `supervisor`. */
-  constructor(services: SessionServices, supervisor: Supervisor) {
+  constructor(services: SessionServices, supervisor: Supervisor, overload: NodeOverload) {
     super("sessions", services.scheduler, mailboxCapacity)
     this.services = services
     this.supervisor = supervisor
+    this.admission = new Admission(this, overload)
     this.bridges = new BridgeRegister(services.journal)
     this.bridges.follow(() => this.changeSettings(services.settings))
+  }
+
+  /** Null: there are no other nodes. */
+  get remote(): RemoteSessions | null {
+    return this.cluster.value?.remote ?? null
   }
 
   /** The number of sessions of all kinds. */

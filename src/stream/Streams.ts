@@ -189,7 +189,7 @@ export class Streams {
       if (stream.settings === undefined && stream.logs.size + stream.readers === 0) this.byName.delete(stream.name)
     }
     this.topics.onSecond()
-    this.sources.remote?.onSecond()
+    this.sources.remote.value?.onSecond()
     for (const cursor of this.cursors) cursor.onSecond()
     const { engine, fork, journal, log } = this.options
     if (!this.mayHaveOrphans || engine === undefined || journal.failing !== null) return

@@ -51,10 +51,10 @@ describe("requests between nodes", () => {
   it("arrive as they were sent, and so does a response of many frames", async () => {
     const long = Buffer.alloc(3_000_000, "0123456789abc")
     const got: Array<unknown> = []
-    requests.b.respond = (asked, limitMillis) => {
+    requests.b.respond.set((asked, limitMillis) => {
       got.push({ ...asked, body: String(asked.body) }, limitMillis)
       return Promise.resolve(ok(long))
-    }
+    })
     const response = await settled(requests.a.ask("b", request, 60_000))
     assert.deepStrictEqual(got, [{ ...request, body: "{}" }, 60_000])
     assert.deepInclude(response, { status: 200, headers: [["content-type", "text/plain"]] })
@@ -63,22 +63,22 @@ describe("requests between nodes", () => {
 
   it("end in time if the other node is silent, and a late response changes nothing", async () => {
     let respondLate: (response: ApiResponse) => void = () => {}
-    requests.b.respond = () => new Promise((resolve) => respondLate = resolve)
+    requests.b.respond.set(() => new Promise((resolve) => respondLate = resolve))
     const before = network.now
     assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "it did not respond in time" })
     assert.isAtMost(network.now - before, 2_200)
     respondLate(ok(Buffer.from("late")))
-    requests.b.respond = () => Promise.resolve(ok(Buffer.from("second")))
+    requests.b.respond.set(() => Promise.resolve(ok(Buffer.from("second"))))
     const next = await settled(requests.a.ask("b", request, 2_000)) as ApiResponse
     assert.strictEqual(String(next.body), "second")
   })
 
   it("are not carried out by a node that stood still until nobody waited", async () => {
     const done: Array<string> = []
-    requests.b.respond = ({ path }) => {
+    requests.b.respond.set(({ path }) => {
       done.push(path)
       return Promise.resolve(ok(Buffer.from("x")))
-    }
+    })
     network.stall("a", "b")
     const late = requests.a.ask("b", { ...request, path: "/late" }, 2_000)
     assert.deepStrictEqual(await settled(late), { reason: "it did not respond in time" })
@@ -91,10 +91,10 @@ describe("requests between nodes", () => {
 
   it("end at once if there is no link, or if it breaks", async () => {
     assert.deepStrictEqual(await settled(requests.a.ask("c", request, 2_000)), { reason: "there is no link to it" })
-    requests.b.respond = () => {
+    requests.b.respond.set(() => {
       network.disconnect("a", "b")
       return Promise.resolve(ok(Buffer.from("nobody waits")))
-    }
+    })
     assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "the link to it broke" })
   })
 
@@ -105,13 +105,13 @@ describe("requests between nodes", () => {
 
   it("get 503 above the number that a node serves at the same time, and 500 after a defect", async () => {
     const waiting: Array<(response: ApiResponse) => void> = []
-    requests.b.respond = () => new Promise((resolve) => waiting.push(resolve))
+    requests.b.respond.set(() => new Promise((resolve) => waiting.push(resolve)))
     const all = Array.from({ length: maxForPeer + 1 }, () => requests.a.ask("b", request, 60_000))
     assert.deepInclude(await settled(all[maxForPeer] ?? all[0]!), { status: 503 })
     assert.strictEqual(waiting.length, maxForPeer)
     for (const respond of waiting) respond(ok(Buffer.from("x")))
     for (const response of await settled(Promise.all(all.slice(0, -1)))) assert.deepInclude(response, { status: 200 })
-    requests.b.respond = () => Promise.reject(new Error("broken"))
+    requests.b.respond.set(() => Promise.reject(new Error("broken")))
     assert.deepInclude(await settled(requests.a.ask("b", request, 60_000)), { status: 500 })
   })
 

@@ -80,7 +80,7 @@ class Nodes {
       )
       bus.add(moves.ownership)
       bus.add(moves)
-      sessions.remote = moves.ownership
+      sessions.cluster.set(moves)
       this.takeovers.set(name, moves)
     }
     this.network.connectAll()
@@ -248,12 +248,12 @@ describe.each(["sqlite", "none"] as const)("a session moves, store: %s", (engine
     for (const one of names) for (const other of names) if (one < other) nodes.network.disconnect(one, other)
     for (const name of ["c", "b"] as const) {
       const { sessions } = nodes.of(name).broker
-      const { remote } = sessions
-      sessions.remote = null
+      const { remote } = nodes.takeover(name)
+      nodes.takeover(name).remote = null
       const client = await nodes.of(name).durable(5, "s")
       await client.subscribe("q", 1)
       await client.disconnect()
-      sessions.remote = remote
+      nodes.takeover(name).remote = remote
       nodes.takeover(name).ownership.begin()
       expect(sessions.get("s")?.move.token).toBe(0)
     }

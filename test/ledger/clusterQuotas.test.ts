@@ -24,7 +24,7 @@ const codeOf = async (node: ClusteredBroker, options: ConnectOptions) => {
 const knows = ({ broker, name }: ClusteredBroker, resource: "connections" | "sessions", count: number) =>
   until(
     `${name} knows ${count} ${resource}`,
-    () => broker.sessions.admission.remote.countOf(resource, "user ann") === count
+    () => broker.sessions.admission.remote.value.countOf(resource, "user ann") === count
   )
 
 /** Keeps the claims of a node back until the result is called. */

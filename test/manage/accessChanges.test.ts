@@ -119,9 +119,8 @@ describe("an access rule", () => {
   it("is in force at every moment of many moves, and has its position after a restart", async () => {
     await start()
     await addRules(deny, allow, { effect: "allow", topics: ["z"] })
-    const { rules } = inner.broker.services
     const sizes = new Set<number>()
-    rules.replaced = () => void sizes.add(inner.broker.builtIn.rules.list.length)
+    inner.broker.builtIn.rules.onChange.listen(() => sizes.add(inner.broker.builtIn.rules.list.length))
     // So many moves use up the room between the ranks.
     for (let round = 0; round < 31; round++) {
       await call("PATCH", `rules/${2 - round % 2}`, { before: 1 + round % 2 })

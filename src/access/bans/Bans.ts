@@ -6,6 +6,7 @@ import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import { evictOldest } from "../../std/BoundedMap.ts"
+import { Signal } from "../../std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
@@ -39,7 +40,7 @@ const sweepMillis = 10_000
 
 export class Bans extends ReplicatedRecords<Ban> {
   readonly list = new BanList()
-  onBanned: (ban: Ban) => void = () => {}
+  readonly onBanned = new Signal<[ban: Ban]>()
   /** The batch of the journal that contains the last change. */
   changedIn = 0
   private settings: BansSettings
@@ -82,7 +83,7 @@ export class Bans extends ReplicatedRecords<Ban> {
   add(ban: Ban, author = ban.by): boolean {
     if (!this.makeRoomFor(banKey(ban))) return false
     this.put(ban, author)
-    if (this.settings.dropConnected) this.onBanned(ban)
+    if (this.settings.dropConnected) this.onBanned.emit(ban)
     return true
   }
 

@@ -2,6 +2,7 @@
 // They are a grow-only set: a revocation is a record of its own, and no record is ever replaced by another state or
 // deleted. So no merge, limit or clock can undo a revocation.
 import { Schema } from "effect"
+import { Signal } from "../../std/hooks.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 
@@ -56,7 +57,7 @@ export const clientCertificateKind = {
 
 export class ClientCertificates extends ReplicatedRecords<ClientCertificate> {
   /** Called after each revocation, also one of another node. */
-  onRevoked = (): void => {}
+  readonly onRevoked = new Signal()
   private readonly bySerial = new Map<string, ClientCertificate>()
   private readonly revokedIds = new Set<string>()
 
@@ -81,7 +82,7 @@ export class ClientCertificates extends ReplicatedRecords<ClientCertificate> {
   put(entry: ClientCertificate, value?: Uint8Array): void {
     this.restore(keyOf(entry), entry)
     this.write(keyOf(entry), entry, value)
-    if (entry.revoked_at !== null) this.onRevoked()
+    if (entry.revoked_at !== null) this.onRevoked.emit()
   }
 
   /** The two records of a certificate may arrive in any order. */

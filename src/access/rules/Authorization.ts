@@ -75,8 +75,6 @@ export class Authorization {
 /** Holds the Authorization in force. A reload replaces it. */
 export interface InForce {
   authorization: Authorization
-  /** Called when rules have changed without a reload, so connected clients have to be checked again. */
-  replaced?: () => void
   /** Denies the stored wills while the store lacks security records. All other publishers are refused or wait. */
   lock?: Decision | undefined
 }

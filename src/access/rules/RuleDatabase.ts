@@ -5,6 +5,7 @@
 // erased, because other nodes take the records one by one.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
+import { Signal } from "../../std/hooks.ts"
 import { InputError } from "../../std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -77,7 +78,8 @@ export const ruleFileOf = (rules: ReadonlyArray<KeptRule>): RuleFile => ({
 })
 
 export class RuleDatabase extends ReplicatedRecords<Ranked> {
-  private readonly changed: (rules: RuleSet) => void
+  /** The first listener puts the new rules in force. */
+  readonly onChange = new Signal<[rules: RuleSet]>()
   /** The same rules, ready for evaluation. A change costs the same for any number of rules. */
   readonly set = new RuleSet(ruleFileOf([]))
   readonly texts = new RuleTexts()
@@ -85,10 +87,8 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   private lastNumber = 0
   private lastAddedHere: Rule | undefined
 
-  /** `changed` puts the new rules in force. */
-  constructor(journal: Journal, maximum: () => number, changed: (rules: RuleSet) => void) {
+  constructor(journal: Journal, maximum: () => number) {
     super(journal, ruleKind, maximum)
-    this.changed = changed
   }
 
   /** Later changes do not affect the result. */
@@ -107,7 +107,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     if (at instanceof InputError) return at
     const batch = this.put({ ...kept, rank: this.rankAt(at) })
     this.lastAddedHere = kept.rule
-    this.changed(this.set)
+    this.onChange.emit(this.set)
     return { number: kept.number, batch }
   }
 
@@ -138,7 +138,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
       this.unlist(keyOf(former.rank))
       batch = this.erase(keyOf(former.rank))
     }
-    this.changed(this.set)
+    this.onChange.emit(this.set)
     return { number: this.list[at > from ? at - 1 : at]?.number ?? kept.number, batch }
   }
 
@@ -159,7 +159,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
     this.unlist(key)
     this.restore(key, ranked)
     this.write(key, ranked, value)
-    this.changed(this.set)
+    this.onChange.emit(this.set)
     return true
   }
 
@@ -196,7 +196,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   private removeAt(key: string): number {
     this.unlist(key)
     const batch = this.erase(key)
-    this.changed(this.set)
+    this.onChange.emit(this.set)
     return batch
   }
 

@@ -1,5 +1,6 @@
 // The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
 // start, and the management API changes them.
+import { Signal } from "../../std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { isGenerated } from "../authentication/passwords/PasswordHash.ts"
@@ -9,7 +10,7 @@ const hasChosenPassword = (user: User | undefined): boolean => user !== undefine
 
 export class UserDatabase extends NamedRecords<User> {
   /** Called after each change, wherever it came from. Cached results may be wrong after a change. */
-  onChange: () => void = () => {}
+  readonly onChange = new Signal()
   /** The names in order. Made when they are needed, and again after a change. */
   private names: ReadonlyArray<string> | undefined
   private chosenPasswords = 0
@@ -53,7 +54,7 @@ export class UserDatabase extends NamedRecords<User> {
     this.countChange(name, user)
     if (!this.entries.has(name)) this.names = undefined
     const batch = super.write(name, user)
-    this.onChange()
+    this.onChange.emit()
     return batch
   }
 
@@ -61,7 +62,7 @@ export class UserDatabase extends NamedRecords<User> {
     this.countChange(name, undefined)
     this.names = undefined
     const batch = super.erase(name)
-    this.onChange()
+    this.onChange.emit()
     return batch
   }
 }

@@ -116,8 +116,8 @@ export const clientRecheck = (broker: CheckedBroker, live: LiveSettings): ChildS
   live.afterChange(recheck)
   const changes = Effect.runSync(Queue.sliding<true>(1))
   const changed = () => void Queue.offerUnsafe(changes, true)
-  broker.services.rules.replaced = changed
-  broker.builtIn.clientCertificates.onRevoked = changed
+  broker.builtIn.rules.onChange.listen(changed)
+  broker.builtIn.clientCertificates.onRevoked.listen(changed)
   return {
     id: "rejudging",
     kind: "worker",

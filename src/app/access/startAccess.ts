@@ -56,7 +56,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
     losses.whenUnlocked(() => rules.inForce.lock = undefined)
   }
   const authentication = yield* startAuthentication(settings, { log, counters, now, onOverload, users: builtIn.users })
-  builtIn.users.onChange = authentication.forget
+  builtIn.users.onChange.listen(authentication.forget)
   /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */
   const replaceRules = (next: Settings) =>
     Effect.map(rules.read(next), (read) => void (rules.inForce.authorization = read.replacing(builtIn.rules.set)))
@@ -78,10 +78,8 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
 ): Effect.fn.Return<Omit<BuiltInAccess, "passwords">, StoreFailure> {
   const { journal } = store
   let inUse = settings
-  const rules = new RuleDatabase(journal, () => ruleKind.limit(inUse), (changed) => {
-    inForce.authorization = inForce.authorization.replacing(changed)
-    inForce.replaced?.()
-  })
+  const rules = new RuleDatabase(journal, () => ruleKind.limit(inUse))
+  rules.onChange.listen((changed) => inForce.authorization = inForce.authorization.replacing(changed))
   const users = new UserDatabase(journal, () => userKind.limit(inUse))
   const keys = new ApiKeys(journal)
   const accounts = new NamedRecords(journal, accountKind, accountKind.limit)

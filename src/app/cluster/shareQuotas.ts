@@ -41,11 +41,11 @@ export const shareQuotas = (node: PreparedNode, { services, sessions }: Core): v
       silent: peers.filter((_, index) => parts[index] === undefined)
     }
   }
-  tallies.onChange = (owner) => counts.changed(owner)
-  sessions.admission.remote = {
+  tallies.onChange.listen((owner) => counts.changed(owner))
+  sessions.admission.remote.set({
     countOf: counts.countOf.bind(counts),
     find: (clientId, owner, done) => void find(clientId, owner).then(done)
-  }
+  })
 }
 
 const nothing: OwnPart = { connections: false, sessions: false }

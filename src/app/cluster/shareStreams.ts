@@ -68,7 +68,7 @@ export const shareStreams = Effect.fnUntraced(function* (
   yield* recordState(store, { [holderKind]: (row) => catalog.restore(row) }).restore
   cluster.add(handOver, catalog)
   membership.listen(catalog)
-  streams.sources.remote = {
+  streams.sources.remote.set({
     streamsOf: (member) => catalog.streamsOf(member),
     settled: catalog.settled,
     onSecond: () => {
@@ -81,6 +81,6 @@ export const shareStreams = Effect.fnUntraced(function* (
     of: (member) => ({
       ask: (kind, question) => Effect.flatMap(whenLinked(member), () => sourceOf(member).ask(kind, question))
     })
-  }
+  })
   return handOver
 })

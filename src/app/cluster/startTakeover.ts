@@ -94,7 +94,7 @@ export const startTakeover = Effect.fnUntraced(function* (
   })
   cluster.add(takeover.ownership)
   membership.listen({ memberChanged: (name, status) => takeover.ownership.memberChanged?.(name, status) })
-  sessions.remote = takeover.ownership
+  sessions.cluster.set(takeover)
   if (takeover.ownership instanceof GossipOwnership) takeover.ownership.begin()
   if (owners !== undefined) startDatabase(needs, takeover, owners, stages)
   cluster.add(takeover, earlyCopies)

@@ -1,6 +1,7 @@
 // Sends requests of the management API to other nodes, and responds to theirs. The other node trusts the role that this
 // node sends. A reader ignores what follows the fields that it knows, so later versions can add fields.
 import { sum } from "../../std/collections.ts"
+import { SetOnce } from "../../std/hooks.ts"
 import { FrameKind } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
 import type { PeerRequests } from "./PeerRequests.ts"
@@ -19,13 +20,18 @@ const maxTextBytes = 0xffff
 
 export class ApiRequests {
   /** Serves a request of another node, which waits for `limitMillis` at most. It is set once this node can respond. */
-  respond: (request: ApiRequest, limitMillis: number, signal: AbortSignal) => Promise<ApiResponse> = () =>
-    Promise.resolve(refusal("busy", "the node is starting"))
+  readonly respond = new SetOnce<
+    (request: ApiRequest, limitMillis: number, signal: AbortSignal) => Promise<ApiResponse>
+  >()
   private readonly requests: PeerRequests
 
   constructor(requests: PeerRequests) {
     this.requests = requests
-    requests.serve(apiRequest, (request, { limitMillis, signal }) => this.respond(request, limitMillis, signal))
+    requests.serve(
+      apiRequest,
+      (request, { limitMillis, signal }) =>
+        this.respond.value?.(request, limitMillis, signal) ?? Promise.resolve(refusal("busy", "the node is starting"))
+    )
   }
 
   async ask(peer: string, request: ApiRequest, limitMillis: number): Promise<ApiResponse | NoResponse> {

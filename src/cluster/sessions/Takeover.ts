@@ -54,6 +54,8 @@ export class Takeover implements BusPart {
   ]
   /** It changes once, if the cluster goes over from gossip to the database. */
   ownership: Ownership
+  /** Gets the claims of the registry. In a change-over to the database, it changes before `ownership` does. */
+  remote: Ownership
   readonly arrivals: Arrivals
   readonly departures: Departures
   /** Peers that are about to stop and accept no clients. */
@@ -90,7 +92,7 @@ export class Takeover implements BusPart {
       absent: () => this.hasHandedOver ? nobody : options.reconciler?.absences.absent ?? nobody,
       isBlocked: (clientId) => this.arrivals.has(clientId) || this.mustResync(clientId)
     })
-    this.ownership = makeOwnership(this)
+    this.remote = this.ownership = makeOwnership(this)
   }
 
   // --- questions of the parts --------------------------------------------------------------------------------------

@@ -286,7 +286,7 @@ const outcomesOfStores = ({ clusteredNode, engine, services }: ManagedNode, memb
   const copied = { lost: false, reason: "the members have copies, except of changes that never reached them" }
   const adopted = { lost: false, reason: "its store waits for the adoption" }
   const shared: ReadonlyArray<StateKind> = ["retained", "settings", "access"]
-  const streams = new Set(members.flatMap((name) => [...services.streams.sources.remote?.streamsOf(name) ?? []]))
+  const streams = new Set(members.flatMap((name) => [...services.streams.sources.remote.value?.streamsOf(name) ?? []]))
   const history = streams.size === 0 ? own : { ...own, reason: `${own.reason} (streams: ${[...streams].join(", ")})` }
   const ofKind = (kind: StateKind) => shared.includes(kind) ? copied : kind === "streams" ? history : own
   return stateKinds.map((kind) => ({ kind, count: null, ...isAdopted ? adopted : ofKind(kind) }))

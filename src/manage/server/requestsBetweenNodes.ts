@@ -57,12 +57,12 @@ export const otherNodes = (
 /** Responds to the requests of other nodes from now on. */
 export const serveOtherNodes = (apiRequests: ApiRequests, api: ApiHandler): void => {
   const streams = new SentStreams()
-  apiRequests.respond = async (request, limitMillis) => {
+  apiRequests.respond.set(async (request, limitMillis) => {
     const ofStream = streams.respond(request, limitMillis)
     if (ofStream !== undefined) return ofStream
     const response = await api(webRequest(request), principalOf(request))
     return isEventStream(response) ? streams.open(response) : readResponse(response, limitMillis)
-  }
+  })
 }
 
 const webRequest = ({ accept, body, contentType, method, path }: ApiRequest): Request =>

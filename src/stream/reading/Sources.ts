@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import { getOrInsert } from "../../std/collections.ts"
+import { SetOnce } from "../../std/hooks.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Absence, LogSource, Question, Questions, RemoteSources, Responses } from "./LogSource.ts"
 
@@ -30,7 +31,7 @@ export interface HeldPage {
 export class Sources {
   readonly self: string
   /** Null if this node is in no cluster. */
-  remote: RemoteSources | null = null
+  readonly remote = new SetOnce<RemoteSources>()
   /** Runs the work in the background. Returns a function that cancels it. */
   readonly fork: (work: Effect.Effect<void>) => () => void
   private readonly local: LogSource
@@ -51,7 +52,7 @@ export class Sources {
   }
 
   get nodes(): ReadonlyArray<string> {
-    return [this.self, ...this.remote?.names() ?? []]
+    return [this.self, ...this.remote.value?.names() ?? []]
   }
 
   ask<Kind extends Question>(
@@ -59,10 +60,12 @@ export class Sources {
     kind: Kind,
     question: Questions[Kind]
   ): Effect.Effect<Responses[Kind], Absence> {
-    const asking = (node === this.self || this.remote === null ? this.local : this.remote.of(node)).ask(kind, question)
+    const asking = (node === this.self ? this.local : this.remote.value?.of(node) ?? this.local).ask(kind, question)
     if (kind === "watch") return asking
     const inTurn = this.ofOwners.take(`${node}\0${owner}`, this.ofNodes.take(node, asking))
-    return kind === "seek" && node === this.self ? Effect.andThen(this.remote?.settled ?? Effect.void, inTurn) : inTurn
+    return kind === "seek" && node === this.self
+      ? Effect.andThen(this.remote.value?.settled ?? Effect.void, inTurn)
+      : inTurn
   }
 
   search(owner: Owner, work: Effect.Effect<void>): Effect.Effect<void> {

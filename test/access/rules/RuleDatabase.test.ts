@@ -29,10 +29,11 @@ const setup = () => {
   })
   const seen: Array<RuleSet> = []
   const maximum = { value: 100 }
-  const rules = new RuleDatabase(journal, () => maximum.value, (set) => seen.push(set))
+  const rules = new RuleDatabase(journal, () => maximum.value)
+  rules.onChange.listen((set) => seen.push(set))
   const settle = () => new Promise((resolve) => journal.whenIdle(() => resolve(undefined)))
   const again = () => {
-    const read = new RuleDatabase(journal, () => 100, () => {})
+    const read = new RuleDatabase(journal, () => 100)
     for (const [key, value] of [...records].sort(([a], [b]) => a < b ? -1 : 1)) assert.isTrue(read.load(key, value))
     return read
   }

@@ -8,7 +8,7 @@ it("another node is never without a denial that is moved or edited", () => {
   const denies: Array<boolean> = []
   const databaseOf = (take: (key: string, value: Uint8Array | null) => void) => {
     const record = (_: string, key: string, value: Uint8Array | null = null) => (take(key, value), 0)
-    return new RuleDatabase({ putRecord: record, deleteRecord: record } as never, () => 3, () => {})
+    return new RuleDatabase({ putRecord: record, deleteRecord: record } as never, () => 3)
   }
   const other = databaseOf(() => {})
   const here = databaseOf((key, value) => {
@@ -37,7 +37,7 @@ const replicated = (count: number) => {
   const fresh = new Map<string, Uint8Array | null>()
   const record = (_: string, key: string, value: Uint8Array | null = null) => (fresh.set(key, value), 0)
   const databaseOf = (write: typeof record) =>
-    new RuleDatabase({ putRecord: write, deleteRecord: write } as never, () => 2_000, () => {})
+    new RuleDatabase({ putRecord: write, deleteRecord: write } as never, () => 2_000)
   const [here, other] = [databaseOf(record), databaseOf(() => 0)]
   const numbersByKey = new Map<string, number>()
   /** Every release takes the order from the keys. Only the first record of a rule can decide. */

@@ -296,7 +296,7 @@ export const changeOver = Effect.fnUntraced(function* (changeover: Changeover, s
   const { bus, database, endGossip, isGossipBusy, log, sessions, takeover } = changeover
   if (stages.get(bus.self.name) !== Stage.Entered) {
     yield* awaitMembers(changeover, Stage.Registered, (now) => unregistered(changeover, now))
-    sessions.remote = database
+    takeover.remote = database
     while (isGossipBusy() || takeover.moving > 0) yield* Effect.sleep(lookMillis)
     yield* awaitMembers(changeover, Stage.Paused, behind(Stage.Paused))
     yield* inClusterTurn(takeover, endGossip)
