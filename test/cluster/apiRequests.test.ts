@@ -63,12 +63,13 @@ describe("requests between nodes", () => {
 
   it("end in time if the other node is silent, and a late response changes nothing", async () => {
     let respondLate: (response: ApiResponse) => void = () => {}
-    requests.b.respond.set(() => new Promise((resolve) => respondLate = resolve))
+    let respond = () => new Promise<ApiResponse>((resolve) => respondLate = resolve)
+    requests.b.respond.set(() => respond())
     const before = network.now
     assert.deepStrictEqual(await settled(requests.a.ask("b", request, 2_000)), { reason: "it did not respond in time" })
     assert.isAtMost(network.now - before, 2_200)
     respondLate(ok(Buffer.from("late")))
-    requests.b.respond.set(() => Promise.resolve(ok(Buffer.from("second"))))
+    respond = () => Promise.resolve(ok(Buffer.from("second")))
     const next = await settled(requests.a.ask("b", request, 2_000)) as ApiResponse
     assert.strictEqual(String(next.body), "second")
   })
@@ -105,13 +106,14 @@ describe("requests between nodes", () => {
 
   it("get 503 above the number that a node serves at the same time, and 500 after a defect", async () => {
     const waiting: Array<(response: ApiResponse) => void> = []
-    requests.b.respond.set(() => new Promise((resolve) => waiting.push(resolve)))
+    let serve = () => new Promise<ApiResponse>((resolve) => waiting.push(resolve))
+    requests.b.respond.set(() => serve())
     const all = Array.from({ length: maxForPeer + 1 }, () => requests.a.ask("b", request, 60_000))
     assert.deepInclude(await settled(all[maxForPeer] ?? all[0]!), { status: 503 })
     assert.strictEqual(waiting.length, maxForPeer)
     for (const respond of waiting) respond(ok(Buffer.from("x")))
     for (const response of await settled(Promise.all(all.slice(0, -1)))) assert.deepInclude(response, { status: 200 })
-    requests.b.respond.set(() => Promise.reject(new Error("broken")))
+    serve = () => Promise.reject(new Error("broken"))
     assert.deepInclude(await settled(requests.a.ask("b", request, 60_000)), { status: 500 })
   })
 
