@@ -60,8 +60,8 @@ export const commitLastBatches = (
   { journal, scheduler }: Pick<SessionServices, "journal" | "scheduler">
 ): Effect.Effect<unknown> =>
   until(() => !scheduler.busy, 0).pipe(
-    // The next start would take a step of the system clock since the last commit for downtime.
-    Effect.andThen(Effect.sync(() => scheduler.clock.behind > 0 && journal.beat())),
+    // The broker's clock continues from this commit, and a step of the system clock does not count as downtime.
+    Effect.andThen(Effect.sync(() => journal.beat())),
     Effect.andThen(Effect.callback<void>((resume) => journal.whenIdle(() => resume(Effect.void)))),
     Effect.timeoutOption(lastCommitMillis)
   )

@@ -146,6 +146,18 @@ export const duration = (least: string, most: string, also?: "0s" | "never"): Va
   })
 }
 
+export const durationOrAuto = (least: string, most: string): ValueCodec<number | "auto", string> => {
+  const { read, shape } = duration(least, most)
+  return codec<number | "auto", string>(
+    `"auto", or a duration from "${least}" to "${most}" (a bare number is milliseconds)`,
+    {
+      shape,
+      read: (input) => input === "auto" ? input : read(input),
+      write: (value) => value === "auto" ? value : formatDuration(value)
+    }
+  )
+}
+
 const sizeText = (bytes: number): string =>
   bytes > 0 && bytes % 1024 === 0 ? `"${formatSize(bytes)}"` : `${grouped(bytes)} bytes`
 

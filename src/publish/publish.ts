@@ -105,7 +105,10 @@ export const refusedForOwner = (owner: Owner, limit: string): PublishResult | un
 export interface PublishParts {
   readonly router: Pick<Router, "marks" | "match" | "publish" | "publishHere" | "remote">
   readonly retainer: Pick<Retainer, "limitFor" | "store" | "storeAccepted">
-  readonly journal: Pick<Journal, "announce" | "changes" | "failing" | "batch" | "isOverQuota" | "withoutQuota">
+  readonly journal: Pick<
+    Journal,
+    "announce" | "changes" | "failing" | "batch" | "hurryRetained" | "isOverQuota" | "withoutQuota"
+  >
   readonly counters: Counters
   readonly log: Pick<EventLog, "about">
 }
@@ -223,8 +226,11 @@ const decisionOf = (
 
 /** A will was accepted with its CONNECT, and a delayed message at its arrival. So a full store takes them too. */
 const retainAccepted = ({ journal, retainer }: PublishParts, message: Message, source: Source): boolean => {
-  if (source.isRetainPromised === true) return retainer.storeAccepted(message)
-  return journal.isOverQuota ? journal.withoutQuota(() => retainer.store(message)) : retainer.store(message)
+  const store = () => retainer.store(message)
+  const isRetained = source.isRetainPromised === true ? retainer.storeAccepted(message) : journal.withoutQuota(store)
+  // Its own record is deleted now. So nothing would publish it again after a crash.
+  if (source.isDurable) journal.hurryRetained(message.topic)
+  return isRetained
 }
 
 const refuse = (counters: Counters, result: PublishResult): PublishResult => {

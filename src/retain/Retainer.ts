@@ -248,7 +248,7 @@ export class Retainer extends MailboxActor<Message> {
     if (!this.cast(message)) return this.reject("retain.mailbox_capacity", message)
     this.waitingBytes += retainedMemory(message)
     // Recorded in the publisher's turn, so that the acknowledgement can wait for the right batch.
-    if (message.qos === 0) journal?.retainLazily(message.topic, kept)
+    if (message.qos === 0) journal?.retainLazily(message.topic, kept, this.tree)
     else journal?.retain(message.topic, kept)
     this.replicas?.taken(message)
     // A later SUBSCRIBE must find this message, so the retainer runs before the queued actors.

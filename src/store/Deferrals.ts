@@ -5,11 +5,17 @@
 // does not count while a crash could bring back a delivery that has ended, because that one would then come last.
 import type { Scheduler } from "../otp/Scheduler.ts"
 
+/** A PUBACK is prompt if it comes within this time, and before the end of the commit. In ms. */
+export const promptMillis = 1
+
 /** The deliveries of one PUBLISH, or of one frame from a peer. */
 export class Deferral {
   /** `Journal.changes` before the first of them. */
   readonly from: number
+  readonly madeAt: number
   unacknowledged = 0
+  /** The deliveries without a prompt PUBACK, whether that has counted or not. */
+  notPrompt = 0
   /**
    * The commit begins at this `Scheduler.idleMillis`, or within two ticks. Busy time does not count, because the PUBACKs
    * may be waiting for this broker.
@@ -18,8 +24,9 @@ export class Deferral {
   /** Null after the commit, so that a queued message keeps no connection in memory. */
   waiter: { wake(): void } | null = null
 
-  constructor(from: number) {
+  constructor(from: number, now: number) {
     this.from = from
+    this.madeAt = now
   }
 
   acknowledged(): void {
@@ -46,6 +53,10 @@ export class Deferrals {
   constructor(scheduler: Scheduler, commit: () => void) {
     this.scheduler = scheduler
     this.commit = commit
+  }
+
+  get isInFlight(): boolean {
+    return this.inFlight > 0
   }
 
   add(deferral: Deferral): void {

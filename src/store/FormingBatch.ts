@@ -97,6 +97,10 @@ export class FormingBatch {
     this.retained.set(topic, message)
   }
 
+  hasRetained(topic: string): boolean {
+    return this.retained.has(topic)
+  }
+
   subscribe(row: SubscriptionRow): void {
     const { session, topicFilter } = row
     this.bytes += rowBytes + topicFilter.length
@@ -280,6 +284,10 @@ export class GatheredRetained {
     return this.topics.size === 0
   }
 
+  has(topic: string): boolean {
+    return this.topics.has(topic)
+  }
+
   set(topic: string, message: Message | null): void {
     const before = this.topics.get(topic)
     this.bytes += retainedBytes(topic, message) - (before === undefined ? 0 : retainedBytes(topic, before.message))
@@ -293,15 +301,16 @@ export class GatheredRetained {
     return gathered !== undefined
   }
 
-  /** Call this before the batch gets a newer change of the topic. */
-  release(topic: string, batch: FormingBatch): void {
+  /** Call this before the batch gets a newer change of the topic. Returns false if no message of it waits. */
+  release(topic: string, batch: FormingBatch): boolean {
     const gathered = this.topics.get(topic)
-    if (gathered === undefined) return
+    if (gathered === undefined) return false
     const { message, timestamp } = gathered
     this.topics.delete(topic)
     this.bytes -= retainedBytes(topic, message)
     batch.retain(topic, message)
     if (timestamp !== undefined) batch.record(timestamp.kind, timestamp.key, timestamp.value)
+    return true
   }
 
   releaseAll(batch: FormingBatch): void {

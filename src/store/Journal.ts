@@ -1,13 +1,16 @@
 // Group commit: collects the changes of durable sessions and the retainer until the store has committed them. It is
 // plain code on the packet path. Each change joins the current batch. When the writer is idle, the batch goes to it at
 // the end of the scheduler's turn. So batches grow under load, and a single message does not wait for a timer.
+// CommitPolicy.ts decides how long the changes wait that nobody awaits.
 // Invariants: batches are committed in the order of their numbers, each as a whole. A batch has only the last change of
 // each row. A delivery that finishes before its batch is written is never written.
 import type { Counters } from "../metrics/Counters.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
+import { untilBeat } from "../otp/beats.ts"
 import type { Scheduler, Task } from "../otp/Scheduler.ts"
 import { invariant } from "../std/invariant.ts"
-import { Deferral, Deferrals } from "./Deferrals.ts"
+import { CommitPolicy, type Gather, type LazyChange, lingerMillis } from "./CommitPolicy.ts"
+import { Deferral, Deferrals, promptMillis } from "./Deferrals.ts"
 import { DurableDelivery } from "./DurableDelivery.ts"
 import {
   type Changes,
@@ -19,7 +22,7 @@ import {
 } from "./Engine.ts"
 import { FormingBatch, GatheredRetained } from "./FormingBatch.ts"
 import type { RecordedWithId } from "./messageId.ts"
-import { Outage } from "./Outage.ts"
+import { Outage, tickMillis } from "./Outage.ts"
 
 /**
  * An actor that waits for a batch, such as a connection with delayed acknowledgements. It is woken at every commit and
@@ -42,15 +45,17 @@ export interface JournalOptions {
   readonly enabled: boolean
   /** Size of the current batch in bytes above which publishers have to wait. Default: Infinity. */
   readonly maxPendingBytes?: number
-  /** How long changes that nobody waits for may gather, in ms. Default: until the next tick. */
-  readonly gatherMillis?: number
+  /** Default: 0. */
+  readonly gather?: Gather
+  /** Crowded workers tick less often, unless a time limit depends on it. In ms. */
+  readonly quietTickMillis?: number
   /** The highest numbers in the store. New sessions and messages continue above them. */
   readonly session?: number
   readonly message?: number
   /** How long clients wait for a store that restarts or hangs, in ms. Then they are refused. Default: Infinity. */
   readonly refuseAfterMillis?: number
   /** Returns how much longer no other node can take this store over, in ms. Default: Infinity. */
-  readonly leaseMillis?: () => number
+  readonly leaseMillis?: (() => number) | undefined
   /** Called at the first failure of a batch, if clients still wait for it. */
   readonly onDelay?: (failure: StoreFailure) => void
   /** Called when the store counts as down, and with undefined when it accepts changes after a delay or an alarm. */
@@ -59,34 +64,8 @@ export interface JournalOptions {
   readonly onUnstorable?: (topic: string, defect: unknown) => void
 }
 
-/**
- * Changes that nobody waits for are committed at a tick, or as soon as there are this many. The number is far above
- * the window of a bridge, because each commit has to note the state of all messages in flight.
- */
-const lazyAtMost = 16_384
-
-/**
- * Publishers that get their acknowledgements send their next messages at once. If a commit began without them, they
- * would split into groups, each of which waits for the commit of the other. So after a commit the next batch waits
- * until it has as many changes as were under way, for this long at most. It does not wait for a few changes.
- */
-const lingerMillis = 1
-const lingerFrom = 32
-
-/**
- * A commit also writes the deferred messages that are in flight. So while their PUBACKs come in time, a batch with
- * no other changes is committed only this often, in ms.
- */
-const deferredIntervalMillis = 1_000
-
 /** Limit of ended sessions in one batch, so that a mass expiry does not make one long commit. */
 const endingsAtOnce = 256
-
-/**
- * After this time without a batch the journal commits an empty one. So the next start knows when the broker was last
- * running.
- */
-export const beatMillis = 10_000
 
 export class Journal implements Task {
   readonly enabled: boolean
@@ -116,20 +95,10 @@ export class Journal implements Task {
   private leasedUntil = Infinity
   private readonly onUnstorable: (topic: string, defect: unknown) => void
   private readonly maxPendingBytes: number
-  private readonly gatherMillis: number
+  private readonly policy: CommitPolicy
   private readonly gathered = new GatheredRetained()
-  /** When the oldest gathered message came, in ms. */
-  private gatheredAt = 0
   private forming = new FormingBatch()
-  /** The number of changes in this batch that somebody waits for, and in the writer's batch. */
-  private urgent = 0
-  private urgentBefore = 0
-  /** The batch lingers until it has this many of them, or until the timer fires. */
-  private awaited = 0
   private lingering: ReturnType<typeof setTimeout> | undefined
-  private lazy = 0
-  /** True if all changes that `lazy` counts belong to deferred deliveries. */
-  private isAllDeferred = true
   /** Collects the deliveries until the next call of `defer`. */
   private deferral: Deferral | null = null
   /** The deferred writes of the current batch and of the writer's batch. Null: that batch has none. */
@@ -140,10 +109,14 @@ export class Journal implements Task {
   /** The same without the deferred deliveries of the writer's batch. A crash brings back all of these or none. */
   private olderEndedIn = 0
   private flushing = false
-  /** True if the next flush also commits a batch whose changes are all deferred. */
+  /** True if the next flush also commits a batch that nobody awaits. */
   private flushesLazy = false
-  /** When the last batch went to the writer, in ms. 0 if there was none. */
-  private wentAt = 0
+  /** See `whenDue`. */
+  private onDue: (() => void) | null = null
+  private timer: ReturnType<typeof setTimeout> | undefined
+  private timerAt = Infinity
+  private tickedAt = -Infinity
+  /** True if the batch is committed even if it is empty. */
   private beating = false
   private lastSession: number
   private lastMessage: number
@@ -166,7 +139,7 @@ export class Journal implements Task {
     this.enabled = options.enabled
     this.committed = options.enabled ? 0 : Infinity
     this.maxPendingBytes = options.maxPendingBytes ?? Infinity
-    this.gatherMillis = options.gatherMillis ?? 0
+    this.policy = new CommitPolicy(options.gather ?? 0, options.scheduler.now)
     this.lastSession = options.session ?? 0
     this.lastMessage = options.message ?? 0
     this.outage = new Outage(options.refuseAfterMillis ?? Infinity)
@@ -278,8 +251,9 @@ export class Journal implements Task {
 
   /** The last change is a QoS 1 delivery to a connected client. */
   expectPuback(delivery: DurableDelivery): void {
-    delivery.deferral = this.deferral ??= new Deferral(this.changes - 1)
+    delivery.deferral = this.deferral ??= new Deferral(this.changes - 1, this.scheduler.now)
     delivery.deferral.unacknowledged++
+    delivery.deferral.notPrompt++
   }
 
   /**
@@ -295,9 +269,9 @@ export class Journal implements Task {
     this.deferrals.add(deferral)
     // Only a commit makes room in a full batch.
     if (millis === 0 || this.forming.bytes * 2 >= this.batchBytes) return deferral
-    this.urgent -= deferral.unacknowledged
-    this.lazy ||= 1
+    this.policy.defer(deferral.unacknowledged)
     this.commitWithin(millis, deferral)
+    this.tickAt(this.scheduler.now)
     return deferral
   }
 
@@ -321,7 +295,7 @@ export class Journal implements Task {
       delivery.notedIn = this.batch
       this.forming.exchange(delivery)
     }
-    return delivery.qos === 2 ? this.changed() : this.changedLazily(delivery.deferral)
+    return delivery.qos === 2 ? this.changed() : this.changedLazily(this.receiptOf(delivery.deferral))
   }
 
   /**
@@ -338,6 +312,7 @@ export class Journal implements Task {
     // A message that is not deferred is stored here, or at its source, such as the queue of a shared group.
     const isDeferred = deferral !== null && deferral.waiter !== null && delivery.batch > this.committed
     if (!isDeferred) this.endedIn = this.olderEndedIn = this.batch
+    else if (isPuback && this.scheduler.now - deferral.madeAt <= promptMillis) deferral.notPrompt--
     if (delivery.batch !== this.batch) return this.finish(delivery, deferral)
     this.forming.strike(delivery)
     this.counters.store_deliveries_struck_total++
@@ -346,7 +321,13 @@ export class Journal implements Task {
 
   private finish(delivery: Pick<DurableDelivery, "sequence" | "session">, deferral: Deferral | null): void {
     this.forming.finish(delivery)
-    this.endedIn = this.changedLazily(deferral)
+    this.endedIn = this.changedLazily(this.receiptOf(deferral))
+  }
+
+  /** A full store needs the space that the ends of deliveries free. */
+  private receiptOf(deferral: Deferral | null): LazyChange {
+    if (deferral !== null && deferral.waiter !== null) return "deferred"
+    return this.isOverQuota ? "record" : "receipt"
   }
 
   /**
@@ -369,23 +350,52 @@ export class Journal implements Task {
   retain(topic: string, message: Message | null): number {
     if (!this.enabled) return 0
     message?.detach()
-    if (!this.gathered.isEmpty) this.gathered.release(topic, this.forming)
+    if (!this.gathered.isEmpty) this.release(topic)
     this.forming.retain(topic, message)
     return this.changed()
   }
 
-  /** Like `retain`, but nobody waits for it. So it gathers with others if `store.gather` is set. */
-  retainLazily(topic: string, message: Message | null): void {
-    if (this.gatherMillis === 0 || !this.enabled) return void this.retain(topic, message)
+  /** Like `retain`, but nobody waits for it, so it may gather with others. `known` has the earlier retained messages. */
+  retainLazily(topic: string, message: Message | null, known: { get(topic: string): unknown }): void {
+    const { forming, gathered, policy } = this
+    if (policy.gatherMillis === 0 || !this.enabled) return void this.retain(topic, message)
     message?.detach()
-    if (this.gathered.isEmpty) this.gatheredAt = this.scheduler.now
-    this.gathered.set(topic, message)
-    if (this.gathered.bytes * 2 >= this.batchBytes) this.barrier()
+    const gathers = policy.gathersTopics ||
+      (message !== null && (gathered.has(topic) || (!forming.hasRetained(topic) && known.get(topic) !== undefined)))
+    if (!gathers) {
+      this.release(topic)
+      forming.retain(topic, message)
+      return void this.changedLazily("topic")
+    }
+    if (gathered.isEmpty) {
+      policy.beginGathering(this.scheduler.now)
+      this.planTick()
+    }
+    gathered.set(topic, message)
+    if (gathered.bytes * 2 >= this.batchBytes) this.barrier()
+  }
+
+  /** Ends the gathering of a retained message that has to be in the same batch as another change. */
+  hurryRetained(topic: string): void {
+    if (this.release(topic)) this.changedLazily("record")
   }
 
   /** Stores a record that must be committed together with the last change of this retained topic. */
   putRecordOfRetained(kind: string, topic: string, value: Uint8Array): void {
-    if (!this.gathered.timestamp({ kind, key: topic, value })) this.putRecord(kind, topic, value)
+    if (this.gathered.timestamp({ kind, key: topic, value })) return
+    if (this.forming.hasRetained(topic)) this.record(kind, topic, value)
+    else this.putRecord(kind, topic, value)
+  }
+
+  private release(topic: string): boolean {
+    const wasGathered = this.gathered.release(topic, this.forming)
+    if (this.gathered.isEmpty) this.policy.endGathering()
+    return wasGathered
+  }
+
+  private releaseAll(): void {
+    this.gathered.releaseAll(this.forming)
+    this.policy.endGathering()
   }
 
   /** `value` belongs to the store from now on: the caller must not write to it. */
@@ -402,7 +412,7 @@ export class Journal implements Task {
    * `deferral`, it waits as long as those deliveries do.
    */
   putRecordLazily(kind: string, key: string, value: Uint8Array, deferral: Deferral | null = null): number {
-    return this.record(kind, key, value) ? this.changedLazily(deferral) : 0
+    return this.record(kind, key, value) ? this.changedLazily(deferral === null ? "record" : "deferred") : 0
   }
 
   /** Like `deleteRecord`, but nobody waits for it. */
@@ -463,12 +473,12 @@ export class Journal implements Task {
 
   /** How long the oldest batch waits for its commit, in ms. 0 if none waits. */
   get oldestBatchMillis(): number {
-    return this.handed === null ? 0 : Math.max(0, this.scheduler.refresh() - this.wentAt)
+    return this.handed === null ? 0 : Math.max(0, this.scheduler.refresh() - this.policy.beganAt)
   }
 
   /** Returns a batch whose commit includes all changes so far. It is committed soon, even if it is empty. */
   barrier(): number {
-    if (!this.gathered.isEmpty) this.gathered.releaseAll(this.forming)
+    if (!this.gathered.isEmpty) this.releaseAll()
     return this.changed()
   }
 
@@ -484,9 +494,17 @@ export class Journal implements Task {
     this.waiters.add(waiter)
   }
 
-  /** Called by the broker's clock. Starts a commit of the changes that nobody waits for. */
+  /** Calls back once, when it is time for `tick`. An idle journal sets no timer. Null cancels the call. */
+  whenDue(callback: (() => void) | null): void {
+    clearTimeout(this.timer)
+    this.timerAt = Infinity
+    this.onDue = callback
+    this.planTick()
+  }
+
+  /** Watches the commit and the lease, and starts a commit of the changes that nobody waits for if they are due. */
   tick(): void {
-    const { gatherMillis, scheduler: { now }, wentAt } = this
+    const now = this.tickedAt = this.scheduler.refresh()
     this.followLease()
     if (this.handed !== null && this.failing === null) {
       const { isStalled } = this
@@ -494,27 +512,32 @@ export class Journal implements Task {
       this.checkOutage()
       if (isStalled !== this.isStalled) this.wakeAll()
     }
-    if (!this.gathered.isEmpty && now - this.gatheredAt >= gatherMillis) this.barrier()
-    this.beating ||= wentAt > 0 && now - wentAt >= beatMillis
     const isOverdue = this.deferrals?.tick() === true
-    if (this.beating || isOverdue || (this.lazy > 0 && now - wentAt >= this.lazyIntervalMillis)) this.flushAll()
+    if (isOverdue || this.policy.dueAt(now) <= now) this.flushAll()
   }
 
-  /** The least time between commits that nobody has asked for. */
-  private get lazyIntervalMillis(): number {
-    const { deferrals, gatherMillis, isAllDeferred } = this
-    return deferrals !== null && isAllDeferred ? Math.max(gatherMillis, deferredIntervalMillis) : gatherMillis
+  private planTick(): void {
+    const { now } = this.scheduler
+    const needsEachTick = this.handed !== null || this.deferrals?.isInFlight === true ||
+      this.options.leaseMillis !== undefined
+    this.tickAt(needsEachTick ? now : this.policy.dueAt(now))
   }
 
-  /** False if `tick` may come late, because no time limit depends on it. */
-  get needsEachTick(): boolean {
-    return this.handed !== null || this.gatherMillis > 0
+  /** Ticks are on beats, and at least half a period apart. */
+  private tickAt(dueAt: number): void {
+    if (this.onDue === null || dueAt >= this.timerAt) return
+    const period = this.handed === null ? this.options.quietTickMillis ?? tickMillis : tickMillis
+    const from = Math.max(dueAt, this.scheduler.now, this.tickedAt + period / 2)
+    const at = from + untilBeat(from, period)
+    if (at >= this.timerAt) return
+    clearTimeout(this.timer)
+    this.timerAt = at
+    this.timer = setTimeout(this.onDue, at - this.scheduler.now)
   }
 
   /** Calls back when all changes so far are committed. */
   whenIdle(callback: () => void): void {
-    if (!this.gathered.isEmpty) this.barrier()
-    if (this.handed === null && this.urgent === 0 && this.lazy === 0) return callback()
+    if (this.handed === null && this.policy.isEmpty) return callback()
     this.onIdle.push(callback)
     this.flushAll()
   }
@@ -527,7 +550,7 @@ export class Journal implements Task {
   park(take: (changes: Changes) => void): void {
     if (this.handed !== null) return take(this.underWay)
     this.takeBatch = take
-    if (this.urgent > 0 && this.urgent >= this.awaited) this.flushSoon()
+    if (this.policy.isReady) this.flushSoon()
   }
 
   /** The changes for the next attempt: the writer's batch without messages that were withdrawn in the meantime. */
@@ -562,7 +585,7 @@ export class Journal implements Task {
     }
     this.withdrawn.clear()
     this.handed = null
-    this.linger(this.urgentBefore + this.urgent)
+    if (this.policy.linger()) this.lingering = setTimeout(this.endLingering, lingerMillis)
     this.advance(handed.batch)
     const wasReported = this.failing !== null || this.outage.failure !== null
     this.outage.end()
@@ -598,13 +621,15 @@ export class Journal implements Task {
   }
 
   run(): void {
-    const isDeferred = this.deferrals !== null && !this.flushesLazy
+    const { policy, scheduler: { now }, takeBatch: take } = this
+    const isDue = policy.isAwaited || (this.flushesLazy && !policy.isEmpty)
     this.flushing = this.flushesLazy = false
-    const take = this.takeBatch
-    if (take === null || (this.urgent === 0 && (isDeferred || (this.lazy === 0 && !this.beating)))) return
+    if (take === null || !isDue) return
     invariant(this.handed === null, "the writer gets a batch only when it has committed the one before")
+    const needsAll = this.onIdle.length > 0
     let isHeldBack = false
-    for (const listener of this.batchListeners) if (listener(this.onIdle.length > 0)) isHeldBack = true
+    for (const listener of this.batchListeners) if (listener(needsAll)) isHeldBack = true
+    if (policy.take(now) || needsAll) this.releaseAll()
     const batch = this.batch++
     const changes = this.forming.take(this.onUnstorable) ?? (this.beating ? noChanges : undefined)
     this.beating = false
@@ -613,29 +638,23 @@ export class Journal implements Task {
     this.olderEndedIn = this.endedIn
     this.deferralsBefore = this.deferrals
     this.deferrals = this.deferral = null
-    this.urgentBefore = this.urgent
-    this.urgent = this.awaited = 0
     clearTimeout(this.lingering)
-    this.lazy = this.ending.length + Number(isHeldBack)
-    this.isAllDeferred = this.lazy === 0
+    if (changes !== undefined) {
+      policy.beganAt = now
+      this.handed = { batch, changes }
+      this.takeBatch = null
+    }
+    if (isHeldBack || this.ending.length > 0) policy.addLazy("record")
     for (const session of this.ending.splice(0, endingsAtOnce)) this.forming.end(session)
-    // All changes of this batch were cancelled, so there is nothing to write.
-    if (changes === undefined) return this.advance(batch)
-    this.wentAt = this.scheduler.now
-    this.handed = { batch, changes }
-    this.takeBatch = null
-    take(changes)
-  }
-
-  private linger(changes: number): void {
-    if (changes < lingerFrom) return
-    this.awaited = changes
-    this.lingering = setTimeout(this.endLingering, lingerMillis)
+    this.planTick()
+    // If all changes of this batch were cancelled, there is nothing to write.
+    if (changes === undefined) this.advance(batch)
+    else take(changes)
   }
 
   private readonly endLingering = (): void => {
-    this.awaited = 0
-    if (this.urgent > 0) this.flushSoon()
+    this.policy.endLingering()
+    if (this.policy.isReady) this.flushSoon()
   }
 
   private advance(batch: number): void {
@@ -646,7 +665,7 @@ export class Journal implements Task {
     this.deferralsBefore = null
     this.wakeAll()
     if (this.onIdle.length === 0) return
-    if (this.urgent > 0 || this.lazy > 0) return this.flushAll()
+    if (!this.policy.isEmpty) return this.flushAll()
     const callbacks = this.onIdle
     this.onIdle = []
     for (const callback of callbacks) callback()
@@ -661,13 +680,19 @@ export class Journal implements Task {
 
   private changed(): number {
     this.changes++
-    if (++this.urgent >= this.awaited && this.takeBatch !== null) this.flushSoon()
+    this.policy.addAwaited()
+    if (this.takeBatch !== null && this.policy.isReady) this.flushSoon()
     return this.batch
   }
 
-  private changedLazily(deferral: Deferral | null = null): number {
-    if (deferral === null) this.isAllDeferred = false
-    if (++this.lazy >= lazyAtMost && this.takeBatch !== null) this.flushAll()
+  private changedLazily(change: LazyChange = "record"): number {
+    const { policy } = this
+    if (policy.addLazy(change)) this.planTick()
+    // Only a commit makes room in a full batch.
+    if (this.forming.bytes * 2 >= this.batchBytes) {
+      policy.addAwaited()
+      this.flushSoon()
+    } else if (policy.hasManyLazy && this.takeBatch !== null) this.flushAll()
     return this.batch
   }
 

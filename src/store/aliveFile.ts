@@ -6,7 +6,9 @@ import { Clock, Effect } from "effect"
 import * as fs from "node:fs/promises"
 import * as path from "node:path"
 import { createDataFile } from "../platform/dataFiles.ts"
-import { beatMillis, type Journal } from "./Journal.ts"
+import type { Journal } from "./Journal.ts"
+
+const markMillis = 10_000
 
 const fileIn = (dataDirectory: string): string => path.join(dataDirectory, "store.alive")
 
@@ -19,7 +21,7 @@ export const aliveAt = (dataDirectory: string): Effect.Effect<number> =>
     return found.isFile() ? found.mtimeMs : 0
   }).pipe(Effect.orElseSucceed(() => 0))
 
-/** Never ends. `pause` is the wait between two checks of a working store. */
+/** Never ends. `pause` waits until the store may be failing. */
 export const markingAlive = (
   dataDirectory: string,
   journal: Journal,
@@ -31,7 +33,7 @@ export const markingAlive = (
     (now) => Effect.ignore(Effect.tryPromise(() => fs.lutimes(fileIn(dataDirectory), now / 1000, now / 1000)))
   )
   const failing = Effect.suspend(() =>
-    journal.failing === null ? pause : Effect.andThen(mark, Effect.sleep(beatMillis))
+    journal.failing === null ? pause : Effect.andThen(mark, Effect.sleep(markMillis))
   )
   return Effect.forever(failing)
 }

@@ -1,12 +1,14 @@
 // `store.gather`: retained messages with QoS 0 wait, and acknowledged changes do not.
 import { Effect } from "effect"
-import { afterEach, expect, it, vi } from "vitest"
+import { afterEach, describe, expect, it, vi } from "vitest"
+import type { Gather } from "../../src/store/CommitPolicy.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
+import { stopClock } from "../support/stopClock.ts"
 
 let broker: DurableBroker
 afterEach(() => broker.stop())
 
-const start = async (gatherMillis: number, maxPendingBytes = 8 << 20) => {
+const start = async (gatherMillis: Gather, maxPendingBytes = 8 << 20) => {
   broker = new DurableBroker((all) => ({ ...all, store: { ...all.store, gatherMillis, maxPendingBytes } }))
   return (await broker.start()).connect(5, { clientId: "sensor" })
 }
@@ -36,7 +38,6 @@ it("an orderly stop writes the last value of each topic, and deletions", async (
     await sensor.publish("level", `${value}`, { retain: true })
     await sensor.ping()
   }
-  // On a very slow machine, the empty commit of every ten seconds may fall into this time.
   expect(commits() - before).toBeLessThan(5)
   await broker.restart()
   expect([retained("level"), retained("gone"), retained("replaced")]).toEqual(["50", undefined, "acknowledged"])
@@ -52,3 +53,56 @@ for (
     await vi.waitFor(async () => expect(await Effect.runPromise(engine!.readRetained("", 1))).toHaveLength(1), 30_000)
   })
 }
+
+describe('with "auto"', () => {
+  /** The clock stands still, so nothing is written because of its age. */
+  const startBusy = async () => {
+    const sensor = await start("auto")
+    stopClock(broker.broker)
+    const commit = () => sensor.publish("other", "x", { qos: 1, retain: true })
+    for (const topic of ["level", "gone", "again", "status"]) await sensor.publish(topic, "old", { retain: true })
+    for (let spare = 0; spare <= 10; spare++) {
+      await commit()
+      await sensor.publish("level", "old", { retain: true })
+    }
+    return { commit, sensor }
+  }
+
+  it("a crash costs a new value, but no new or deleted topic, and no will", async () => {
+    const { commit, sensor } = await startBusy()
+    const will = { topic: "status", payload: Buffer.from("offline"), retain: true, qos: 0 } as const
+    await sensor.subscribe("status", 0)
+    await sensor.receive("publish")
+    const device = await broker.connect(5, { will })
+    device.drop()
+    await sensor.receive("publish")
+    const changes = [["level", "new"], ["new", "1"], ["new", "2"], ["gone", ""], ["again", ""], [
+      "again",
+      "new"
+    ]] as const
+    for (const [topic, payload] of changes) await sensor.publish(topic, payload, { retain: true })
+    await commit()
+    await broker.crash()
+    expect(["level", "gone", "again", "status"].map(retained)).toEqual(["old", undefined, "new", "offline"])
+    expect(retained("new")).toBeDefined()
+  })
+
+  it("an acknowledged message is not overtaken, and a clean stop writes the rest", async () => {
+    const { sensor } = await startBusy()
+    await sensor.publish("level", "acknowledged", { qos: 1, retain: true })
+    await sensor.publish("status", "gathered", { retain: true })
+    await sensor.ping()
+    await broker.restart()
+    expect(["level", "status"].map(retained)).toEqual(["acknowledged", "gathered"])
+  })
+})
+
+it('with "0s", each retained message is in the next commit', async () => {
+  const sensor = await start(0)
+  for (let value = 1; value <= 20; value++) {
+    await sensor.publish("level", `${value}`, { retain: true })
+    await sensor.publish("other", "x", { qos: 1, retain: true })
+  }
+  await broker.crash()
+  expect(retained("level")).toBe("20")
+})

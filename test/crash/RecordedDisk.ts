@@ -109,6 +109,15 @@ export class RecordedDisk {
     return this.readSteps().length
   }
 
+  /** What the process has asked of the disk since the step with this number. */
+  totalsSince(first: number): { fsyncs: number; fdatasyncs: number; bytes: number } {
+    const steps = this.readSteps().slice(first)
+    const syncs = steps.filter(({ kind }) => kind === Kind.Sync || kind === Kind.SyncFolder)
+    const fdatasyncs = syncs.filter(({ offset }) => offset === 1).length
+    const bytes = steps.reduce((sum, step) => sum + step.bytes.length, 0)
+    return { fsyncs: syncs.length - fdatasyncs, fdatasyncs, bytes }
+  }
+
   /** Call this after `killAt` has ended the process. `keeps` decides about each unsynced sector and name. */
   cutPower(keeps: () => boolean): void {
     const steps = this.readSteps()

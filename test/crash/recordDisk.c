@@ -101,15 +101,17 @@ int unlink(const char *path) {
   return result;
 }
 
-int fsync(int fd) {
+// The record of a sync has 1 in place of a position if it leaves out the file's metadata.
+static int record_sync(int fd, int is_data_only) {
   char path[4096];
   const char *name = watched_file(fd, path);
   if (name == NULL) return REAL(fsync)(fd);
   begin_step();
-  end_step(1, *name == 0 ? SYNC_FOLDER : SYNC, name, 0, NULL, 0);
+  end_step(1, *name == 0 ? SYNC_FOLDER : SYNC, name, is_data_only, NULL, 0);
   return 0;
 }
 
-int fdatasync(int fd) { return fsync(fd); }
+int fsync(int fd) { return record_sync(fd, 0); }
+int fdatasync(int fd) { return record_sync(fd, 1); }
 int ftruncate(int fd, off_t size) { return ftruncate64(fd, size); }
 ssize_t pwrite(int fd, const void *bytes, size_t size, off_t offset) { return pwrite64(fd, bytes, size, offset); }

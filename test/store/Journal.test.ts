@@ -4,7 +4,7 @@ import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Scheduler } from "../../src/otp/Scheduler.ts"
-import { type Changes, DeliveryState, noChanges, type SessionRow, type StoreFailure } from "../../src/store/Engine.ts"
+import { type Changes, DeliveryState, type SessionRow, type StoreFailure } from "../../src/store/Engine.ts"
 import { Journal } from "../../src/store/Journal.ts"
 import { messageIdIn, recordedId, setMessageId } from "../../src/store/messageId.ts"
 import { messageOf } from "../../src/store/storedMessage.ts"
@@ -56,30 +56,6 @@ const waiter = () => {
 }
 
 describe("Journal", () => {
-  it("commits an empty batch every 10 s, so that a quiet broker does not look dead", async () => {
-    const { clock, batches, journal, park, scheduler, settle } = setup()
-    const later = async (millis: number) => {
-      clock.now += millis
-      scheduler.refresh()
-      journal.tick()
-      await settle()
-    }
-    park()
-    await later(20_000)
-    assert.strictEqual(batches.length, 0)
-    journal.session(rowOf(1))
-    await settle()
-    journal.batchCommitted()
-    park()
-    await later(9_999)
-    assert.strictEqual(batches.length, 1)
-    await later(1)
-    assert.deepStrictEqual(batches[1], noChanges)
-    assert.strictEqual(journal.committed, 1)
-    journal.batchCommitted()
-    assert.strictEqual(journal.committed, 2)
-  })
-
   it("the changes of one turn are one batch, with each message once for all its sessions", async () => {
     const { deliver, batches, journal, park, settle } = setup()
     park()
@@ -385,9 +361,9 @@ it("after a busy commit, the next batch waits for as many changes, but not for e
 
 it("the timestamp of a gathered retained message is in the batch of that message", async () => {
   const scheduler = new Scheduler({ clock: () => 1 })
-  const journal = new Journal({ scheduler, counters: new Counters(), enabled: true, gatherMillis: 1_000 })
+  const journal = new Journal({ scheduler, counters: new Counters(), enabled: true, gather: 1_000 })
   const batches: Array<Changes> = []
-  journal.retainLazily("t", messageOn("t"))
+  journal.retainLazily("t", messageOn("t"), new Map())
   journal.putRecordOfRetained("timestamp", "t", Uint8Array.of(1))
   for (const change of [() => journal.session(rowOf(1)), () => journal.barrier()]) {
     journal.park((changes) => batches.push(changes))
@@ -396,6 +372,28 @@ it("the timestamp of a gathered retained message is in the batch of that message
     journal.batchCommitted()
   }
   assert.deepStrictEqual(batches.map(({ records, retained }) => [retained.length, records.length]), [[0, 0], [1, 1]])
+})
+
+it("the timestamp of a new retained topic starts no commit, and is in the batch of its message", async () => {
+  const scheduler = new Scheduler({ clock: () => 1 })
+  const journal = new Journal({ scheduler, counters: new Counters(), enabled: true, gather: "auto" })
+  const batches: Array<Changes> = []
+  journal.park((changes) => batches.push(changes))
+  journal.retainLazily("t", messageOn("t"), new Map())
+  journal.putRecordOfRetained("timestamp", "t", Uint8Array.of(1))
+  await settle(scheduler)
+  assert.isEmpty(batches)
+  journal.tick()
+  await settle(scheduler)
+  assert.deepStrictEqual(batches.map(({ records, retained }) => [retained.length, records.length]), [[1, 1]])
+})
+
+it("changes that nobody waits for do not fill the batch", async () => {
+  const { batches, journal, park, settle } = setup(true, 10_000)
+  park()
+  journal.putRecordLazily("test", "key", new Uint8Array(5_000))
+  await settle()
+  assert.lengthOf(batches, 1)
 })
 
 describe("deferred writes on a broker that is never idle", () => {

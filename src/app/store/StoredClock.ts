@@ -7,9 +7,11 @@ import type { EventLog } from "../../metrics/EventLog.ts"
 import { isCalendarSet, sameMillis, type SteadyClock } from "../../otp/SteadyClock.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Changes, Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
-import { beatMillis, type Journal } from "../../store/Journal.ts"
+import type { Journal } from "../../store/Journal.ts"
 
 export const clockKind = "clock"
+/** While a deadline depends on the time of a crash, no two commits are further apart than this, in ms. */
+export const maxSilenceMillis = 60 * 60_000
 /** Smaller steps are stored, but not reported, in ms. */
 const reportedFromMillis = 5_000
 /** Both clocks count whole ms, so they seem to differ by this much. */
@@ -52,12 +54,15 @@ export class StoredClock {
   private committed: Offsets | undefined
   private ticked: Offsets
   private reportedBehind: number
+  /** When this run last tried to commit, or when it began. */
+  private committedAt: number
 
   constructor(clock: SteadyClock, journal: Journal, start: Start) {
     const { downtime, isAdopted, stored } = start
     this.clock = clock
     this.journal = journal
     this.start = start
+    this.committedAt = clock.now()
     this.committed = this.ticked = stored
     this.offsets = downtime === undefined || isAdopted || stored.isAdopted
       ? { ...stored, isAnchored: false, isAdopted }
@@ -66,15 +71,26 @@ export class StoredClock {
     this.reportedBehind = start.stoppedAt === 0 ? clock.behind : Math.max(stored.behind, clock.behind)
   }
 
-  /** The former process may have run until its next commit was due. Its clients count as connected until then. */
+  /** The former process has run at least until then. */
+  get stoppedAt(): number {
+    return this.start.stoppedAt || this.clock.now()
+  }
+
+  /** It may have run until its next commit was due. Its clients count as connected until then. */
   get livedUntil(): number {
-    return Math.min((this.start.stoppedAt || Infinity) + beatMillis, this.clock.now())
+    return Math.min(this.stoppedAt + maxSilenceMillis, this.clock.now())
+  }
+
+  /** Starts a commit if there was none for this long, so that the next start knows when the broker last ran. */
+  beatAfter(millis: number): void {
+    if (this.clock.now() - this.committedAt >= millis) this.journal.beat()
   }
 
   /** Commits the changes with the present time. */
   commit(engine: Pick<Engine, "commit">, changes: Changes): Effect.Effect<void, StoreFailure> {
     const offsets = this.measure()
-    const at = this.clock.now() + offsets.behind
+    this.committedAt = this.clock.now()
+    const at = this.committedAt + offsets.behind
     if (offsets === this.committed) return engine.commit(changes, at)
     this.committed = undefined
     const records = [...changes.records, ...recordsOf(offsets)]

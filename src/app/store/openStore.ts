@@ -1,6 +1,6 @@
 // Opens the store that `[store]` asks for: the engine, the journal in front of it, and the fibers between them. If
 // nothing has to survive a restart, there is no engine, the journal records nothing, and nothing waits for it.
-import { Effect, type Scope } from "effect"
+import { Effect, Latch, type Scope } from "effect"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
 import { nextRound } from "../../otp/beats.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
@@ -9,13 +9,12 @@ import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
 import { Journal } from "../../store/Journal.ts"
 import { Losses } from "../../store/Losses.ts"
 import { openNodeEngine } from "../../store/openEngine.ts"
-import { tickMillis } from "../../store/Outage.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { SpaceBudget } from "../../store/SpaceBudget.ts"
 import { reading, StoreReads } from "../../store/StoreReads.ts"
 import { describePart, type Part, writing } from "../../store/StoreWriter.ts"
 import type { Foundation } from "../makeFoundation.ts"
-import { restoreClock, type StoredClock } from "./StoredClock.ts"
+import { maxSilenceMillis, restoreClock, type StoredClock } from "./StoredClock.ts"
 
 export interface DurableStore {
   /** Undefined means that nothing survives a restart. */
@@ -72,29 +71,36 @@ const makeJournal = ({ counters, log, scheduler, settings }: Foundation, engine:
     counters,
     enabled: true,
     maxPendingBytes,
-    gatherMillis,
+    gather: gatherMillis,
+    quietTickMillis: tickMillisAt(slowdownOf(settings)),
     session,
     message,
     refuseAfterMillis,
-    leaseMillis: () => lease?.safeMillis ?? Infinity,
+    leaseMillis: lease && (() => lease.safeMillis),
     onDelay,
     onAlarm,
     onUnstorable
   })
 }
 
+/** The time from a commit to the maintenance after it. */
 const compactionMillis = 10_000
 /** The pause between two steps of compaction, because other work needs the store too. */
 const compactionPauseMillis = 50
+/** A database server can fail at any time, and only a commit shows that. So it gets one at this interval. */
+const serverBeatMillis = 10_000
+const beatCheckMillis = 5 * 60_000
 
 /**
  * Starts the fibers between the journal and the engine: one writes, one reads, one records the time, one cleans up.
- * Without an engine there are none. These are the first children of the tree, so they end last.
+ * Without an engine there are none. These are the first children of the tree, so they end last. `hasDeadlines` says
+ * whether anything would expire or fall due at the wrong time if the next start did not know when the broker last ran.
  */
 export const startStoreWorkers = (
   root: Supervisor,
   { counters, log, scheduler, settings }: Pick<Foundation, "counters" | "log" | "scheduler" | "settings">,
-  { budget, clock, engine, journal, losses, reads }: DurableStore
+  { budget, clock, engine, journal, losses, reads }: DurableStore,
+  hasDeadlines: () => boolean = () => true
 ): void => {
   if (engine === undefined) return
   const { retryIntervalMillis } = settings.store
@@ -117,33 +123,55 @@ export const startStoreWorkers = (
       ...describePart(part)
     })
   }
-  const quietMillis = tickMillisAt(slowdownOf(settings))
-  const nextTick = Effect.suspend(() => nextRound(scheduler, journal.needsEachTick ? tickMillis : quietMillis))
+  const [hasCommitted, isFailing] = [Latch.makeUnsafe(false), Latch.makeUnsafe(false)]
   const tick = () => {
     budget.check(journal.committed)
     journal.tick()
+    if (journal.failing === null) isFailing.closeUnsafe()
+    else isFailing.openUnsafe()
   }
-  const ticking = Effect.forever(Effect.andThen(nextTick, Effect.sync(tick)))
+  const whenDue = Effect.callback<void>((resume) => {
+    journal.whenDue(() => resume(Effect.void))
+    return Effect.sync(() => journal.whenDue(null))
+  })
+  const every = (millis: number, work: () => void) =>
+    Effect.forever(Effect.andThen(nextRound(scheduler, millis), Effect.sync(work)))
+  const timers = [
+    Effect.forever(Effect.andThen(whenDue, Effect.sync(tick))),
+    markingAlive(settings.node.dataDir, journal, Effect.andThen(isFailing.await, nextRound(scheduler, 1_000))),
+    engine.space === undefined ? Effect.never : every(1_000, () => budget.check(journal.committed)),
+    settings.store.engine === "postgres"
+      ? every(serverBeatMillis / 5, () => clock.beatAfter(serverBeatMillis * 4 / 5))
+      : every(beatCheckMillis, () => hasDeadlines() && clock.beatAfter(maxSilenceMillis - 2 * beatCheckMillis))
+  ]
   const children = {
     "store": writing(journal, { commit: (changes) => clock.commit(engine, changes) }, {
       retryMillis: retryIntervalMillis,
       times: counters.times.storeCommit,
       onSkipped: onPartSkipped,
-      onCommitted: () => budget.check(journal.committed + 1)
+      onCommitted: () => {
+        budget.check(journal.committed + 1)
+        hasCommitted.openUnsafe()
+      }
     }),
     "store reader": reading(reads, engine, { retryMillis: retryIntervalMillis, onFailure, onSkipped }),
-    "store clock": Effect.raceFirst(ticking, markingAlive(settings.node.dataDir, journal, nextRound(scheduler, 1_000))),
-    "store upkeep": compact(engine, log)
+    "store clock": Effect.raceAllFirst(timers),
+    "store upkeep": compact(engine, log, hasCommitted)
   }
   for (const [id, start] of Object.entries(children)) {
     root.startChild({ id, kind: "worker", restart: "permanent", start })
   }
 }
 
-const compact = (engine: Engine, log: Foundation["log"]): Effect.Effect<never> => {
-  const step = Effect.catch(
-    engine.tidy,
-    (failure) => Effect.sync(() => log.warning("store: maintenance has failed", fieldsOf(engine, failure)))
-  )
-  return Effect.forever(Effect.flatMap(step, (more) => Effect.sleep(more ? compactionPauseMillis : compactionMillis)))
+const compact = (engine: Engine, log: Foundation["log"], hasCommitted: Latch.Latch): Effect.Effect<never> => {
+  const step = Effect.suspend(() => {
+    hasCommitted.closeUnsafe()
+    return engine.tidy
+  })
+  const rest = Effect.sleep(compactionMillis)
+  return Effect.forever(Effect.matchEffect(step, {
+    onSuccess: (more) => more ? Effect.sleep(compactionPauseMillis) : Effect.andThen(hasCommitted.await, rest),
+    onFailure: (failure) =>
+      Effect.andThen(Effect.sync(() => log.warning("store: maintenance has failed", fieldsOf(engine, failure))), rest)
+  }))
 }

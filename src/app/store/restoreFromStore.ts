@@ -134,7 +134,7 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
 const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine: Engine) {
   const { expired, found, lines, progress, read, services, sessions, store } = recovery
   const now = services.scheduler.refresh()
-  const { livedUntil } = store.clock
+  const { livedUntil, stoppedAt } = store.clock
   for (let after = 0;;) {
     const page = yield* readable(`sessions after number ${after}`, engine.readSessions(after, sessionsPerPage))
     for (const stored of page) {
@@ -147,7 +147,7 @@ const restoreSessions = Effect.fnUntraced(function* (recovery: Recovery, engine:
       }
       read.sessions++
       const subscriptions = stored.subscriptions.flatMap(storedSubscription)
-      const session = sessions.restore(stored, subscriptions, livedUntil)
+      const session = sessions.restore(stored, subscriptions, stored.row.connected ? livedUntil : stoppedAt)
       if (stored.row.expiryMillis > 0 && session.details.expiresAt <= now) {
         expired.sessions++
         expired.queued_messages += stored.owed

@@ -1,5 +1,5 @@
 // `[store]`: which data survives a restart, and where it is stored.
-import { addressText, choice, duration, integer, size, text } from "../settingCodecs.ts"
+import { addressText, choice, duration, durationOrAuto, integer, size, text } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 
 export const store = section({
@@ -31,11 +31,12 @@ export const store = section({
       streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota
       exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones
       (docs/operate/store.md).`,
-    gatherMillis: setting("gather", "Time to gather writes", duration("0s", "10m"), "0s")`
-      The time for which writes gather, to spare a memory card. Retained messages with QoS 0 gather for this time,
-      {range}, and only the last value of each topic is written. Other changes that nobody waits for gather too, for
-      10 s at most. A power cut or a crash loses the gathered changes, but no acknowledged message
-      (docs/concepts/durability.md).`,
+    gatherMillis: setting("gather", "Time to gather writes", durationOrAuto("0s", "10m"), "auto")`
+      The time for which writes gather, to spare a memory card. A power cut or a crash loses the gathered changes, but
+      no acknowledged message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 gather
+      for a minute, and only the last value of each topic is written. A new or deleted topic waits for 2 s at most.
+      With a time, {range}, all retained messages with QoS 0 gather for that time. Other changes that nobody waits for
+      gather too, for 10 s at most. "0s" writes each retained message at once.`,
     maxPendingBytes: setting("max_pending", "Maximum pending changes", size("1MiB", "1GiB"), "8MiB")`
       Changes that wait in memory while the previous batch is written, {range}. That batch may need the same amount
       again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that

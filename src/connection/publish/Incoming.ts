@@ -20,7 +20,7 @@ import { AckMode, originOf } from "../../publish/Source.ts"
 import { unknownDigest } from "../../session/AwaitingPubrel.ts"
 import type { ClientConnection, SessionHandle } from "../../session/ClientConnection.ts"
 import type { Outlet } from "../../session/outgoing/Outlet.ts"
-import type { Deferral } from "../../store/Deferrals.ts"
+import { type Deferral, promptMillis } from "../../store/Deferrals.ts"
 import type { Journal } from "../../store/Journal.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import { leakedWindowAdvice } from "../loopAdvice.ts"
@@ -61,6 +61,8 @@ export class Incoming implements PublishHandler, RateOwner {
   /** Refused QoS 2 messages without PUBREL. */
   private refusals = 0
   private publishedAt = Infinity
+  /** The deliveries of the last message with QoS 1, if PUBACKs could take the place of its commit. */
+  private lastDeferral: Deferral | null = null
   /** Exists only while acks wait. */
   private gate: AckGate | null = null
   private readonly owner: Publisher
@@ -265,10 +267,15 @@ export class Incoming implements PublishHandler, RateOwner {
     if (qos === 0) {
       if ((result.batch !== 0 || (message.retain && result.reasonCode < 0x80)) && this.journal.isFull) this.awaitRoom()
     } else if (qos === 1) {
-      const deferral = result.batch === 0 ? null : this.journal.defer(changes, this.slackMillis, this.owner)
-      this.acknowledge(PacketType.Puback, packetIdentifier, result, deferral)
+      this.lastDeferral = result.batch === 0 ? null : this.journal.defer(changes, this.deferMillis, this.owner)
+      this.acknowledge(PacketType.Puback, packetIdentifier, result, this.lastDeferral)
     } else this.acknowledgeQos2(packetIdentifier, result)
     return true
+  }
+
+  /** A client that waits for each PUBACK has no slack. But it gains if its subscribers are quicker than the disk. */
+  private get deferMillis(): number {
+    return this.slackMillis || (this.gate === null && this.lastDeferral?.notPrompt === 0 ? promptMillis : 0)
   }
 
   private measureSlack(): void {

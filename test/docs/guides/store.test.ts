@@ -27,7 +27,7 @@ it("history survives a kill, and is replayed, exported and deleted", canRunGuide
 it("a Raspberry Pi gathers writes, keeps acknowledged messages, and wants the password", canRunGuides, async () => {
   const guide = new Guide("docs/guides/raspberry-pi.md")
   assert.include(await guide.run(), "home/heating on")
-  assert.include(await guide.shell("emqttd ctl config get store.gather"), "1m")
+  assert.include(await guide.shell("emqttd ctl config get store.gather"), "auto")
   await expect(guide.shell("emqttd pub -u ann -P wrong -t a -m b")).rejects.toThrow(/password/i)
   await guide.shell("emqttd pub -u ann -P PASSWORD -r -t a -m gathered")
   assert.include(await guide.shell(retained), "gathered")
