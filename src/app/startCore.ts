@@ -117,7 +117,7 @@ export const startCore = Effect.fn("startCore")(function* (
   })
 
   for (const warning of spaceWarnings(foundation.settings)) log.warning(warning, {})
-  startStoreWorkers(root, foundation, store)
+  startStoreWorkers(root, foundation, store, () => sessions.size + services.delayed.size > 0)
   const workers = {
     clock: runClock(ticker, parts, services),
     router,

@@ -9,7 +9,7 @@ import { sumOf } from "../../src/std/collections.ts"
 
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
 
-const setUp = () => {
+const setUp = (messagesPerStep = 1) => {
   const records = new Map<string, Uint8Array>()
   const written = { bytes: 0, times: new Set<number>() }
   const warnings: Array<string> = []
@@ -31,11 +31,12 @@ const setUp = () => {
         .map((key) => ({ kind, key, value: records.get(key) }))
     )
   const figures = { broker: { subscriptions: 1 }, parts: [] }
+  const counters = new Counters()
   let curves, recorder
   const start = () => {
     curves = new Curves(clock, { warning: (line) => warnings.push(line) })
     recorder = new LoadRecorder(
-      { scheduler, counters: new Counters(), wheel: { schedule() {} } },
+      { scheduler, counters, wheel: { schedule() {} } },
       curves,
       () => figures
     )
@@ -47,6 +48,7 @@ const setUp = () => {
     run: (millis: number, eachStep = () => {}) => {
       for (const end = scheduler.now + millis; scheduler.now < end; recorder.onTimer()) {
         scheduler.now += 10_000
+        counters.messages_received_qos0_total += messagesPerStep
         eachStep()
       }
     },
@@ -87,6 +89,13 @@ it("the store gets a small write every five minutes, and its records stop growin
   assert.isBelow(written.bytes / written.times.size, 3_500)
   assert.strictEqual(records.size, 86)
   assert.isBelow(sumOf([...records.values()], ({ length }) => length), 50_000)
+})
+
+it("without messages, the store gets four writes a day", () => {
+  const { run, written } = setUp(0)
+  run(2 * day)
+  assert.strictEqual(written.times.size, 2 * 4)
+  assert.isBelow(written.bytes, 2 * 100_000)
 })
 
 it.each([

@@ -100,7 +100,7 @@ export const startStoreWorkers = (
   root: Supervisor,
   { counters, log, scheduler, settings }: Pick<Foundation, "counters" | "log" | "scheduler" | "settings">,
   { budget, clock, engine, journal, losses, reads }: DurableStore,
-  hasDeadlines: () => boolean = () => true
+  hasDeadlines: () => boolean
 ): void => {
   if (engine === undefined) return
   const { retryIntervalMillis } = settings.store

@@ -32,6 +32,7 @@ interface Reading {
 const { stepMillis, steps } = curveRanges.hour
 /** Each save is a write to the disk, which may be a memory card. */
 const saveMillis = 5 * 60_000
+const idleSaveMillis = 6 * 60 * 60_000
 /** The present load is the mean of this time. */
 const presentMillis = 5_000
 const dropPauseMillis = 5 * 60_000
@@ -51,7 +52,7 @@ export class LoadRecorder {
   private readonly startedAt: number
   /** The figures of the last step, by kind and name. */
   private totals = new Map<string, Sample["figures"]>()
-  private savedAt: number
+  private saved: Reading
   private stepStart: Reading
   private stepEnd: number
 
@@ -61,7 +62,8 @@ export class LoadRecorder {
     this.readFigures = readFigures
     this.dropTotals = new Map(Object.keys(services.counters).filter(isDropCounter).map((name) => [name, 0]))
     this.stepStart = this.read()
-    this.savedAt = this.startedAt = this.stepStart.at
+    this.saved = this.stepStart
+    this.startedAt = this.stepStart.at
     this.stepEnd = this.stepStart.at + stepMillis
     this.onTimer()
   }
@@ -118,8 +120,9 @@ export class LoadRecorder {
     for (let age = Math.min(ended, steps); age > 0; age--) {
       this.curves.add(this.stepEnd - (age + 0.5) * stepMillis, samples)
     }
-    if (reading.at - this.savedAt < saveMillis) return
-    this.savedAt = reading.at
+    const isIdle = reading.received === this.saved.received && reading.sent === this.saved.sent
+    if (reading.at - this.saved.at < (isIdle ? idleSaveMillis : saveMillis)) return
+    this.saved = reading
     this.curves.save()
   }
 
