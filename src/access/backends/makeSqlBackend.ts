@@ -11,7 +11,8 @@ import {
   type UserRow
 } from "./Backend.ts"
 import { BackendPool, type DatabaseConnection } from "./ConnectionPool.ts"
-import { parametersOf, parseSqlTemplate, type SqlDialect, type SqlTemplate } from "./parseSqlTemplate.ts"
+import { parametersOf, parseSqlTemplate, type SqlTemplate } from "./parseSqlTemplate.ts"
+import type { SqlDialect } from "./scanSql.ts"
 import { type Names, parseTemplates } from "./placeholders.ts"
 import { type ReachSettings, readReachSettings } from "./transport.ts"
 

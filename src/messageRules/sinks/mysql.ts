@@ -181,7 +181,7 @@ export const openSink: OpenSink = (settings) => {
   )
   return openSqlSink<Session, Parameter>(settings, {
     open: (destination) => failed(Effect.flatMap(openMysqlSession(name, destination), startSession)),
-    sign: () => "?",
+    dialect: "mysql",
     execute: (connection, sql) => failed(ask(connection, sql)),
     plan: (connection, statement) =>
       Effect.map(failed(plan(connection, statement)), ({ run, ...rest }) => ({

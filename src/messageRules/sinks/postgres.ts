@@ -29,8 +29,6 @@ const columnsQuery = `
     typname::text AS base, modifier, is_array
   FROM found JOIN pg_type ON oid = type WHERE typtype <> 'd' AND typcategory <> 'A' ORDER BY attnum`
 
-const sign = (n: number): string => `$${n}`
-
 /** Other databases with this protocol may lack the catalogues. An error in the statement is reported when it runs. */
 const orNothing = (asked: Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure>) =>
   Effect.catchIf(
@@ -46,9 +44,7 @@ const isMissing = ({ reported }: BackendFailure): boolean => /^(?:42P01|3F000|42
 const parameterTypes = Effect.fnUntraced(function* (connection: SqlConnection, statement: SqlStatement) {
   const ask = (sql: string) => connection.query(sql, [], Infinity, false)
   // The statement is sent as the text of a block, so that its placeholders do not count as parameters here.
-  const prepare = `DO $emqttd$ BEGIN EXECUTE $sql$PREPARE emqttd_types AS ${
-    sqlFor(statement, 1, sign)
-  }$sql$; END $emqttd$`
+  const prepare = `DO $emqttd$ BEGIN EXECUTE $sql$PREPARE emqttd_types AS ${sqlFor(statement, 1)}$sql$; END $emqttd$`
   const read = "SELECT unnest(parameter_types)::text AS type FROM pg_prepared_statements WHERE name = 'emqttd_types'"
   let refusal: BackendFailure | undefined
   const rows = yield* orNothing(
@@ -90,7 +86,7 @@ export const openSink: OpenSink = (settings) => {
   const failed = Effect.mapError(databaseFailure(name, classifyPostgres))
   return openSqlSink<SqlConnection, string>(settings, {
     open: (destination) => failed(openPostgres(name, destination, largestResponse)),
-    sign,
+    dialect: "postgres",
     execute: (connection, sql) => failed(connection.query(sql, [], 0, false)),
     plan: (connection, statement, rows) =>
       failed(Effect.gen(function* () {

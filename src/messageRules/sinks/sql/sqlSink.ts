@@ -2,6 +2,7 @@
 // changed table needs no reload. A value that its column would cut or round is refused, not sent.
 import { Effect, Result, type Scope } from "effect"
 import type { DatabaseConnection } from "../../../access/backends/ConnectionPool.ts"
+import type { SqlDialect } from "../../../access/backends/scanSql.ts"
 import type { ReachSettings } from "../../../access/backends/transport.ts"
 import type { SinkSettings } from "../../../config/Settings.ts"
 import { getOrInsert } from "../../../std/collections.ts"
@@ -10,7 +11,14 @@ import type { Value } from "../../sql/Value.ts"
 import { needsUrl, reach } from "../reach.ts"
 import { sinkPool } from "../sinkPool.ts"
 import { eachAlone, Unfit, writeFitting } from "../writeFitting.ts"
-import { parseStatement, resultsAtOnce, sqlFor, type SqlStatement, valuesOf } from "./sqlStatement.ts"
+import {
+  parseStatement,
+  quotedPlaceholder,
+  resultsAtOnce,
+  sqlFor,
+  type SqlStatement,
+  valuesOf
+} from "./sqlStatement.ts"
 
 /** The column or expression that the values of one placeholder go to. */
 export interface Slot<Parameter> {
@@ -33,10 +41,9 @@ export interface Plan<Connection, Parameter> {
   ) => Effect.Effect<void, SinkFailed>
 }
 
-export interface SqlDialect<Connection, Parameter> {
+export interface SqlDriver<Connection, Parameter> {
   readonly open: (settings: ReachSettings) => Effect.Effect<Connection, SinkFailed, Scope.Scope>
-  /** Writes the nth parameter, counted from 1: `$1` or `?`. */
-  readonly sign: (n: number) => string
+  readonly dialect: SqlDialect
   readonly execute: (connection: Connection, sql: string) => Effect.Effect<unknown, SinkFailed>
   readonly plan: (
     connection: Connection,
@@ -63,7 +70,7 @@ const parametersOf = <Parameter>(slots: ReadonlyArray<Slot<Parameter>>, row: Rea
 
 export const openSqlSink = Effect.fnUntraced(function* <Connection extends DatabaseConnection, Parameter>(
   settings: SinkSettings,
-  { execute, open, plan, sign }: SqlDialect<Connection, Parameter>
+  { dialect, execute, open, plan }: SqlDriver<Connection, Parameter>
 ): Effect.fn.Return<Sink, SinkFailed, Scope.Scope> {
   yield* needsUrl(settings)
   const name = `sinks.${settings.name}`
@@ -72,15 +79,15 @@ export const openSqlSink = Effect.fnUntraced(function* <Connection extends Datab
     probe: connections.use(() => Effect.succeed("the database accepts the user")),
     execute: (sql) => Effect.asVoid(connections.use((connection) => execute(connection, sql))),
     writer: (template) =>
-      Result.map(parseStatement(template), (statement) => {
+      Result.map(parseStatement(template, dialect), (statement) => {
         if (statement.placeholders.some(({ isQuoted }) => isQuoted)) {
-          return failingWriter(`${name}: a placeholder must not stand in quotes, because its value is a parameter`)
+          return failingWriter(`${name}: ${quotedPlaceholder}`)
         }
         const atOnce = resultsAtOnce(statement)
         const texts = new Map<number, string>()
         const sqlOf = (rows: number): string => {
           if (texts.size > rememberedTexts) texts.clear()
-          return getOrInsert(texts, rows, () => sqlFor(statement, rows, sign))
+          return getOrInsert(texts, rows, () => sqlFor(statement, rows))
         }
         const explain = Effect.fnUntraced(function* (connection: Connection) {
           const { run, slots } = yield* plan(connection, statement, [])

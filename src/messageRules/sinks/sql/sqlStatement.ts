@@ -1,69 +1,67 @@
 // The statement of a message rule for a SQL database. The values of a result are parameters, never a part of the text.
 // An INSERT with one row of VALUES takes many results at once. Pure.
 import { Result } from "effect"
+import { parameterSign, scanSql, type SqlDialect } from "../../../access/backends/scanSql.ts"
 import type { Envelope } from "../../Envelope.ts"
 import type { Value } from "../../sql/Value.ts"
 import { invalidTemplate, type Parsed, parseTemplate, type Template, valueAt } from "../../template.ts"
 
 export interface SqlStatement {
+  readonly dialect: SqlDialect
   readonly template: Template
   /** One for each placeholder. */
   readonly placeholders: ReadonlyArray<Placeholder>
-  /** The parts of an INSERT: before the row, the row, and after it. Undefined: each result needs a statement of its own. */
-  readonly rows: { readonly before: string; readonly row: Template; readonly after: string } | undefined
+  /** The texts of an INSERT: before its row, around the placeholders, and after it. Undefined: one result at a time. */
+  readonly rows: { readonly before: string; readonly row: ReadonlyArray<string>; readonly after: string } | undefined
 }
 
 /** The sink reads no rows, and the library cannot decode every type. A function in RETURNING may have an effect. */
 const plainReturning = /\sreturning\s+[\w\s,.*]+;?\s*$/i
 
-export const parseStatement = (statement: string): Parsed<SqlStatement> => {
+/** Templates cannot contain NUL, so it marks the placeholders. */
+const mark = "\0"
+const codeToken = /\0\d+\0|[\p{L}\p{N}_$]+|::|\s+|\S/gu
+
+type Tokens = ReadonlyArray<string>
+
+export const parseStatement = (statement: string, dialect: SqlDialect): Parsed<SqlStatement> => {
   const text = statement.replace(plainReturning, "")
   if (text.trim() === "") return invalidTemplate("a statement is needed, as in INSERT INTO t (temp) VALUES (${temp})")
-  // The databases disagree on what a comment is, as in `5--1`. So comments count only if the plain reading fails.
-  const reading = [text, withoutCommentQuotes(text)].find((one) => !quotesPlaceholder(one))
-  return Result.flatMap(
-    parseTemplate(text),
-    (template) =>
-      reading === undefined
-        ? invalidTemplate("a placeholder must not stand in quotes, because its value is a parameter")
-        : Result.succeed({ template, placeholders: findPlaceholders(template), rows: rowsOf(text, reading) })
+  return Result.flatMap(parseTemplate(text), (template) => {
+    const marked = template.texts.reduce((sql, next, index) => `${sql}${mark}${index - 1}${mark}${next}`)
+    // The mode of a MySQL server decides whether a backslash escapes. The reading that closes all quotes counts.
+    const readings = [true, false].map((hasEscapes) => scanSql(marked, dialect, hasEscapes))
+    const closed = readings.filter((one) => one.every(({ kind }) => kind !== "open"))
+    const spans = (closed.length > 0 ? closed : readings)
+      .find((one) => !one.some(({ text }) => text.startsWith("'") && text.includes(mark)))
+    if (spans === undefined) return invalidTemplate(quotedPlaceholder)
+    const all = spans.flatMap(({ kind, text }) => kind === "code" ? text.match(codeToken) ?? [] : [text])
+    const placeholders = findPlaceholders(template, all.filter((one) => !isBlank(one)))
+    return Result.succeed({ dialect, template, placeholders, rows: rowsOf(all) })
+  })
+}
+
+export const quotedPlaceholder = "a placeholder must not stand in quotes, because its value is a parameter"
+
+const isBlank = (token: string): boolean => /^(?:\s|--|\/\*|#.)/s.test(token)
+
+/** Finds the only row after VALUES. The tokens include blanks and comments. */
+const rowsOf = (tokens: Tokens): SqlStatement["rows"] => {
+  const start = tokens.findIndex((one, at) =>
+    one === "(" && /^values$/i.test(tokens[tokens[at - 1]?.trim() ? at - 1 : at - 2] ?? "")
   )
-}
-
-const quotesPlaceholder = (text: string): boolean =>
-  text.split("'").some((part, index) => index % 2 === 1 && part.includes("${"))
-
-const isComment = (text: string): boolean => /^(?:--|\/\*)/.test(text)
-
-/** All other characters keep their positions. */
-const withoutCommentQuotes = (text: string): string =>
-  text.replace(token, (one) => isComment(one) ? one.replaceAll("'", " ") : one)
-
-/** Finds the only row after VALUES by the brackets and quotes of `reading`. */
-const rowsOf = (text: string, reading: string): SqlStatement["rows"] => {
-  const values = /^\s*insert\s+(?:ignore\s+)?into\b[^]*?\bvalues\s*(?=\()/i.exec(text)
-  if (values === null || values[0].includes("${")) return undefined
-  const start = values[0].length
   let depth = 0
-  let isQuoted = false
-  for (let at = start; at < text.length; at++) {
-    const character = reading[at]
-    if (character === "'") isQuoted = !isQuoted
-    if (isQuoted) continue
-    if (character === "(") depth++
-    else if (character === ")" && --depth === 0) {
-      const row = parseTemplate(text.slice(start, at + 1))
-      const after = text.slice(at + 1)
-      const isOnly = !/^\s*,/.test(after) && !after.includes("${")
-      return Result.isSuccess(row) && isOnly ? { before: text.slice(0, start), row: row.success, after } : undefined
-    }
-  }
-  return undefined
+  const end = tokens.findIndex((one, at) => at >= start && (depth += one === "(" ? 1 : one === ")" ? -1 : 0) === 0) + 1
+  const [before, after] = [tokens.slice(0, start).join(""), tokens.slice(end).join("")]
+  const isOnly = tokens.slice(end).find((one) => !isBlank(one)) !== "," && !(before + after).includes(mark)
+  return start >= 0 && end > 0 && isOnly && /^\s*insert\s+(?:ignore\s+)?into\b/i.test(before)
+    ? { before, row: tokens.slice(start, end).join("").split(/\0\d+\0/), after }
+    : undefined
 }
 
-/** `sign` writes the nth parameter, counted from 1: `$1` or `?`. */
-const numbered = ({ texts }: Template, sign: (n: number) => string, from: number): string =>
-  texts.reduce((sql, text, index) => sql + sign(from + index - 1) + text)
+/** Joins the texts with parameters. The first one has the number `from`. */
+const numbered = (texts: ReadonlyArray<string>, dialect: SqlDialect, from: number): string =>
+  texts.reduce((sql, text, index) => sql + parameterSign(dialect, from + index - 1) + text)
 
 export const valuesOf = ({ template: { paths } }: SqlStatement, { fields, id }: Envelope): ReadonlyArray<Value> =>
   paths.map((path) => {
@@ -75,13 +73,13 @@ export const valuesOf = ({ template: { paths } }: SqlStatement, { fields, id }: 
 const maxParameters = 65_535
 
 /** Returns the highest number of results in one statement. */
-export const resultsAtOnce = ({ rows }: SqlStatement): number =>
-  rows === undefined ? 1 : Math.floor(maxParameters / Math.max(1, rows.row.paths.length))
+export const resultsAtOnce = ({ placeholders, rows }: SqlStatement): number =>
+  rows === undefined ? 1 : Math.floor(maxParameters / Math.max(1, placeholders.length))
 
-export const sqlFor = ({ rows, template }: SqlStatement, results: number, sign: (n: number) => string): string => {
-  if (rows === undefined) return numbered(template, sign, 1)
+export const sqlFor = ({ dialect, rows, template }: SqlStatement, results: number): string => {
+  if (rows === undefined) return numbered(template.texts, dialect, 1)
   const { after, before, row } = rows
-  const texts = Array.from({ length: results }, (_, index) => numbered(row, sign, 1 + index * row.paths.length))
+  const texts = Array.from({ length: results }, (_, index) => numbered(row, dialect, 1 + index * template.paths.length))
   return before + texts.join(", ") + after
 }
 
@@ -115,14 +113,8 @@ export interface Placeholder {
   readonly isQuoted: boolean
 }
 
-/** Templates cannot contain NUL, so it marks the placeholders. */
-const mark = "\0"
-const token = /--.*|\/\*[^]*?\*\/|'(?:[^']|'')*'|"(?:[^"]|"")*"|`(?:[^`]|``)*`|\0\d+\0|[\p{L}\p{N}_$]+|::|\S/gu
-
 const beforeTable = /^(?:into|ignore|low_priority|high_priority|delayed|only)$/
 const afterList = /^(?:from|where|returning|on|when|order|limit|union|as|;)$/
-
-type Tokens = ReadonlyArray<string>
 
 /** Returns a name without its quotes. A name without quotes becomes lower case. */
 export const plainName = (name: string): string => {
@@ -240,9 +232,7 @@ class TargetFinder {
   }
 }
 
-export const findPlaceholders = ({ paths, texts }: Template): ReadonlyArray<Placeholder> => {
-  const marked = texts.reduce((sql, text, index) => `${sql}${mark}${index - 1}${mark}${text}`)
-  const tokens = (marked.match(token) ?? []).filter((one) => !isComment(one))
+const findPlaceholders = ({ paths }: Template, tokens: Tokens): ReadonlyArray<Placeholder> => {
   const { calls, targets } = new TargetFinder(tokens)
   return paths.map((_, index) => {
     const placeholder = `${mark}${index}${mark}`
@@ -252,7 +242,7 @@ export const findPlaceholders = ({ paths, texts }: Template): ReadonlyArray<Plac
       target: targets.get(placeholder),
       call: calls.get(placeholder),
       cast: isCast ? tokens[at + 2]?.toLowerCase() : undefined,
-      isQuoted: at === -1 && tokens.some((one) => /^["`]/.test(one) && one.includes(placeholder))
+      isQuoted: at === -1 && tokens.some((one) => /^["`$]/.test(one) && one.includes(placeholder))
     }
   })
 }
