@@ -2,6 +2,8 @@
 import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
+import { authenticatorModules } from "../src/access/authenticators/authenticatorModules.ts"
+import { sinkModules } from "../src/messageRules/openSink.ts"
 
 const floors: ReadonlyArray<ReadonlyArray<string>> = [
   ["mqtt", "std"],
@@ -23,8 +25,12 @@ const files = fs.readdirSync(root, { recursive: true, encoding: "utf8" })
 const textOf = (file: string): string => fs.readFileSync(path.join(root, file), "utf8")
 /** The subcommands of `emqttd ctl` and their client stand in manage/, and belong to the command line. */
 const isSubcommand = (file: string): boolean => /^manage\/(?:\w+\/)?ctl/.test(file)
+/** The declaration of a sink or an authenticator stands in its folder, and belongs to the settings. */
+const isDeclaration = (file: string): boolean =>
+  /^(?:messageRules\/sinks|access\/authenticators)\/\w+\/declaration\.ts$/.test(file)
+const topFolderOf = (file: string): string => isDeclaration(file) ? "config" : file.split("/")[0] ?? ""
 const floorOf = (file: string): number => {
-  const folder = isSubcommand(file) ? "cli" : file.split("/")[0] ?? ""
+  const folder = isSubcommand(file) ? "cli" : topFolderOf(file)
   return file === entryPoint ? floors.length : floors.findIndex((folders) => folders.includes(folder))
 }
 
@@ -127,7 +133,7 @@ const circleIn = (graph: ReadonlyMap<string, ReadonlyArray<string>>): ReadonlyAr
 
 /** Names each pair of top folders that import each other, with one import of each direction. */
 const mutualFolders = (imports: ReadonlyArray<readonly [from: string, to: string]>): ReadonlyArray<string> => {
-  const foldersOf = (...both: ReadonlyArray<string>) => both.map((file) => file.split("/")[0]).join(" ")
+  const foldersOf = (...both: ReadonlyArray<string>) => both.map(topFolderOf).join(" ")
   const examples = new Map(imports.map(([from, to]) => [foldersOf(from, to), [from, to] as const]))
   return [...examples.values()].flatMap(([from, to]) => {
     const back = examples.get(foldersOf(to, from))
@@ -282,6 +288,80 @@ describe("management", () => {
 
   it("only endpoint.ts makes groups of endpoints, so each endpoint says how it combines", () => {
     assert.deepStrictEqual(linesWith(/\bHttpApiGroup\.make\b/, (file) => file !== "manage/endpoint.ts"), [])
+  })
+})
+
+describe("sinks and authenticators", () => {
+  const foldersOf = (parent: string, modules: object) =>
+    Object.keys(modules).map((type) => {
+      const name = type.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase())
+      return { type, folder: `${parent}/${name}/` }
+    })
+  const all = [
+    ...foldersOf("messageRules/sinks", sinkModules),
+    ...foldersOf("access/authenticators", authenticatorModules)
+  ]
+  const isWithin = (file: string) => all.some(({ folder }) => file.startsWith(folder))
+
+  /** These names are also ordinary words. They count only beside a type or a chain of authenticators. */
+  const words = ["certificate", "file", "http", "users"]
+  const leakOf = (type: string): RegExp =>
+    words.includes(type)
+      ? new RegExp(
+        String.raw`\b(?:type|link|by)"?\]?\)? [!=]== "${type}"|\b(?:links|authentication|own)\)?\.includes\("${type}"`
+      )
+      : new RegExp(String.raw`"${type}"|^\s*${type}: `)
+
+  /** Here the same name means something else. */
+  const otherMeanings: ReadonlyArray<readonly [where: RegExp, ...types: ReadonlyArray<string>]> = [
+    // The lists themselves.
+    [/^(?:config\/sections\/declarations|messageRules\/openSink|access\/authenticators\/authenticatorModules)\.ts/],
+    // The importers translate the settings of other brokers.
+    [/^cli\/import\//],
+    // The protocol of a database, and the form of its URL.
+    [/^(?:config\/database|access\/backends)\//, "postgres", "mysql", "redis", "influx", "ldap"],
+    // The example for the required setting `type`.
+    [/^config\/sections\/sinks\.ts/, "postgres"],
+    // Sources of access rules without a back end: a format of files, and the rules that a client brings.
+    [
+      /^(?:config\/sections\/authorization|access\/rules\/\w+|manage\/users\/limitToOwnTopics)\.ts/,
+      "dynamic_security",
+      "jwt"
+    ],
+    // The node's own users also serve SCRAM, and the API manages them.
+    [/^(?:access\/scram|manage\/accessRules)\//, "users"]
+  ]
+  const isAboutStore = (line: string) => /\bengine\b/i.test(line)
+  /** Without comments, and without the explanations of settings. */
+  const linesOf = (file: string) =>
+    textOf(file).replace(/\/\*[\s\S]*?\*\/|(?<=^|\s)\/\/[^\n]*|(?<=\)|explanation: )`\n(?:\\.|[^`\\])*`/g, "").split(
+      "\n"
+    )
+
+  it("no file tests the name of a type outside its folder", () => {
+    const leaks = files.flatMap((file) => {
+      const known = otherMeanings.filter(([where]) => where.test(file))
+      const foreign = all.map(({ type }) => type).filter((type) =>
+        !all.some((one) => one.type === type && file.startsWith(one.folder)) &&
+        !known.some(([, ...types]) => types.length === 0 || types.includes(type))
+      )
+      const patterns = foreign.map(leakOf)
+      return linesOf(file).filter((line) => patterns.some((one) => one.test(line)) && !isAboutStore(line))
+        .map((line) => `${file}: ${line.trim()}`)
+    })
+    assert.deepStrictEqual(leaks, [])
+  })
+
+  it("the search finds comparisons, lists and tables", () => {
+    const leaks = [["http", `sink.type === "http"`], ["mysql", `["a", "mysql"]`], ["redis", "  redis: 1,"]] as const
+    for (const [type, line] of leaks) assert.match(line, leakOf(type))
+  })
+
+  it("each folder is in its list, and the start loads only its declaration", () => {
+    assert.sameMembers(files.filter(isDeclaration), all.map(({ folder }) => `${folder}declaration.ts`))
+    for (const start of ["app/startNode.ts", "messageRules/MessageRules.ts"]) {
+      assert.sameMembers([...loadedWith(start)].filter(isWithin), files.filter(isDeclaration))
+    }
   })
 })
 

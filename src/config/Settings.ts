@@ -3,24 +3,12 @@
 // milliseconds and end in Millis; MQTT's own seconds end in Seconds; sizes are bytes. `Infinity` means "never".
 import { Record } from "effect"
 import { acme } from "./sections/acme.ts"
-import {
-  access,
-  authCertificate,
-  authClientIdFile,
-  authDynamicSecurity,
-  authentication,
-  authPasswordFile,
-  authScram,
-  authUsers
-} from "./sections/authentication.ts"
-import { authHttp } from "./sections/authHttp.ts"
-import { authJwt } from "./sections/authJwt.ts"
+import { access, authentication, authenticatorTables, authScram } from "./sections/authentication.ts"
 import { authorization } from "./sections/authorization.ts"
 import { autoSubscribe } from "./sections/autoSubscribe.ts"
 import { bridges } from "./sections/bridges.ts"
 import { cluster } from "./sections/cluster.ts"
 import { connection } from "./sections/connection.ts"
-import { authLdap, databaseSections } from "./sections/databases.ts"
 import { delayed } from "./sections/delayed.ts"
 import { history } from "./sections/history.ts"
 import { http, httpListeners } from "./sections/http.ts"
@@ -48,22 +36,10 @@ import type { Section } from "./table.ts"
 export type {
   AccessSettings,
   AnonymousAccess,
-  AuthCertificateSettings,
-  AuthClientIdFileSettings,
   AuthenticationSettings,
-  AuthenticatorType,
-  AuthUsersSettings
+  AuthenticatorType
 } from "./sections/authentication.ts"
-export type { AuthHttpSettings } from "./sections/authHttp.ts"
-export type { AuthJwtSettings } from "./sections/authJwt.ts"
-export type {
-  AuthLdapSettings,
-  AuthRedisSettings,
-  AuthSqlSettings,
-  BackendSettings,
-  DatabaseSettings,
-  DatabaseType
-} from "./sections/databases.ts"
+export type { AuthSqlSettings, BackendSettings } from "./sections/authenticatorType.ts"
 export type { AuthorizationSettings, RuleSource, RuleSourceType } from "./sections/authorization.ts"
 export type { ClusterSettings } from "./sections/cluster.ts"
 export type { BansSettings, LimitsSettings } from "./sections/limits.ts"
@@ -82,6 +58,8 @@ export type { StreamSettings } from "./sections/streams.ts"
 export type { SysSettings } from "./sections/sys.ts"
 export { defaultListener, defaultWebSocketListener } from "./sections/listener.ts"
 export { logFormats, logLevels } from "./sections/log.ts"
+
+const { auth_certificate, auth_http, auth_jwt, auth_users, ...otherAuthenticators } = authenticatorTables
 
 /** The tables of the file, in the order of `emqttd config dump`. */
 const declared = {
@@ -104,16 +82,12 @@ const declared = {
   access,
   overload,
   authentication,
-  auth_jwt: authJwt,
-  auth_http: authHttp,
-  auth_certificate: authCertificate,
-  auth_users: authUsers,
+  auth_jwt,
+  auth_http,
+  auth_certificate,
+  auth_users,
   auth_scram: authScram,
-  auth_client_id_file: authClientIdFile,
-  auth_password_file: authPasswordFile,
-  auth_dynamic_security: authDynamicSecurity,
-  ...databaseSections,
-  auth_ldap: authLdap,
+  ...otherAuthenticators,
   authorization,
   limits,
   quotas,

@@ -1,4 +1,6 @@
 // Groups the tables of the settings by task, for the list of settings in the dashboard.
+import { Record } from "effect"
+import { authenticatorTables } from "./sections/authentication.ts"
 import type { Settings } from "./Settings.ts"
 
 const clients = "Clients and sessions"
@@ -29,18 +31,8 @@ export const categories: { readonly [Table in keyof Settings]: string } = {
   http_listeners: network,
   outbound: network,
   authentication: login,
-  auth_users: login,
   auth_scram: login,
-  auth_password_file: login,
-  auth_client_id_file: login,
-  auth_dynamic_security: login,
-  auth_certificate: login,
-  auth_jwt: login,
-  auth_http: login,
-  auth_postgres: login,
-  auth_mysql: login,
-  auth_redis: login,
-  auth_ldap: login,
+  ...Record.map(authenticatorTables, () => login),
   access: access,
   authorization: access,
   bans: access,

@@ -78,7 +78,7 @@ const wantsStore = (given: Tree): boolean =>
 
 const wantsFiles = (given: Tree): boolean =>
   wantsStore(given) || Boolean(valueAt(given, ["node", "data_dir"])) || Boolean(valueAt(given, ["admin", "socket"])) ||
-  namesIn(given["sinks"]).some((name) => valueAt(given, ["sinks", name, "type"]) === "file")
+  namesIn(given["sinks"]).some((name) => Boolean(valueAt(given, ["sinks", name, "path"])))
 
 const freeLocalPort = { address: "127.0.0.1", port: 0 }
 

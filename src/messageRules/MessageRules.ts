@@ -1,7 +1,9 @@
 // Makes the message rules of this node from the settings, changes them after a reload, and brings their results to the
 // sinks. The session of each rule exists before clients can publish. An invalid rule does not affect the others.
-import { Effect, Exit, Redacted, Scope } from "effect"
+import { Effect, Exit, Scope } from "effect"
 import { isDeepStrictEqual } from "node:util"
+import { entriesOf, pathsOf, revealed } from "../config/guard/tablesOf.ts"
+import { sinks } from "../config/sections/sinks.ts"
 import { ruleZone } from "../config/sessionIds.ts"
 import type { MessageRuleSettings, Settings, SinkSettings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
@@ -64,14 +66,12 @@ const sinkOfRepublish = {
 }
 
 const hasNoFiles = (sink: SinkSettings | undefined): boolean =>
-  sink === undefined || (sink.ca === "" && sink.certificate === "" && sink.key === "")
+  entriesOf("sinks", sinks, sink).every((one) => one.setting.codec.use?.kind === "output" || pathsOf(one).length === 0)
 
 const comparable = (sink: SinkSettings | undefined) =>
-  sink === undefined
-    ? undefined
-    : { ...sink, password: Redacted.value(sink.password), headers: sink.headers.map(Redacted.value) }
+  new Map(Object.entries(sink ?? {}).map(([name, value]) => [name, [value].flat().map(revealed)]))
 
-/** A sink with TLS files is opened again, because the files may have changed. */
+/** A sink that reads files, such as a CA, is opened again, because the files may have changed. */
 const isSame = (active: Active, one: MessageRuleSettings, sink: SinkSettings | undefined): boolean =>
   active.error === undefined && hasNoFiles(sink) && isDeepStrictEqual(active.rule.settings, one) &&
   isDeepStrictEqual(comparable(active.sink), comparable(sink))

@@ -1,5 +1,5 @@
 // A sink writes the results of message rules somewhere: into a database, to a web service, into a file. Each type of
-// sink is a file in `sinks/`. `write` never reports success for a result that the target has not taken.
+// sink is a folder in `sinks/`. `write` never reports success for a result that the target has not taken.
 import { Data, Effect, type Scope } from "effect"
 import type { SinkSettings } from "../config/Settings.ts"
 import type { Envelope } from "./Envelope.ts"

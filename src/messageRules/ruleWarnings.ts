@@ -1,5 +1,6 @@
 // Collects the warnings about a message rule and its templates. They do not keep it from starting. Pure.
-import { Redacted, Result } from "effect"
+import { Result } from "effect"
+import { sinkDeclarations } from "../config/sections/declarations.ts"
 import type { MessageRuleSettings, SinkSettings } from "../config/Settings.ts"
 import { nearest } from "../config/suggest.ts"
 import { fieldsOf } from "./sql/fields.ts"
@@ -15,9 +16,7 @@ export const templatesOf = (
 ): ReadonlyArray<readonly [key: string, Template]> => {
   const ofTarget = sink === undefined
     ? [["publish_topic", publishTopic] as const]
-    : sink.type === "http"
-    ? [sink.url, ...sink.headers.map(Redacted.value)].map((text) => ["sink", text] as const)
-    : []
+    : sinkDeclarations[sink.type].templates?.(sink).map((text) => ["sink", text] as const) ?? []
   return [["template", template] as const, ...ofTarget].flatMap(([key, text]) => {
     const parsed = parseTemplate(text)
     return Result.isFailure(parsed) ? [] : [[key, parsed.success] as const]

@@ -1,5 +1,7 @@
 // Two requests behind buttons of the forms: the undo of a revision, and the creation of a table in a real PostgreSQL.
 import { afterAll, assert, beforeAll, describe, it, onTestFinished } from "@effect/vitest"
+import { Record } from "effect"
+import { sinkDeclarations } from "../../src/config/sections/declarations.ts"
 import { splitPassword } from "../../src/dashboard/messageRules/splitPassword.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { DatabaseRelay } from "../support/DatabaseRelay.ts"
@@ -67,7 +69,8 @@ it.skipIf(missingPostgres !== undefined)("creates a table once, with quoted name
 })
 
 it("splits the password from the URL of a database, and leaves other URLs alone", () => {
-  const split = (url: string) => Object.values(splitPassword(url) ?? {}).join(" ")
+  const forms = Record.map(sinkDeclarations, ({ form }) => ({ ...form, hasTables: false }))
+  const split = (url: string) => Object.values(splitPassword(url, forms) ?? {}).join(" ")
   assert.strictEqual(split(" postgresql://a:p%40s@h:5/d?x=a@b\n"), "postgres postgresql://a@h:5/d?x=a@b p@s")
   assert.strictEqual(split("mysql://a:p/%@h/d"), "mysql mysql://a@h/d p/%")
   assert.strictEqual(split("rediss://:p@h"), "redis rediss://h p")

@@ -3,7 +3,7 @@
 import { Deferred, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
 import { generateKeyPairSync } from "node:crypto"
-import { RemoteKeySet } from "../../src/access/authentication/authenticators/jwt/KeySet.ts"
+import { RemoteKeySet } from "../../src/access/authenticators/jwt/KeySet.ts"
 import { PasswordChecks } from "../../src/access/authentication/passwords/PasswordChecks.ts"
 import { backendFailure } from "../../src/access/backends/Backend.ts"
 import { BackendPool } from "../../src/access/backends/ConnectionPool.ts"

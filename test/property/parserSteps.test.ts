@@ -1,10 +1,10 @@
 // Our parsers take about eight times as long for eight times the input, whatever it contains. A quadratic parser would
 // take 64 times as long.
 import { describe, it } from "@effect/vitest"
-import { parseCommandTemplate } from "../../src/access/backends/makeRedisBackend.ts"
+import { parseCommandTemplate } from "../../src/access/authenticators/redis/authenticator.ts"
 import { parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
 import { cutTemplate } from "../../src/access/backends/placeholders.ts"
-import { placeholdersOfConnect, RequestTemplate } from "../../src/access/http/RequestTemplate.ts"
+import { placeholdersOfConnect, RequestTemplate } from "../../src/access/authenticators/http/RequestTemplate.ts"
 import { NamePattern } from "../../src/access/rules/NamePattern.ts"
 import { InputError } from "../../src/std/InputError.ts"
 import { assertCostBelow } from "../support/cost.ts"

@@ -2,11 +2,15 @@
 import { describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { HttpClientRequest } from "effect/http"
-import { directoryText } from "../../src/access/authentication/authenticators/LdapAuthenticator.ts"
-import { argumentsOf, parseCommandTemplate } from "../../src/access/backends/makeRedisBackend.ts"
+import { directoryText } from "../../src/access/authenticators/ldap/authenticator.ts"
+import { argumentsOf, parseCommandTemplate } from "../../src/access/authenticators/redis/authenticator.ts"
 import { parametersOf, parseSqlTemplate } from "../../src/access/backends/parseSqlTemplate.ts"
 import { cutTemplate, type Names } from "../../src/access/backends/placeholders.ts"
-import { placeholdersOfConnect, RequestTemplate, type RequestValues } from "../../src/access/http/RequestTemplate.ts"
+import {
+  placeholdersOfConnect,
+  RequestTemplate,
+  type RequestValues
+} from "../../src/access/authenticators/http/RequestTemplate.ts"
 import { InputError } from "../../src/std/InputError.ts"
 import { holds, randomOf } from "../router/recorder.ts"
 import { assert } from "../support/quickAssert.ts"

@@ -1,11 +1,11 @@
 // Reads a whole file of users, client ids or access rules at once. The broker does the same in slices.
-import { clientIdsParser } from "../../src/access/authentication/authenticators/clientIdFileAuthenticator.ts"
+import { clientIdsParser } from "../../src/access/authenticators/clientIdFile/authenticator.ts"
 import {
   type FileError,
   type LineParser,
   linesOfFile,
   passwordFileParser
-} from "../../src/access/authentication/authenticators/passwordFileParser.ts"
+} from "../../src/access/authenticators/passwordFileParser.ts"
 import { parsers, type RuleTextType } from "../../src/access/rules/loadRules.ts"
 import { atOnce } from "../../src/otp/inSlices.ts"
 

@@ -4,7 +4,8 @@
 // Work that has begun is not lost if its client leaves: the next attempt takes it over, or finds its result in the cache.
 import { Effect } from "effect"
 import { createHmac, randomBytes } from "node:crypto"
-import type { AuthenticationSettings, AuthUsersSettings } from "../../config/Settings.ts"
+import type { AuthenticationSettings } from "../../config/Settings.ts"
+import type { AuthUsersSettings } from "../authenticators/users/declaration.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Histogram } from "../../metrics/Histogram.ts"

@@ -1,8 +1,8 @@
-// How an authenticator is made from the settings, and which parts of the node it may use. makeAuthenticators.ts lists
-// the factories. An authenticator is made whole or not at all, and each error is reported in one line.
-import { Data, type Effect, type FileSystem, type Scope } from "effect"
+// How an authenticator and its source of access rules are made, and which parts of the node they may use.
 import type { Settings } from "../../config/Settings.ts"
-import type { BackendHost } from "../backends/Backend.ts"
+import type { BackendHost, Made, SourceParts } from "../backends/Backend.ts"
+import type { RuleSourceInForce } from "../rules/Authorization.ts"
+import type { KnownRules } from "../rules/FetchedRules.ts"
 import type { UserDatabase } from "../users/UserDatabase.ts"
 import type { Authenticator } from "./Authenticator.ts"
 import type { PasswordChecks } from "./passwords/PasswordChecks.ts"
@@ -16,17 +16,7 @@ export interface AuthenticatorParts extends BackendHost {
   readonly first?: Authenticator | undefined
 }
 
-/** Each error is one line: `auth_jwt.key_file: no such file`, `etc/passwd:7: no ":"`. */
-export class AuthenticationInvalid
-  extends Data.TaggedError("AuthenticationInvalid")<{ readonly errors: ReadonlyArray<string> }> {
-  /** EX_CONFIG of sysexits.h. */
-  readonly exitCode = 78
-  override get message(): string {
-    return this.errors.join("\n")
-  }
-}
+export type AuthenticatorFactory = (settings: Settings, parts: AuthenticatorParts) => Made<Authenticator>
 
-export type AuthenticatorFactory = (
-  settings: Settings,
-  parts: AuthenticatorParts
-) => Effect.Effect<Authenticator, AuthenticationInvalid, Scope.Scope | FileSystem.FileSystem>
+/** `known` has the fetched rules of connected clients, which stay over a reload. */
+export type RulesFactory = (settings: Settings, parts: SourceParts, known: KnownRules) => Made<RuleSourceInForce>

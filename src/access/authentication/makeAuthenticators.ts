@@ -1,43 +1,23 @@
 // Makes the authenticators from the settings, in the order of the chain. Either all are made, or none and every error
 // is reported. Their connections and files are closed with the scope.
-import { Effect } from "effect"
-import { forEachDatabase } from "../../config/sections/databases.ts"
+import { Data, Effect } from "effect"
 import type { AuthenticatorType, Settings } from "../../config/Settings.ts"
 import { Counters } from "../../metrics/Counters.ts"
 import { EventLog } from "../../metrics/EventLog.ts"
+import { addressRefusal, anonymousAuthenticator } from "../authenticators/anonymousAuthenticator.ts"
+import { authenticatorModules } from "../authenticators/authenticatorModules.ts"
 import type { Authenticator, Credentials } from "./Authenticator.ts"
-import { AuthenticationInvalid, type AuthenticatorFactory, type AuthenticatorParts } from "./AuthenticatorFactory.ts"
-import { addressRefusal, anonymousAuthenticator } from "./authenticators/anonymousAuthenticator.ts"
-import { makeCertificateAuthenticator } from "./authenticators/certificateAuthenticator.ts"
-import { makeClientIdFileAuthenticator } from "./authenticators/clientIdFileAuthenticator.ts"
-import { makePasswordFileAuthenticator } from "./authenticators/passwordFileAuthenticator.ts"
-import { usersAuthenticator } from "./authenticators/usersAuthenticator.ts"
+import type { AuthenticatorFactory, AuthenticatorParts } from "./AuthenticatorFactory.ts"
 import { PasswordChecks } from "./passwords/PasswordChecks.ts"
 
-export { AuthenticationInvalid, type AuthenticatorParts } from "./AuthenticatorFactory.ts"
-
-const databases = Effect.promise(() => import("./authenticators/databaseAuthenticator.ts"))
-
-const lazily = (load: () => Promise<AuthenticatorFactory>): AuthenticatorFactory => (settings, parts) =>
-  Effect.flatMap(Effect.promise(load), (make) => make(settings, parts))
-
-/** Types that need a library are loaded only where they are used. */
-const makers: { readonly [Type in AuthenticatorType]: AuthenticatorFactory } = {
-  client_id_file: ({ auth_client_id_file }) => makeClientIdFileAuthenticator(auth_client_id_file),
-  password_file: ({ auth_password_file: { path } }, { log, passwords }) =>
-    makePasswordFileAuthenticator(path, passwords, log),
-  dynamic_security: lazily(async () =>
-    (await import("./authenticators/dynamicSecurityAuthenticator.ts")).makeDynamicSecurityAuthenticator
-  ),
-  anonymous: (settings) => Effect.succeed(anonymousOf(settings, settings.authentication.links)),
-  certificate: makeCertificateAuthenticator,
-  http: lazily(async () => (await import("./authenticators/makeHttpAuthenticator.ts")).makeHttpAuthenticator),
-  jwt: lazily(async () => (await import("./authenticators/jwt/JwtAuthenticator.ts")).makeJwtAuthenticator),
-  users: ({ auth_users }, { passwords, users }) => Effect.succeed(usersAuthenticator(auth_users, users, passwords)),
-  ...forEachDatabase((type): AuthenticatorFactory => (settings, parts) =>
-    Effect.flatMap(databases, (made) => made.makeDatabaseAuthenticator(type, settings, parts))
-  ),
-  ldap: lazily(async () => (await import("./authenticators/LdapAuthenticator.ts")).makeLdapAuthenticator)
+/** Each error is one line: `auth_jwt.key_file: no such file`, `etc/passwd:7: no ":"`. */
+export class AuthenticationInvalid
+  extends Data.TaggedError("AuthenticationInvalid")<{ readonly errors: ReadonlyArray<string> }> {
+  /** EX_CONFIG of sysexits.h. */
+  readonly exitCode = 78
+  override get message(): string {
+    return this.errors.join("\n")
+  }
 }
 
 const anonymousOf = (
@@ -75,9 +55,11 @@ export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
     const errors: Array<string> = []
     const own = withOwnAuthentication(settings)
     for (const type of new Set([settings.authentication.links, ...own.map((one) => one.authentication)].flat())) {
-      yield* makers[type](settings, parts).pipe(
+      if (type === "anonymous") continue
+      const loaded = yield* Effect.promise<{ makeAuthenticator: AuthenticatorFactory }>(authenticatorModules[type])
+      yield* loaded.makeAuthenticator(settings, parts).pipe(
         Effect.map((authenticator) => made.set(type, authenticator)),
-        Effect.catch((invalid) => Effect.sync(() => errors.push(...invalid.errors)))
+        Effect.catch((lines) => Effect.sync(() => errors.push(...lines)))
       )
     }
     if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })

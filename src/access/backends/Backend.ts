@@ -1,5 +1,5 @@
 // A back end finds a client's user and a client's access rules in a database. The authenticators of databases and the
-// rule sources of the same names use it, and sinks share its failures. makeBackend.ts lists the implementations.
+// rule sources of the same names use it, and sinks share its failures.
 // A value from a client reaches a database as a parameter or an argument, never as part of a statement.
 import type { Effect, FileSystem, Scope } from "effect"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -82,11 +82,12 @@ export interface BackendHost {
   readonly onOverload?: ((limit: string) => void) | undefined
 }
 
-/**
- * Makes a back end from its table of settings, whole or not at all. It fails with one line for each error in the
- * settings.
- */
-export type MakeBackend<Settings> = (
-  settings: Settings,
-  host: BackendHost
-) => Effect.Effect<Backend, ReadonlyArray<string>, Scope.Scope | FileSystem.FileSystem>
+export interface SourceParts extends BackendHost {
+  /** Runs the effect in the background and returns a function that stops it. */
+  readonly fork: (effect: Effect.Effect<void>) => () => void
+}
+
+/** A part is made from its settings whole or not at all. Each error is one line, which begins with a key or a file. */
+export type Made<A> = Effect.Effect<A, ReadonlyArray<string>, Scope.Scope | FileSystem.FileSystem>
+
+export type MakeBackend<Settings> = (settings: Settings, host: BackendHost) => Made<Backend>

@@ -12,8 +12,8 @@ import {
 } from "./Backend.ts"
 import { BackendPool, type DatabaseConnection } from "./ConnectionPool.ts"
 import { parametersOf, parseSqlTemplate, type SqlTemplate } from "./parseSqlTemplate.ts"
-import type { SqlDialect } from "./scanSql.ts"
 import { type Names, parseTemplates } from "./placeholders.ts"
+import type { SqlDialect } from "./scanSql.ts"
 import { type ReachSettings, readReachSettings } from "./transport.ts"
 
 export type SqlRow = { readonly [column: string]: unknown }
@@ -87,7 +87,7 @@ const originalAclQuery = "select allow, ipaddr, username, clientid, access, topi
 
 export const makeSqlBackend = (
   dialect: SqlDialect,
-  open: (reach: ReachSettings) => Effect.Effect<SqlConnection, BackendFailure, Scope.Scope>
+  load: () => Promise<(name: string, reach: ReachSettings) => Effect.Effect<SqlConnection, BackendFailure, Scope.Scope>>
 ): MakeBackend<AuthSqlSettings> =>
   Effect.fnUntraced(function* (settings, host) {
     const table = `auth_${dialect}`
@@ -105,7 +105,8 @@ export const makeSqlBackend = (
       (text) => parseSqlTemplate(text, dialect)
     )
     const reach = yield* readReachSettings(table, settings)
-    const pool = new BackendPool({ name: dialect, settings, open: open(reach), host })
+    const open = Effect.flatMap(Effect.promise(load), (connect) => connect(dialect, reach))
+    const pool = new BackendPool({ name: dialect, settings, open, host })
     yield* Effect.addFinalizer(() => pool.close)
     return sqlBackend(dialect, pool, templates, settings.maxRules)
   })

@@ -1,12 +1,12 @@
 // Reads the URL and the password of a database for platform/outbound/, and turns its errors into those of a back end.
-import { Effect, type FileSystem, Redacted } from "effect"
+import { Effect, Redacted } from "effect"
 import { databaseOf, type UrlSettings } from "../../config/database/databaseOf.ts"
 import type { DatabaseKind } from "../../config/database/splitUrl.ts"
-import { readSecret, type SecretUnreadable } from "../../config/Secret.ts"
+import { readSecret, type Secret } from "../../config/Secret.ts"
 import type { BackendSettings } from "../../config/Settings.ts"
 import { type Database, databaseDialer, handshakeAdvice } from "../../platform/outbound/Database.ts"
 import { errorCode, messageWithCauses } from "../../std/errors.ts"
-import { type BackendFailure, backendFailure } from "./Backend.ts"
+import { type BackendFailure, backendFailure, type Made } from "./Backend.ts"
 
 /** The address of a database and how to reach it, with the password itself. */
 export interface ReachSettings extends UrlSettings {
@@ -15,17 +15,19 @@ export interface ReachSettings extends UrlSettings {
 }
 
 /** Reads the password, which may be in a file. `table` names the settings in errors. */
-export const readReachSettings = Effect.fnUntraced(function* (
+export const readReachSettings = (table: string, settings: BackendSettings): Made<ReachSettings> =>
+  settings.url === ""
+    ? Effect.fail([`${table}.url: needed`])
+    : Effect.mapError(withPassword(table, settings), ({ message }) => [message])
+
+export const withPassword = (
   table: string,
-  settings: BackendSettings
-): Effect.fn.Return<ReachSettings, ReadonlyArray<string>, FileSystem.FileSystem> {
-  if (settings.url === "") return yield* Effect.fail([`${table}.url: needed`])
-  const password = yield* Effect.mapError(
+  settings: Omit<ReachSettings, "password"> & { readonly password: Secret }
+) =>
+  Effect.map(
     readSecret(`${table}.password`, settings.password),
-    ({ message }: SecretUnreadable) => [message]
+    (password): ReachSettings => ({ ...settings, password: Redacted.value(password) })
   )
-  return { ...settings, password: Redacted.value(password) }
-})
 
 /** `name` is the table of a sink, or the name of an authenticator. */
 export const readDatabase = (

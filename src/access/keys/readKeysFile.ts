@@ -1,6 +1,6 @@
 // Parses `http.keys_file`: one key on each line, as key:secret or key:secret:role. EMQX uses the same format for its
 // bootstrap file. Empty lines and lines that begin with # are ignored. Pure.
-import type { FileError } from "../authentication/authenticators/passwordFileParser.ts"
+import type { FileError } from "../authenticators/passwordFileParser.ts"
 import { type ApiKey, hashSecret, isKeyName, type KeyRole, keyRoles } from "./ApiKey.ts"
 
 const roleOf = (text: string | undefined): KeyRole | undefined =>

@@ -4,9 +4,9 @@
 // fails, the former rules stay. If there are none, `acl_on_failure` decides. A client has one fetch at a time.
 import { Effect } from "effect"
 import { AdmissionQueue } from "../../otp/AdmissionQueue.ts"
+import type { SourceParts } from "../backends/Backend.ts"
 import { applicantOf } from "../whenAdmitted.ts"
 import { awaited } from "./AskedRules.ts"
-import type { SourceParts } from "./makeHttpRules.ts"
 import type { Decision, RuleFile, Subject } from "./Rule.ts"
 import { type ClientRules, RuleSet } from "./RuleSet.ts"
 

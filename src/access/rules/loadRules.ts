@@ -1,16 +1,18 @@
 // Reads the sources of `[authorization]` and returns the access rules, or all errors of all sources. Used at the start,
 // at a reload and by the command line. If one rule has an error, none of them comes into force.
-import { Data, Effect, type FileSystem, type Scope } from "effect"
-import { isDatabaseType } from "../../config/sections/databases.ts"
-import type { DatabaseSettings, DatabaseType, RuleSourceType, Settings } from "../../config/Settings.ts"
+import { Data, Effect } from "effect"
+import { type BackendType, isBackendType } from "../../config/sections/authorization.ts"
+import type { RuleSourceType, Settings } from "../../config/Settings.ts"
 import { inTimeSlices, type Steps } from "../../otp/inSlices.ts"
+import { getOrInsert } from "../../std/collections.ts"
+import type { RulesFactory } from "../authentication/AuthenticatorFactory.ts"
+import { authenticatorModules } from "../authenticators/authenticatorModules.ts"
+import type { SourceParts } from "../backends/Backend.ts"
 import { parseDynamicSecurity } from "../dynamicSecurity/parseDynamicSecurity.ts"
 import { RoleSource } from "../dynamicSecurity/RoleRules.ts"
 import { readText } from "../readText.ts"
-import type { AskedSource } from "./AskedRules.ts"
 import { Authorization, ownRules, type RuleSourceInForce } from "./Authorization.ts"
 import type { KnownRules } from "./FetchedRules.ts"
-import type { SourceParts } from "./makeHttpRules.ts"
 import { parseAclConfig } from "./parseAclConfig.ts"
 import { parseMosquittoAcl } from "./parseMosquittoAcl.ts"
 import { parseTomlRules } from "./parseTomlRules.ts"
@@ -28,7 +30,7 @@ export class RulesInvalid extends Data.TaggedError("RulesInvalid")<{ readonly er
 }
 
 /** Sources that are text. */
-export type RuleTextType = Exclude<RuleSourceType, "built_in" | "jwt" | "http" | "dynamic_security" | DatabaseType>
+export type RuleTextType = Exclude<RuleSourceType, "built_in" | "jwt" | "dynamic_security" | BackendType>
 
 export const parsers: { readonly [Type in RuleTextType]: (file: string, text: string) => Steps<ParsedRules> } = {
   default: parseAclConfig,
@@ -38,16 +40,11 @@ export const parsers: { readonly [Type in RuleTextType]: (file: string, text: st
   toml: parseTomlRules
 }
 
-export type RuleSettings = Pick<Settings, "authorization" | "auth_http"> & DatabaseSettings
-
-/** The fetched rules of connected clients, which stay over a reload. */
-export type KnownByType = { readonly [Type in DatabaseType]: KnownRules }
-
-/** The connections to databases are closed with the scope. */
+/** `known` stays over a reload. The connections to databases are closed with the scope. */
 export const loadRules = Effect.fn("loadRules")(function* (
-  settings: RuleSettings,
+  settings: Settings,
   parts: SourceParts,
-  known: KnownByType
+  known: Map<RuleSourceType, KnownRules>
 ) {
   const { authorization } = settings
   const files: Array<RuleSourceInForce> = []
@@ -63,14 +60,9 @@ export const loadRules = Effect.fn("loadRules")(function* (
       files.push(ownRules)
       continue
     }
-    if (type === "http") {
-      const source = yield* Effect.catch(httpRules(settings, parts), noted)
-      if (source !== undefined) files.push(source)
-      continue
-    }
-    if (isDatabaseType(type)) {
-      const { makeFetchedRules } = yield* Effect.promise(() => import("./makeFetchedRules.ts"))
-      yield* makeFetchedRules(type, settings, known[type], parts).pipe(
+    if (isBackendType(type)) {
+      const { makeRules } = yield* Effect.promise<{ makeRules: RulesFactory }>(authenticatorModules[type])
+      yield* makeRules(settings, parts, getOrInsert(known, type, () => new WeakMap())).pipe(
         Effect.map((source) => files.push(source)),
         Effect.catch((all) => Effect.sync(() => errors.push(...all)))
       )
@@ -117,18 +109,6 @@ const lineWithSeparateAccent = (text: string): number | undefined => {
 }
 
 const noRules: RuleFile = { file: builtIn, rules: [], dialect: "first_match" }
-
-const httpRules = Effect.fnUntraced(function* (
-  { auth_http: http, authorization }: RuleSettings,
-  parts: SourceParts
-): Effect.fn.Return<AskedSource, string, FileSystem.FileSystem | Scope.Scope> {
-  if (http.aclReq === "") {
-    return yield* Effect.fail(`auth_http.acl_req: needed by authorization.sources { type = "http" }`)
-  }
-  // An HTTP client costs start-up time, so it is loaded only for this source.
-  const { makeHttpRules } = yield* Effect.promise(() => import("./makeHttpRules.ts"))
-  return yield* makeHttpRules(http, authorization, parts)
-})
 
 /** The name of the default rules in decisions. */
 export const defaultRulesName = "default rules"

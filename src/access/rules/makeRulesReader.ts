@@ -2,14 +2,13 @@
 // an error are never in force. When new ones come into force, the connections of the former sources are closed.
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { Clock, Effect, Exit, Scope } from "effect"
-import { forEachDatabase } from "../../config/sections/databases.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { Counters } from "../../metrics/Counters.ts"
 import { EventLog, type LogSink } from "../../metrics/EventLog.ts"
+import type { SourceParts } from "../backends/Backend.ts"
 import type { AskedSource } from "./AskedRules.ts"
 import type { Authorization } from "./Authorization.ts"
 import { loadRules, type RulesInvalid } from "./loadRules.ts"
-import type { SourceParts } from "./makeHttpRules.ts"
 
 export type ReadRules = (settings: Settings) => Effect.Effect<Authorization, RulesInvalid>
 
@@ -23,7 +22,7 @@ export const makeRulesReader = Effect.fnUntraced(function* (
     const fiber = run(effect)
     return () => fiber.interruptUnsafe()
   }
-  const known = forEachDatabase(() => new WeakMap())
+  const known: Parameters<typeof loadRules>[2] = new Map()
   let inForce = Scope.makeUnsafe()
   yield* Effect.addFinalizer((exit) => Scope.close(inForce, exit))
   return (settings) =>

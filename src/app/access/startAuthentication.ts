@@ -6,11 +6,8 @@ import { Effect, Exit, Scope } from "effect"
 import { Authentication, type AuthenticationInForce } from "../../access/authentication/Authentication.ts"
 import type { Authenticator } from "../../access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../access/authentication/FailureGuard.ts"
-import {
-  type AuthenticatorParts,
-  makeAllAuthenticators,
-  unknownClientReason
-} from "../../access/authentication/makeAuthenticators.ts"
+import type { AuthenticatorParts } from "../../access/authentication/AuthenticatorFactory.ts"
+import { makeAllAuthenticators, unknownClientReason } from "../../access/authentication/makeAuthenticators.ts"
 import { hashCapacity } from "../../access/authentication/passwords/hashCapacity.ts"
 import { PasswordChecks } from "../../access/authentication/passwords/PasswordChecks.ts"
 import type { Settings } from "../../config/Settings.ts"

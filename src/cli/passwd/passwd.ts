@@ -4,7 +4,7 @@
 import { Console, Data, Effect, Result } from "effect"
 import { type FileHandle, open, realpath, rename, rm, stat } from "node:fs/promises"
 import { dirname } from "node:path"
-import { userNameError, userOnLine } from "../../access/authentication/authenticators/passwordFileParser.ts"
+import { userNameError, userOnLine } from "../../access/authenticators/passwordFileParser.ts"
 import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import {
   type Algorithm,

@@ -1,27 +1,29 @@
 // Finds all database URLs of the settings, with their errors and warnings.
 // An error stops a start or a change. But a URL that an earlier release has stored stays in the settings, and each of its
 // connections fails. So the other stored settings stay in force, and a message rule keeps its queue until the repair.
-import { Result } from "effect"
+import { Record, Result } from "effect"
 import type { Database } from "../../platform/outbound/Database.ts"
 import type { KeyError } from "../guard/tablesOf.ts"
-import { databaseTypes } from "../sections/databases.ts"
+import { authenticatorTables } from "../sections/authentication.ts"
+import { sinkDeclarations } from "../sections/declarations.ts"
 import type { Settings } from "../Settings.ts"
 import { databaseOf, storeDatabaseOf, type UrlSettings } from "./databaseOf.ts"
 import type { DatabaseKind } from "./splitUrl.ts"
 
 type Found = readonly [key: string, Result.Result<Database, string>]
 
-const inTable = (kind: DatabaseKind, table: string, settings: UrlSettings): ReadonlyArray<Found> =>
-  settings.url === "" ? [] : [[`${table}.url`, databaseOf(kind, table, settings)]]
+const inTable = (kind: DatabaseKind | undefined, table: string, settings: UrlSettings): ReadonlyArray<Found> =>
+  kind === undefined || settings.url === "" ? [] : [[`${table}.url`, databaseOf(kind, table, settings)]]
 
 const urlsIn = (settings: Settings): ReadonlyArray<Found> => {
   const { sinks, store: { ca, engine, url } } = settings
   return [
     ...engine === "postgres" && url !== "" ? [["store.url", storeDatabaseOf(url, ca)] as const] : [],
-    ...[...databaseTypes, "ldap" as const].flatMap((kind) => inTable(kind, `auth_${kind}`, settings[`auth_${kind}`])),
-    ...sinks.flatMap((sink) =>
-      sink.type === "http" || sink.type === "file" ? [] : inTable(sink.type, `sinks.${sink.name}`, sink)
-    )
+    ...Record.toEntries(authenticatorTables).flatMap(([table, { database }]) => {
+      const values = settings[table]
+      return "url" in values && "tls" in values ? inTable(database, table, values) : []
+    }),
+    ...sinks.flatMap((sink) => inTable(sinkDeclarations[sink.type].database, `sinks.${sink.name}`, sink))
   ]
 }
 

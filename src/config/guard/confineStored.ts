@@ -2,7 +2,7 @@
 // settings that have stored keys, so it does not have to trust the node that took the change.
 // Invariants: a stored key names no program and no file with a secret. Its paths stay in the folder `files`. A table
 // with a stored address has `dialLimits`, and no secret of the file.
-import { Record, Redacted, Result } from "effect"
+import { Record, Result } from "effect"
 import * as path from "node:path"
 import { unixPath } from "../../platform/hostPort.ts"
 import { namesFile } from "../Secret.ts"
@@ -19,6 +19,7 @@ import {
   isAddress,
   type KeyError,
   pathsOf,
+  revealed,
   secretsBehind,
   tablesOf,
   textsOf
@@ -33,8 +34,6 @@ const isFileOnlyKey = (key: string): boolean => {
   const last = below[section.example === undefined ? 0 : 1]
   return section.isFileOnly ?? Object.values(section.fields).some((one) => one.key === last && isFileOnly(section, one))
 }
-
-const revealed = (value: unknown): unknown => Redacted.isRedacted(value) ? Redacted.value(value) : value
 
 const valueError = (entry: Entry, folder: string): string | undefined => {
   const { isSecret, use } = entry.setting.codec

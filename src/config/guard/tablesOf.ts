@@ -43,6 +43,8 @@ export const tablesOf = (settings: Settings): ReadonlyArray<ReadonlyArray<Entry>
 export const textsOf = (value: unknown): ReadonlyArray<string> =>
   [value].flat().filter(Predicate.isString).filter((text) => text !== "")
 
+export const revealed = (value: unknown): unknown => Redacted.isRedacted(value) ? Redacted.value(value) : value
+
 export const pathsOf = ({ setting: { codec: { use } }, value }: Entry): ReadonlyArray<string> => {
   const found: Array<string> = []
   if (use !== undefined && "mapPaths" in use) use.mapPaths(value, (path) => (found.push(path), path))

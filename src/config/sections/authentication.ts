@@ -1,18 +1,9 @@
 // `[access]` and `[authentication]`: which clients may connect, which authenticators check them, and in which order.
-// The tables of the authenticators that need no server follow: certificates, files, the node's own users and SCRAM.
-import {
-  choice,
-  choiceList,
-  duration,
-  filePath,
-  integer,
-  isTopicFilter,
-  text,
-  textList,
-  wordList
-} from "../settingCodecs.ts"
+// `[auth_scram]` follows. Each authenticator declares its own table (authenticatorType.ts).
+import { Record } from "effect"
+import { choice, choiceList, duration, integer, isTopicFilter, textList } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
-import { databaseTypes } from "./databases.ts"
+import { authenticatorDeclarations } from "./declarations.ts"
 import { scramMechanisms } from "./scramMechanisms.ts"
 
 export const access = section({
@@ -45,18 +36,14 @@ export const access = section({
 export type AccessSettings = typeof access.defaults
 export type AnonymousAccess = AccessSettings["anonymous"]
 
-export const authenticatorTypes = [
-  "client_id_file",
-  "password_file",
-  "dynamic_security",
-  "users",
-  "jwt",
-  "http",
-  ...databaseTypes,
-  "ldap",
-  "certificate",
-  "anonymous"
-] as const
+/** "anonymous" has no table and no folder. It belongs to the chain, and follows `[access]`. */
+export const authenticatorTypes = [...Record.keys(authenticatorDeclarations), "anonymous"] as const
+
+type Declarations = typeof authenticatorDeclarations
+
+export const authenticatorTables = Record.mapKeys(authenticatorDeclarations, (type) => `auth_${type}`) as {
+  readonly [Type in keyof Declarations as `auth_${Type}`]: Declarations[Type]
+}
 
 export type AuthenticatorType = typeof authenticatorTypes[number]
 
@@ -68,10 +55,10 @@ export const authentication = section({
     docs/reference/authentication.md.`,
   fields: {
     links: setting("links", "Authenticators", choiceList(authenticatorTypes, () => false), ["anonymous"], "uniform")`
-      The ways in which clients log in, in the order in which the broker tries them: "client_id_file",
-      "password_file", "dynamic_security", "users", "jwt", "http", "postgres", "mysql", "redis", "ldap",
-      "certificate", "anonymous", each at most once. Each authenticator has its own table of settings. "anonymous"
-      follows access.anonymous; together with other authenticators it admits only clients without a user name.`,
+      The ways in which clients log in, in the order in which the broker tries them:
+      ${authenticatorTypes.map((type) => `"${type}"`).join(", ")}, each at most once. Each authenticator has its own
+      table of settings. "anonymous" follows access.anonymous; together with other authenticators it admits
+      only clients without a user name.`,
     onFailure: setting("on_failure", "When an authenticator fails", choice(["deny", "ignore"]), "deny", "uniform")`
       What happens if an authenticator fails or does not respond in time: "deny" (CONNACK 0x88 Server unavailable,
       3.x: 3) or "ignore" (the next authenticator is asked; if none allows the client, it is rejected).`,
@@ -136,83 +123,6 @@ export const authentication = section({
 })
 
 export type AuthenticationSettings = typeof authentication.defaults
-
-export const authCertificate = section({
-  isLive: true,
-  explanation: `
-    The authenticator "certificate": a client may connect from any address with a certificate that the listener has
-    verified (listeners.*.ca, client_certificate). Its user name is the common name, or the subject if the listener has
-    certificate_as = "user_name_dn".`,
-  fields: {
-    listeners: setting("listeners", "Listeners", wordList("names of listeners"), [])`
-      The names of the listeners on which a certificate is a login. Empty = all that verify client certificates.`,
-    commonNameRegex: setting("common_name_regex", "Pattern of the common name", text("a regular expression"), "")`
-      The whole common name must match this expression. "" = any.`
-  }
-})
-
-export type AuthCertificateSettings = typeof authCertificate.defaults
-
-const path = filePath("a path")
-
-export const authClientIdFile = section({
-  isLive: true,
-  explanation: `
-    The original's etc/clients.config: one client id a line, optionally with the address or network from which the
-    client must connect: "sensor1", "sensor2 10.0.0.0/8". From another address it gets CONNACK 0x87 Not authorized (3.x:
-    5). SIGHUP reads the file again.`,
-  fields: {
-    path: setting("path", "Client id file", path, "")`
-      The path of the file; "" = none.`,
-    unknown: setting("unknown", "Unknown client ids", choice(["ignore", "deny"]), "ignore")`
-      What happens to a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in
-      the original.`
-  }
-})
-
-export type AuthClientIdFileSettings = typeof authClientIdFile.defaults
-
-export const authPasswordFile = section({
-  isLive: true,
-  explanation: `
-    Users and password hashes, one a line, as \`emqttd passwd\` and mosquitto_passwd write them: "user:hash".
-    ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512),
-    scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$. A wrong password gets CONNACK 0x86
-    (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an
-    error, the old users stay.`,
-  fields: {
-    path: setting("path", "Password file", path, "")`
-      The path of the file; "" = none.`
-  }
-})
-
-export const authDynamicSecurity = section({
-  isLive: true,
-  explanation: `
-    The clients in dynamic-security.json of Mosquitto, with their password hashes. A disabled client gets CONNACK 0x87
-    (3.x: 5), and so does one that is bound to another client id. The roles in the file apply if authorization.sources
-    names it too. SIGHUP reads the file again; if it has an error, the old users stay.`,
-  fields: {
-    path: setting("path", "Dynamic security file", path, "")`
-      The path of the file; "" = none.`
-  }
-})
-
-export const authUsers = section({
-  isLive: true,
-  explanation: `
-    The users in the node's own store, which \`emqttd ctl users\` manages. They are used if authentication.links has
-    "users", and for enhanced authentication.`,
-  fields: {
-    key: setting("key", "Identify users by", choice(["user_name", "client_id"]), "user_name")`
-      The field that identifies a user: "user_name" or "client_id".`,
-    maxUsers: setting("max_users", "Maximum users", integer(0, 10_000_000), 100_000)`
-      The number of users that the store may have: the limit for \`emqttd ctl users add\`, {range}. Each user needs
-      about 1 KB of memory.`
-  }
-})
-
-export type AuthUsersSettings = typeof authUsers.defaults
 
 export const authScram = section({
   isLive: true,

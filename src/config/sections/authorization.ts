@@ -1,16 +1,27 @@
 // `[authorization]`: what clients may do.
+import { Record } from "effect"
 import { choice, codec, duration, integer, listOf, quotedList, trueOrFalse } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
 import { isTree } from "../SettingsSource.ts"
-import { databaseTypes } from "./databases.ts"
+import { authenticatorDeclarations } from "./declarations.ts"
+
+type Declarations = typeof authenticatorDeclarations
+export type BackendType = {
+  [Type in keyof Declarations]: true extends Declarations[Type]["hasRules"] ? Type : never
+}[keyof Declarations]
+
+/** The authenticators that are also sources of access rules. */
+const backendTypes = Record.keys(Record.filter(authenticatorDeclarations, ({ hasRules }) => hasRules === true))
+
+export const isBackendType = (type: string): type is BackendType => backendTypes.includes(type)
 
 const fileTypes = ["acl_config", "mosquitto", "dynamic_security", "toml"] as const
-const serviceTypes = ["built_in", "jwt", "http", ...databaseTypes] as const
+const serviceTypes = ["built_in", "jwt", ...backendTypes.filter(isBackendType)] as const
 export const sourceTypes = ["default", "inline", ...fileTypes, ...serviceTypes] as const
 
 /**
  * "default" has the original's default rules. "built_in" has the rules of `emqttd ctl acl` in the store. "jwt" has the
- * rules in a client's token. "http" asks the service of `[auth_http]`. The databases work in the same way.
+ * rules in a client's token. The name of another authenticator asks its service or database.
  */
 export type RuleSourceType = typeof sourceTypes[number]
 
@@ -78,7 +89,7 @@ export const authorization = section({
       "mosquitto" (its acl_file), "dynamic_security" (the roles in its
       dynamic-security.json), "toml" (docs/reference/access-rules.md), "built_in" (the rules of \`emqttd ctl acl\` in
       the store), "jwt" (rules from a token or from the response of an HTTP service; asked first if it is not in the
-      list), "http", "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file
+      list), ${quotedList(backendTypes, "and")} (see their tables). Files need a path. The packages have a file
       with the default rules as a start:
         sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }]
       In the environment: "acl_config:/etc/emqttd/acl.config". If a file has errors, the broker lists all of them with

@@ -78,7 +78,7 @@ interface FieldProps {
   readonly example?: string | undefined
   readonly explanation?: ReadonlyArray<string>
   /** Replaces the control that follows from the kind of the setting. */
-  readonly control?: (props: ControlProps) => ComponentChildren
+  readonly control?: ((props: ControlProps) => ComponentChildren) | undefined
   /** Errors that a tester has found. They replace those of the dry run. */
   readonly errors?: ReadonlyArray<string>
 }

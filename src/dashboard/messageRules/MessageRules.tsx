@@ -14,7 +14,7 @@ import { Sql } from "../widgets/Sql.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { DeadLetters, retryAction } from "./DeadLetters.tsx"
 import { RuleForm } from "./RuleForm.tsx"
-import { SinkForm } from "./SinkForm.tsx"
+import { SinkForm, sinkForms } from "./SinkForm.tsx"
 
 const t = texts.messageRules
 const c = texts.columns
@@ -42,6 +42,8 @@ const Lists = () => {
   const { error, value: config } = useLive<Config>("config")
   const values = new Map(config && [...config.stored, ...config.fixed].map(({ key, value }) => [key, value]))
   const textAt = (key: string) => String(values.get(key) ?? "")
+  const targetOf = (sink: string) =>
+    textAt(`${sink}.${Object.keys(sinkForms()[textAt(`${sink}.type`)]?.usual ?? {})[0]}`)
   const sinks = config &&
     [...values.keys()].flatMap((key) => /^sinks\.([^.]+)\.type$/.exec(key)?.[1] ?? []).map((name) => ({ name }))
   return (
@@ -95,10 +97,7 @@ const Lists = () => {
           empty={texts.sinks.none}
           columns={[
             { title: c.name, cell: ({ name }) => <FormLink name={name} parameters={ofSinks} /> },
-            {
-              title: texts.sinks.target,
-              cell: ({ name }) => textAt(`sinks.${name}.url`) || textAt(`sinks.${name}.path`)
-            },
+            { title: texts.sinks.target, cell: ({ name }) => targetOf(`sinks.${name}`) },
             { title: texts.listeners.type, cell: ({ name }) => textAt(`sinks.${name}.type`) },
             {
               title: texts.files.usedBy,

@@ -22,7 +22,7 @@ import { plainText } from "../widgets/Form.tsx"
 import { Alert } from "../widgets/notices.tsx"
 import { Sql, SqlInput } from "../widgets/Sql.tsx"
 import { type Example, remarkText, Results, Warnings } from "./Results.tsx"
-import { SinkFields, SinkTest, useSink } from "./SinkForm.tsx"
+import { SinkFields, sinkForms, SinkTest, useSink } from "./SinkForm.tsx"
 
 const t = texts.messageRules
 
@@ -61,7 +61,7 @@ export const RuleForm = ({ name }: FormProps) => {
   const [fresh, present] = [useSink(undefined), useSink(target)]
   const sink = target === newSink ? fresh : target === anotherTopic ? undefined : present
   const type = sink?.text("type")
-  const isDatabase = type === "postgres" || type === "mysql"
+  const isDatabase = sinkForms()[type ?? ""]?.hasTables === true
 
   const [example, setExample] = useState<Example>()
   const [wantsTable, setWantsTable] = useState(typed.isNew)

@@ -7,31 +7,25 @@ import { Editor } from "../forms/Editor.tsx"
 import { Fields, MoreFields, NameField, SettingField } from "../forms/Fields.tsx"
 import type { FormProps } from "../forms/ListOrForm.tsx"
 import { Steps, Tester } from "../forms/Tester.tsx"
+import { login } from "../state/api.ts"
 import { texts } from "../texts.ts"
 import { plainText } from "../widgets/Form.tsx"
 import { splitPassword } from "./splitPassword.ts"
 
 const t = texts.sinks
 
-/** Each type of sink that is not a database has other usual fields. */
-const usualFields = new Map([["file", ["path"]], ["http", ["url", "headers"]]])
-
-const exampleUrls = new Map([
-  ["postgres", "postgres://user@host/database"],
-  ["mysql", "mysql://user@host/database"],
-  ["redis", "redis://host"]
-])
+export const sinkForms = () => login.value?.sinks ?? {}
 
 export const useSink = (name: string | undefined): OpenDraft =>
   useDraft("sinks", name, (entered) => {
-    const type = String(entered["type"] || "postgres")
+    const type = String(entered["type"] || Object.keys(sinkForms())[0])
     return { name: type, entries: { type } }
   })
 
 /** A URL that is typed is split when the field is left, because its password may have an @. */
 const urlControl = ({ enter, entry, example, ties }: ControlProps) => {
   const enterSplit = (text: string) => {
-    const { url = text, ...others } = splitPassword(text) ?? {}
+    const { url = text, ...others } = splitPassword(text, sinkForms()) ?? {}
     enter(url, others)
   }
   return (
@@ -42,31 +36,27 @@ const urlControl = ({ enter, entry, example, ties }: ControlProps) => {
       value={String(entry)}
       placeholder={example}
       onInput={({ currentTarget: { value }, data }) => data?.length === 1 ? enter(value) : enterSplit(value)}
-      onBlur={({ currentTarget: { value } }) => splitPassword(value) && enterSplit(value)}
+      onBlur={({ currentTarget: { value } }) => splitPassword(value, sinkForms()) && enterSplit(value)}
     />
   )
 }
 
 export const SinkFields = ({ of }: { readonly of: OpenDraft }) => {
-  const usual = usualFields.get(of.text("type")) ?? ["url", "password"]
+  const usual = sinkForms()[of.text("type")]?.usual ?? {}
   return (
     <>
       <Fields of={of} names={["type"]} />
       <NameField of={of} label={t.name} />
-      {usual.map((name) =>
-        name === "url"
-          ? (
-            <SettingField
-              key={name}
-              of={of}
-              name={name}
-              example={exampleUrls.get(of.text("type"))}
-              control={urlControl}
-            />
-          )
-          : <SettingField key={name} of={of} name={name} example={name === "path" ? "results.jsonl" : undefined} />
-      )}
-      <MoreFields of={of} besides={["type", ...usual]} title={t.more} />
+      {Object.entries(usual).map(([name, example]) => (
+        <SettingField
+          key={name}
+          of={of}
+          name={name}
+          example={example || undefined}
+          control={name === "url" ? urlControl : undefined}
+        />
+      ))}
+      <MoreFields of={of} besides={["type", ...Object.keys(usual)]} title={t.more} />
     </>
   )
 }

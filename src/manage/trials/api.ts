@@ -3,6 +3,7 @@
 // A dry run stores nothing, and has the same limits as a stored change. Only `createTable` changes something.
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { typesWithTables } from "../../config/sections/sinks.ts"
 import { type All, alone, merged } from "../combining.ts"
 import { ConfigChange } from "../config/api.ts"
 import { endpoint, group } from "../endpoint.ts"
@@ -83,7 +84,7 @@ export const RuleDryRun = Schema.Struct({
 export const TableDraft = Schema.Struct({
   sql: RuleDraft.fields.sql,
   messages: RuleDraft.fields.messages,
-  type: Schema.Literals(["postgres", "mysql"]),
+  type: Schema.Literals(typesWithTables),
   /** The name of the table, with or without a schema. */
   table: Schema.String,
   /** If the rule selects the payload, each JSON field of the messages gets a column too. */

@@ -17,7 +17,7 @@ import type { CurrentPrincipal } from "../Principal.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import type { BridgeDraft, BridgeDryRun, DryRunStep, NewTable, SinkDraft, SinkDryRun, TrialsApi } from "./api.ts"
-import { proposeDraftTable, requireTableName, tryDraftRule } from "./tryDraftRule.ts"
+import { proposeDraftTable, requireTableName, tableDialectOf, tryDraftRule } from "./tryDraftRule.ts"
 
 const maxDryRuns = 16
 /** Somebody waits for the response, so no step takes longer. */
@@ -88,14 +88,11 @@ const createTable = Effect.fnUntraced(function* (node: ManagedNode, draft: NewTa
   yield* requireTableName(draft.table)
   const settings = yield* settingsOf(node, draft)
   const sink = yield* named("sinks", settings.sinks, draft.name)
-  const { type } = sink
-  if (type !== "postgres" && type !== "mysql") {
-    return yield* new Invalid({ message: "name: only a sink of the type postgres or mysql has tables" })
-  }
-  const wrong = columnsError(type, draft.columns)
+  const dialect = yield* tableDialectOf(sink.type)
+  const wrong = columnsError(dialect, draft.columns)
   if (wrong !== undefined) return yield* new Invalid({ message: `columns: ${wrong}` })
   yield* openSink(limited(sink, settings), settings.node).pipe(
-    Effect.flatMap(({ execute }) => execute?.(createTableSql(type, draft.table, draft.columns)) ?? Effect.void),
+    Effect.flatMap(({ execute }) => execute?.(createTableSql(dialect, draft.table, draft.columns)) ?? Effect.void),
     Effect.scoped,
     Effect.mapError((failure) => new Refused({ message: fullReason(failure) }))
   )

@@ -1,5 +1,7 @@
 // Runs the SQL of a message rule that is not stored yet on recent messages, and proposes a table for its results.
 import { Effect, Result } from "effect"
+import { sinkDeclarations } from "../../config/sections/declarations.ts"
+import { type SinkType, typesWithTables } from "../../config/sections/sinks.ts"
 import { MessageColumns } from "../../messageRules/MessageColumns.ts"
 import { lintTemplate, unusedFields } from "../../messageRules/ruleWarnings.ts"
 import { newMessageId } from "../../messageRules/RunningRule.ts"
@@ -152,13 +154,20 @@ export const requireTableName = (table: string): Effect.Effect<void, Invalid> =>
     })
   )
 
+export const tableDialectOf = (type: SinkType) =>
+  Effect.mapError(
+    Effect.fromNullishOr(sinkDeclarations[type].tables),
+    () => new Invalid({ message: `name: only a sink of the type ${typesWithTables.join(" or ")} has tables` })
+  )
+
 export const proposeDraftTable = Effect.fnUntraced(function* (node: ManagedNode, draft: TableDraft) {
   yield* requireTableName(draft.table)
   const rule = readSql(node, draft.sql)
   if ("key" in rule) return yield* new Invalid({ message: `sql: ${rule.message}` })
   const { tried } = yield* tryOnMessages(node, rule, draft.messages)
   const results = tried.flatMap(({ outcome }) => outcome?.results.slice(0, maxResults) ?? [])
-  const proposal = proposeTable({ ...draft, splitsPayload: draft.split_payload }, rule.statement, results)
+  const dialect = yield* tableDialectOf(draft.type)
+  const proposal = proposeTable({ ...draft, dialect, splitsPayload: draft.split_payload }, rule.statement, results)
   if (proposal === undefined) {
     return yield* new Invalid({ message: "sql: the columns are not known. Name them after DO, or give a message" })
   }

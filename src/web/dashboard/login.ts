@@ -1,6 +1,8 @@
 // Logs browsers in and out. A login needs the password of an account, a one-time link or an API key.
-import { Effect } from "effect"
+import { Effect, Record } from "effect"
 import { linkHolder, type LoginHolder, loginMillis, principalNameOf } from "../../access/accounts/Logins.ts"
+import { sinkDeclarations } from "../../config/sections/declarations.ts"
+import type { SinkForm } from "../../config/sections/sinkType.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import type { Principal, PrincipalRole } from "../../manage/Principal.ts"
@@ -24,6 +26,8 @@ export interface Login {
   readonly anonymous: Settings["access"]["anonymous"] | null
   /** The path of each listener, for those with WebSocket. */
   readonly paths: Readonly<Record<string, string>>
+  /** The form of each type of sink. */
+  readonly sinks: Readonly<Record<string, SinkForm & { readonly hasTables: boolean }>>
 }
 
 /**
@@ -118,7 +122,8 @@ export const describeLogin = (
     token: tokenOf(loginsOf(logins, request)[0]?.secret ?? ""),
     payloads: showsPayloads(node, role),
     anonymous: links.includes("anonymous") ? access.anonymous : null,
-    paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""]))
+    paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""])),
+    sinks: Record.map(sinkDeclarations, ({ form, tables }) => ({ ...form, hasTables: tables !== undefined }))
   }
   return Response.json(login, { headers: { "cache-control": "no-store" } })
 }

@@ -1,7 +1,7 @@
 // EMQX's endpoints for clients: the list of clients, one client, and its disconnection.
 import { Effect } from "effect"
 import { AddressRange } from "../../access/rules/AddressRange.ts"
-import { databaseTypes } from "../../config/sections/databases.ts"
+import { isBackendType } from "../../config/sections/authorization.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import type { Client, ClientDetails } from "../../manage/clients/api.ts"
@@ -74,7 +74,7 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
     "/clients/*/authorization/cache": {
       // A change of files and built-in rules holds at once. Only responses of services and databases are remembered.
       DELETE: Effect.fnUntraced(function* ({ principal, names: [name = ""] }) {
-        if (!settings().authorization.sources.some(({ type }) => remembered.has(type))) return noContent()
+        if (!settings().authorization.sources.some(({ type }) => isBackendType(type))) return noContent()
         const of = yield* Effect.catch(
           Effect.map(
             askAboutClient<ClientDetails>(ask, principal, "GET", name),
@@ -90,8 +90,6 @@ export const clientsRoutes = (node: ManagedNode, ask: AskApi, settings: () => Se
     }
   }
 }
-
-const remembered: ReadonlySet<string> = new Set(["http", ...databaseTypes])
 
 /** Responds to `clientid=…`, which may be repeated. Unknown clients are left out. */
 const named = Effect.fnUntraced(

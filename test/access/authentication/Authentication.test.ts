@@ -1,7 +1,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Deferred, Effect, Fiber } from "effect"
 import { TestClock } from "effect/testing"
-import { anonymousAuthenticator } from "../../../src/access/authentication/authenticators/anonymousAuthenticator.ts"
+import { anonymousAuthenticator } from "../../../src/access/authenticators/anonymousAuthenticator.ts"
 import {
   Authentication,
   type AuthenticationOptions,

@@ -13,9 +13,9 @@ import {
 import {
   clientIdFileAuthenticator,
   clientIdsParser
-} from "../../../src/access/authentication/authenticators/clientIdFileAuthenticator.ts"
-import { passwordFileAuthenticator } from "../../../src/access/authentication/authenticators/passwordFileAuthenticator.ts"
-import { readLineFile } from "../../../src/access/authentication/authenticators/readLineFile.ts"
+} from "../../../src/access/authenticators/clientIdFile/authenticator.ts"
+import { passwordFileAuthenticator } from "../../../src/access/authenticators/passwordFile/authenticator.ts"
+import { readLineFile } from "../../../src/access/authenticators/readLineFile.ts"
 import { AuthenticationInvalid, makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
 import { PasswordChecks } from "../../../src/access/authentication/passwords/PasswordChecks.ts"
 import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"

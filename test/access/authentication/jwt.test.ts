@@ -1,9 +1,9 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { TestClock } from "effect/testing"
-import { FixedKeySet, keySetOfPem, parseKeySet } from "../../../src/access/authentication/authenticators/jwt/KeySet.ts"
-import { JwtAuthenticator } from "../../../src/access/authentication/authenticators/jwt/JwtAuthenticator.ts"
-import { keyAlgorithms } from "../../../src/config/sections/authJwt.ts"
+import { FixedKeySet, keySetOfPem, parseKeySet } from "../../../src/access/authenticators/jwt/KeySet.ts"
+import { JwtAuthenticator } from "../../../src/access/authenticators/jwt/authenticator.ts"
+import { keyAlgorithms } from "../../../src/access/authenticators/jwt/declaration.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import {
   ask,

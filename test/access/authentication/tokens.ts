@@ -3,10 +3,7 @@ import { Effect } from "effect"
 import { createHmac } from "node:crypto"
 import { exportJWK, exportSPKI, generateKeyPair, type JWK, SignJWT } from "jose"
 import type { AuthenticatorFailure, AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
-import {
-  JwtAuthenticator,
-  type JwtOptions
-} from "../../../src/access/authentication/authenticators/jwt/JwtAuthenticator.ts"
+import { JwtAuthenticator, type JwtOptions } from "../../../src/access/authenticators/jwt/authenticator.ts"
 
 /** TestClock begins here. */
 export const now = 0

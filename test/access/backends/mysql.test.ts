@@ -1,7 +1,7 @@
 // The contract of SQL back ends against MariaDB and MySQL, with a user that may only SELECT.
 import { assert, describe } from "@effect/vitest"
 import { Effect } from "effect"
-import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
+import { makeBackend } from "./makeBackend.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import { InputError } from "../../../src/std/InputError.ts"
 import { mariaDb, mysql, type MysqlProduct, MysqlServer } from "../../support/MysqlServer.ts"

@@ -1,5 +1,5 @@
 // The contract of SQL back ends against a real PostgreSQL.
-import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
+import { makeBackend } from "./makeBackend.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
 import { sqlSettings } from "./backendLog.ts"
 import { sqlContract, type SqlServer } from "./sqlContract.ts"

@@ -1,7 +1,7 @@
 // What PostgreSQL has of its own: messages in the language of the server, and columns of other types than text.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
-import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
+import { makeBackend } from "./makeBackend.ts"
 import { missingPostgres, PostgresServer } from "../../support/PostgresServer.ts"
 import { host, made, names, sqlSettings } from "./backendLog.ts"
 

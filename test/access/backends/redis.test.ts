@@ -2,11 +2,12 @@
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect, Redacted, type Scope } from "effect"
 import type { Backend } from "../../../src/access/backends/Backend.ts"
-import { makeBackend } from "../../../src/access/backends/makeBackend.ts"
+import { makeBackend } from "./makeBackend.ts"
 import { rulesOfRows } from "../../../src/access/backends/rulesOfRows.ts"
 import { InputError } from "../../../src/std/InputError.ts"
 import { missingRedis, RedisServer } from "../../support/RedisServer.ts"
-import { type AuthRedisSettings, defaultSettings } from "../../../src/config/Settings.ts"
+import type { AuthRedisSettings } from "../../../src/access/authenticators/redis/declaration.ts"
+import { defaultSettings } from "../../../src/config/Settings.ts"
 import { attacks, type Host, host, made, names, pooled } from "./backendLog.ts"
 
 let server: RedisServer | undefined

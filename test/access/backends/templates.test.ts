@@ -1,7 +1,7 @@
 // Placeholders: what of a template is text and what becomes a parameter, an argument or an escaped value.
 import { assert, describe, it } from "@effect/vitest"
-import { directoryText } from "../../../src/access/authentication/authenticators/LdapAuthenticator.ts"
-import { argumentsOf, parseCommandTemplate } from "../../../src/access/backends/makeRedisBackend.ts"
+import { directoryText } from "../../../src/access/authenticators/ldap/authenticator.ts"
+import { argumentsOf, parseCommandTemplate } from "../../../src/access/authenticators/redis/authenticator.ts"
 import { withNameColumns } from "../../../src/access/backends/makeSqlBackend.ts"
 import { parametersOf, parseSqlTemplate } from "../../../src/access/backends/parseSqlTemplate.ts"
 import type { SqlDialect } from "../../../src/access/backends/scanSql.ts"

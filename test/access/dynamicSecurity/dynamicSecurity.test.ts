@@ -3,7 +3,7 @@
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import { pbkdf2Sync } from "node:crypto"
-import { dynamicSecurityAuthenticator } from "../../../src/access/authentication/authenticators/dynamicSecurityAuthenticator.ts"
+import { dynamicSecurityAuthenticator } from "../../../src/access/authenticators/dynamicSecurity/authenticator.ts"
 import { PasswordChecks } from "../../../src/access/authentication/passwords/PasswordChecks.ts"
 import { parseDynamicSecurity } from "../../../src/access/dynamicSecurity/parseDynamicSecurity.ts"
 import { RoleSource } from "../../../src/access/dynamicSecurity/RoleRules.ts"

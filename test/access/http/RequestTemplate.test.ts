@@ -7,7 +7,7 @@ import {
   type RequestSettings,
   RequestTemplate,
   type RequestValues
-} from "../../../src/access/http/RequestTemplate.ts"
+} from "../../../src/access/authenticators/http/RequestTemplate.ts"
 import { InputError } from "../../../src/std/InputError.ts"
 
 const values: RequestValues = {

@@ -1,6 +1,7 @@
 // The dry run of a sink, and the proposed table, with real servers. Each connection has limits, as it has in the API.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import { sinkDeclarations } from "../../../src/config/sections/declarations.ts"
 import { outbound } from "../../../src/config/sections/outbound.ts"
 import { sinkDefaults } from "../../../src/config/sections/sinks.ts"
 import { trySink } from "../../../src/manage/trials/handlers.ts"
@@ -95,7 +96,7 @@ for (
         `{"temp": 21.5, "on": false, "big": 1.5, "list": {"a": "ü"}, "later": "text"}`
       )
       const { columns = [], createTable = "", template = "" } =
-        proposeTable({ type, table: "my-data" }, statement, rows.slice(0, 1)) ?? {}
+        proposeTable({ dialect: sinkDeclarations[type].tables!, table: "my-data" }, statement, rows.slice(0, 1)) ?? {}
       assert.deepStrictEqual(columns.filter(({ guessed }) => guessed).map(({ name }) => name), ["later"])
       assert.match(await tried(database.sink, template), /^template failed: .*my-data/)
       database.query(createTable)
@@ -113,7 +114,7 @@ for (
       const element = { 'a"); DROP TABLE t; --': 1, "b`) --": 2, "c d": 3, "C-D": 4, "${x}": 5, "größe": 6 }
       const { rows, statement } = resultsOf(`FOREACH payload FROM "s/#"`, JSON.stringify([element]))
       const { columns = [], createTable = "", template = "" } =
-        proposeTable({ type, table: "elements" }, statement, rows) ?? {}
+        proposeTable({ dialect: sinkDeclarations[type].tables!, table: "elements" }, statement, rows) ?? {}
       assert.deepStrictEqual(columns.map(({ name }) => name), ["c_d", "c_d_2", "groesse"])
       const sink = openSink({ ...sinkDefaults, name: "s", ...database.sink }, { dataDir: "" })
       await Effect.runPromise(Effect.scoped(Effect.flatMap(sink, ({ execute }) => execute!(createTable))))

@@ -130,9 +130,7 @@ const recoverySettings = (host: Broker, members: Membership, name: string): Sett
     http_listeners: [],
     listeners: settings.listeners.map((listener) => ({ ...listener, enabled: false })),
     // The files of sinks must outlive the data directory of the recovery broker.
-    sinks: settings.sinks.map((sink) =>
-      sink.type === "file" && sink.path !== "" ? { ...sink, path: resolve(settings.node.dataDir, sink.path) } : sink
-    ),
+    sinks: settings.sinks.map((sink) => ({ ...sink, path: sink.path && resolve(settings.node.dataDir, sink.path) })),
     cluster: {
       ...settings.cluster,
       listen: unixPath(own) === undefined ? hostPort(own, 0) : `unix:${join(dataDir, "cluster.sock")}`,

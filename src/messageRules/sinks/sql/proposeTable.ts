@@ -1,50 +1,13 @@
 // Proposes a table for the results of a message rule, and the INSERT that fills it. Pure. A type also takes the values
 // that will probably follow, such as 21.5 after 21. Keys come from payloads, so a name in a statement has only letters,
 // digits and _, and stands in quotes.
+import type { ColumnKind, TableDialect } from "../../../config/sections/sinkType.ts"
 import { plainLetters } from "../../../platform/plainLetters.ts"
 import { fieldsOf, type Kind } from "../../sql/fields.ts"
 import { isNumeric } from "../../sql/numbers.ts"
 import type { Statement } from "../../sql/Syntax.ts"
 import { isList, isMap, parseJson, type Step, type Value, type ValueMap } from "../../sql/Value.ts"
 import { valueAt } from "../../template.ts"
-
-type ColumnKind = "float" | "exact" | "boolean" | "json" | "text" | "time"
-
-interface Dialect {
-  readonly types: { readonly [Kind in ColumnKind]: string }
-  readonly quote: string
-  /** Converts milliseconds since 1970. */
-  readonly time: (placeholder: string) => string
-}
-
-const dialects = {
-  postgres: {
-    types: {
-      float: "double precision",
-      exact: "numeric",
-      boolean: "boolean",
-      json: "jsonb",
-      text: "text",
-      time: "timestamptz"
-    },
-    quote: `"`,
-    time: (placeholder) => `to_timestamp(${placeholder}::bigint / 1000.0)`
-  },
-  mysql: {
-    types: {
-      float: "double",
-      exact: "decimal(65, 30)",
-      boolean: "boolean",
-      // The type json of MySQL does not hold every number.
-      json: "longtext",
-      text: "longtext",
-      time: "datetime(3)"
-    },
-    quote: "`",
-    // FROM_UNIXTIME would give the local time of the server.
-    time: (placeholder) => `TIMESTAMPADD(MICROSECOND, CAST(${placeholder} AS SIGNED) * 1000, '1970-01-01')`
-  }
-} satisfies { readonly [type: string]: Dialect }
 
 /** The path of a value in the results. `field` is the field of the message that it repeats, if it is one. */
 interface Source {
@@ -139,21 +102,17 @@ const nameOf = (path: ReadonlyArray<Step>, taken: ReadonlySet<string>): string =
 
 export const isTableName = (table: string): boolean => /^(?:[\w-]{1,63}\.)?[\w-]{1,63}$/.test(table)
 
-type DatabaseType = keyof typeof dialects
-
 interface Column {
   readonly name: string
   readonly type: string
 }
 
-const quotedIn = (type: DatabaseType, name: string): string => {
-  const { quote } = dialects[type]
-  return name.split(".").map((part) => quote + part + quote).join(".")
-}
+const quotedIn = ({ quote }: TableDialect, name: string): string =>
+  name.split(".").map((part) => quote + part + quote).join(".")
 
 /** Returns the reason if these columns could not be a proposal. Then they must not get into a statement. */
-export const columnsError = (type: DatabaseType, columns: ReadonlyArray<Column>): string | undefined => {
-  const types = Object.values(dialects[type].types)
+export const columnsError = (dialect: TableDialect, columns: ReadonlyArray<Column>): string | undefined => {
+  const types = Object.values(dialect.types)
   if (columns.length === 0 || columns.length > maxColumns) return `expected 1 to ${maxColumns} columns`
   if (columns.some(({ name }) => name === "" || Buffer.byteLength(name) > 63 || name.search(notInName) >= 0)) {
     return "expected names of up to 63 bytes with letters, digits and _"
@@ -164,13 +123,13 @@ export const columnsError = (type: DatabaseType, columns: ReadonlyArray<Column>)
 }
 
 /** `table` has passed `isTableName`, and `columns` have no `columnsError`. */
-export const createTableSql = (type: DatabaseType, table: string, columns: ReadonlyArray<Column>): string => {
-  const lines = columns.map((one) => `  ${quotedIn(type, one.name)} ${one.type}`)
-  return `CREATE TABLE ${quotedIn(type, table)} (\n${lines.join(",\n")}\n);`
+export const createTableSql = (dialect: TableDialect, table: string, columns: ReadonlyArray<Column>): string => {
+  const lines = columns.map((one) => `  ${quotedIn(dialect, one.name)} ${one.type}`)
+  return `CREATE TABLE ${quotedIn(dialect, table)} (\n${lines.join(",\n")}\n);`
 }
 
 interface Wish {
-  readonly type: DatabaseType
+  readonly dialect: TableDialect
   /** It has passed `isTableName`. */
   readonly table: string
   /** Adds a column for each JSON field. The payload keeps its own column, so a field that comes later is not lost. */
@@ -179,11 +138,11 @@ interface Wish {
 
 /** Returns undefined if the rule and its results give no column. */
 export const proposeTable = (
-  { splitsPayload, table, type }: Wish,
+  { dialect, splitsPayload, table }: Wish,
   statement: Statement,
   results: ReadonlyArray<ValueMap>
 ) => {
-  const { time, types }: Dialect = dialects[type]
+  const { time, types } = dialect
   const fields = fieldsOf(statement.sources.map(({ text }) => text))
   const names = new Set<string>()
   const selected = sourcesOf(statement, results)
@@ -204,10 +163,10 @@ export const proposeTable = (
     }]
   })
   if (columns.length === 0) return undefined
-  const listed = columns.map(({ name }) => quotedIn(type, name)).join(", ")
+  const listed = columns.map(({ name }) => quotedIn(dialect, name)).join(", ")
   return {
-    createTable: createTableSql(type, table, columns),
-    template: `INSERT INTO ${quotedIn(type, table)} (${listed}) VALUES (${
+    createTable: createTableSql(dialect, table, columns),
+    template: `INSERT INTO ${quotedIn(dialect, table)} (${listed}) VALUES (${
       columns.map(({ value }) => value).join(", ")
     })`,
     columns: columns.map(({ guessed, name, type }) => ({ name, type, guessed }))

@@ -1,0 +1,19 @@
+// `[auth_certificate]`: which client certificates are logins.
+import { authenticatorType } from "../../../config/sections/authenticatorType.ts"
+import { text, wordList } from "../../../config/settingCodecs.ts"
+import { setting } from "../../../config/table.ts"
+
+export const declaration = authenticatorType({
+  explanation: `
+    The authenticator "certificate": a client may connect from any address with a certificate that the listener has
+    verified (listeners.*.ca, client_certificate). Its user name is the common name, or the subject if the listener has
+    certificate_as = "user_name_dn".`,
+  fields: {
+    listeners: setting("listeners", "Listeners", wordList("names of listeners"), [])`
+      The names of the listeners on which a certificate is a login. Empty = all that verify client certificates.`,
+    commonNameRegex: setting("common_name_regex", "Pattern of the common name", text("a regular expression"), "")`
+      The whole common name must match this expression. "" = any.`
+  }
+})
+
+export type AuthCertificateSettings = typeof declaration.defaults

@@ -1,0 +1,15 @@
+// `[auth_dynamic_security]`: the users of Mosquitto's plugin of that name.
+import { authenticatorType } from "../../../config/sections/authenticatorType.ts"
+import { filePath } from "../../../config/settingCodecs.ts"
+import { setting } from "../../../config/table.ts"
+
+export const declaration = authenticatorType({
+  explanation: `
+    The clients in dynamic-security.json of Mosquitto, with their password hashes. A disabled client gets CONNACK 0x87
+    (3.x: 5), and so does one that is bound to another client id. The roles in the file apply if authorization.sources
+    names it too. SIGHUP reads the file again; if it has an error, the old users stay.`,
+  fields: {
+    path: setting("path", "Dynamic security file", filePath("a path"), "")`
+      The path of the file; "" = none.`
+  }
+})

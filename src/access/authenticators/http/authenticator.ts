@@ -1,0 +1,105 @@
+// Asks an HTTP service whether a client may connect and whether it is a superuser, with the requests auth_req and
+// super_req of the original emqttd. The client is refused if the request cannot carry one of its values unchanged. The
+// password goes to the service and nowhere else.
+import { Effect } from "effect"
+import { isUtf8 } from "node:buffer"
+import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
+import { InputError } from "../../../std/InputError.ts"
+import {
+  type Authenticator,
+  type AuthenticatorFailure,
+  authenticatorFailure,
+  type AuthResult,
+  checkedUserName,
+  type Deny,
+  deny,
+  ignore
+} from "../../authentication/Authenticator.ts"
+import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
+import { headersOf, type HttpBackend, makeHttpBackend } from "../../http/HttpBackend.ts"
+import { rulesFromJson } from "../../rules/rulesFromJson.ts"
+import { type HttpVerdict, verdictOf } from "./httpResponse.ts"
+import { placeholdersOfConnect, type RequestSettings, RequestTemplate, type RequestValues } from "./RequestTemplate.ts"
+
+export { makeRules } from "./makeRules.ts"
+
+/** Without `superRequest`, only the response to auth_req can make a client a superuser. */
+const httpAuthenticator = (backend: HttpBackend, authRequest: RequestTemplate, superRequest?: RequestTemplate) => {
+  /** True if the request contains the user name, so the response is about that user. */
+  const asksName = authRequest.uses("userName")
+  const wantsNames = asksName || authRequest.uses("password")
+
+  const ask = (
+    template: RequestTemplate,
+    values: RequestValues
+  ): Effect.Effect<HttpVerdict | Deny, AuthenticatorFailure> => {
+    const request = template.fill(values)
+    if (request === undefined) return Effect.succeed(denied("a name that cannot be in the path"))
+    return Effect.flatMap(backend.send(request), (response) => {
+      const verdict = verdictOf(response)
+      return verdict instanceof InputError
+        ? Effect.fail(authenticatorFailure(`auth_http: ${verdict.reason}`))
+        : Effect.succeed(verdict)
+    })
+  }
+
+  const askSuperuser = (values: RequestValues): Effect.Effect<boolean, AuthenticatorFailure> => {
+    if (superRequest === undefined) return Effect.succeed(false)
+    return Effect.map(ask(superRequest, values), (verdict) => !("_tag" in verdict) && verdict.result === "allow")
+  }
+
+  const check: Authenticator["check"] = (credentials) => {
+    const { password } = credentials
+    // The client has given neither a user name nor a password, so there is nothing to ask.
+    if (wantsNames && credentials.userName === undefined && password === undefined) return ignore
+    if (password !== undefined && !isUtf8(password)) return denied("the password is not valid text")
+    const values = { ...credentials, password: password && utf8.decode(password) }
+    return Effect.flatMap(ask(authRequest, values), (verdict) => {
+      if ("_tag" in verdict) return Effect.succeed(verdict)
+      const { acl, expiresAt, result, superuser, userName } = verdict
+      if (result === "ignore") return Effect.succeed(ignore)
+      if (result === "deny") return Effect.succeed(denied("the service denies it"))
+      const rules = acl === undefined ? undefined : rulesFromJson("http acl", acl)
+      if (rules instanceof InputError) return Effect.fail(authenticatorFailure(`auth_http: "acl": ${rules.reason}`))
+      // The name in the response takes precedence. The client's own name counts only if auth_req has asked about it.
+      const checked = userName ?? (asksName ? credentials.userName : undefined)
+      return Effect.map(
+        superuser
+          ? Effect.succeed(true)
+          : askSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) }),
+        (isSuperuser): AuthResult => ({ _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt })
+      )
+    })
+  }
+  return { name: "http", cacheable: true, check }
+}
+
+const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `http: ${reason}`)
+
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true })
+
+export const makeAuthenticator: AuthenticatorFactory = ({ auth_http: authHttp }, parts) =>
+  Effect.gen(function* () {
+    const { authReq, authReqMethod, authReqParams, superReq, superReqMethod, superReqParams } = authHttp
+    const headers = headersOf(authHttp)
+    const errors: Array<string> = []
+    const template = (key: string, request: RequestSettings): RequestTemplate | undefined => {
+      const parsed = RequestTemplate.parse(request, headers, placeholdersOfConnect)
+      if (!(parsed instanceof InputError)) return parsed
+      errors.push(`auth_http.${key}: ${parsed.reason}`)
+      return undefined
+    }
+    if (authReq === "") errors.push("auth_http.auth_req: needed by the authenticator")
+    const auth = authReq === ""
+      ? undefined
+      : template("auth_req", { url: authReq, method: authReqMethod, params: authReqParams })
+    const superuser = superReq === ""
+      ? undefined
+      : template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
+    const backend = yield* Effect.catch(makeHttpBackend(authHttp, parts), (error) =>
+      Effect.sync(() => void errors.push(error)))
+    if (auth === undefined || backend === undefined || errors.length > 0) {
+      return yield* Effect.fail(errors)
+    }
+    return httpAuthenticator(backend, auth, superuser)
+  })

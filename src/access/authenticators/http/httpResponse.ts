@@ -1,0 +1,83 @@
+// Reads the response of an HTTP service. The modern form is JSON: {"result": "allow" | "deny" | "ignore", …}. The form
+// of the original emqttd is the status alone, with the body "ignore" for an unknown client. A response that is not
+// understood is a failure, never an allow.
+import { Predicate } from "effect"
+import { deepestJson, JsonError, readRoundedJson } from "../../../platform/json/readJson.ts"
+import { InputError } from "../../../std/InputError.ts"
+import type { HttpResponse } from "../../http/HttpBackend.ts"
+
+export interface HttpVerdict {
+  readonly result: "allow" | "deny" | "ignore"
+  readonly superuser: boolean
+  /** The user name as the service spells it. Undefined if the response has none. */
+  readonly userName: string | undefined
+  /** The access rules as they came. Undefined if the response has none. */
+  readonly acl: unknown
+  /** In ms since 1970. Undefined means never. */
+  readonly expiresAt: number | undefined
+}
+
+const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
+  result,
+  superuser: false,
+  userName: undefined,
+  acl: undefined,
+  expiresAt: undefined
+})
+
+/** HttpBackend has handled the statuses that mean a failure. */
+export const verdictOf = ({ body: given, isJson, status }: HttpResponse): HttpVerdict | InputError => {
+  if (status >= 400) return plain("deny")
+  // This also removes a byte-order mark.
+  const body = given.trim()
+  if (isJson || looksModern(body)) {
+    const json = readRoundedJson(body)
+    if (json instanceof JsonError) {
+      if (json.isTooDeep) return new InputError(`the JSON response is nested deeper than ${deepestJson} levels`)
+      // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
+      return /^[{["]/.test(body) ? new InputError("the response is no JSON") : plain(wordOf(body))
+    }
+    if (Predicate.isObject(json) && !Array.isArray(json) && modernKeys.some((key) => Object.hasOwn(json, key))) {
+      return ofJson(json)
+    }
+    return plain(wordOf(typeof json === "string" ? json : ""))
+  }
+  return plain(wordOf(body))
+}
+
+/**
+ * The keys of the modern form. If a response has none of them, such as {"ok": true}, only its status counts.
+ */
+const modernKeys = ["result", "is_superuser", "user_name", "acl", "expire_at"]
+
+/** Services often send JSON with another content type, such as PHP's text/html. Their "deny" must still count. */
+const looksModern = (body: string): boolean =>
+  body.startsWith("{") && /"result"\s*:\s*"(?:allow|deny|ignore)"/.test(body)
+
+const wordOf = (body: string): HttpVerdict["result"] => {
+  const text = body.trim().toLowerCase()
+  return text === "ignore" || text === "deny" ? text : "allow"
+}
+
+const ofJson = (json: object): HttpVerdict | InputError => {
+  const field = (name: string): unknown => Object.entries(json).find(([key]) => key === name)?.[1]
+  const result = (["allow", "deny", "ignore"] as const).find((one) => one === field("result"))
+  if (result === undefined) return new InputError(`the JSON response has no "result" of allow, deny or ignore`)
+  const superuser = field("is_superuser") ?? false
+  if (typeof superuser !== "boolean") return new InputError(`"is_superuser" is neither true nor false`)
+  const expireAt = field("expire_at")
+  if (expireAt !== undefined && expireAt !== null && typeof expireAt !== "number") {
+    return new InputError(`"expire_at" is not a number of seconds`)
+  }
+  const userName = field("user_name") ?? undefined
+  if (userName !== undefined && (typeof userName !== "string" || userName === "")) {
+    return new InputError(`"user_name" is no name`)
+  }
+  return {
+    result,
+    superuser,
+    userName,
+    acl: field("acl") ?? undefined,
+    expiresAt: typeof expireAt === "number" ? expireAt * 1000 : undefined
+  }
+}

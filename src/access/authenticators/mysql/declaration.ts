@@ -1,0 +1,16 @@
+// `[auth_mysql]`: users and access rules in MySQL or MariaDB.
+import { address, authenticatorType, sqlFields } from "../../../config/sections/authenticatorType.ts"
+import { setting } from "../../../config/table.ts"
+
+export const declaration = authenticatorType({
+  database: "mysql",
+  hasRules: true,
+  explanation: `
+    The authenticator and the rule source "mysql": the same as [auth_postgres], for MySQL and MariaDB.`,
+  fields: {
+    url: setting("url", "URL", address(["mysql", "mariadb"], "mysql://user@host:3306/database"), "")`
+      The address of the MySQL database. "mysql://user@host:3306/database", or "…?socket=/run/mysqld/mysqld.sock" for
+      a socket file.`,
+    ...sqlFields("mysql")
+  }
+})

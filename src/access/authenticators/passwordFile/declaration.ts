@@ -1,0 +1,17 @@
+// `[auth_password_file]`: a file with users and password hashes.
+import { authenticatorType } from "../../../config/sections/authenticatorType.ts"
+import { filePath } from "../../../config/settingCodecs.ts"
+import { setting } from "../../../config/table.ts"
+
+export const declaration = authenticatorType({
+  explanation: `
+    Users and password hashes, one a line, as \`emqttd passwd\` and mosquitto_passwd write them: "user:hash".
+    ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512),
+    scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$. A wrong password gets CONNACK 0x86
+    (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an
+    error, the old users stay.`,
+  fields: {
+    path: setting("path", "Password file", filePath("a path"), "")`
+      The path of the file; "" = none.`
+  }
+})

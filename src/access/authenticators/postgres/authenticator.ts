@@ -1,0 +1,10 @@
+// The authenticator and the source of access rules "postgres". The driver is loaded with the first connection.
+import { makeSqlBackend } from "../../backends/makeSqlBackend.ts"
+import { fromDatabase } from "../databaseAuthenticator.ts"
+
+export const makeBackend = makeSqlBackend(
+  "postgres",
+  async () => (await import("../../backends/openPostgres.ts")).openPostgres
+)
+
+export const { makeAuthenticator, makeRules } = fromDatabase(({ auth_postgres }) => auth_postgres, makeBackend)
