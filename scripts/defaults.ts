@@ -33,8 +33,8 @@ const introduction = `
   Sizes: "64KiB", "1MiB" (powers of 1,024), "1MB" (powers of 1,000); a plain number means bytes.
 
   Limits: the broker reports each limit that is reached. The client gets the reason code named here. "3.x" is the return
-  code for MQTT 3.1 and 3.1.1, which have only a few. A counter counts each case, and the log has a line about it, at
-  most once in log.repeat_interval.`
+  code for MQTT 3.1 and 3.1.1, which have only a few. A counter counts each case, and the log has a line about it.
+  Repeats are condensed (log.repeat_interval).`
 
 /** A table as etc/emqttd.toml shows it. */
 interface ShownTable {

@@ -132,7 +132,7 @@ export interface BrokerSettings {
     readonly level?: "trace" | "debug" | "info" | "warning" | "error" | undefined
     /** The format of the lines of the log: auto, pretty, logfmt or json. The log always goes to stderr. "auto" is pretty on a terminal and logfmt otherwise. Use json for Loki, Vector or jq. */
     readonly format?: "auto" | "pretty" | "logfmt" | "json" | undefined
-    /** The log has at most one line about the same limit in this time, with the number of events since the last line. "0s" to "1h". "0s" logs every event, and then a client in a loop can fill the disk. */
+    /** The time from the first line about a repeated event to its first summary, "0s" to "1h". Each further summary takes twice as long, up to a day. "0s" logs every event, and then a client in a loop can fill the disk. */
     readonly repeat_interval?: string | number | undefined
   } | undefined
   /** The broker keeps the latest events of each client in memory: why it was refused or disconnected, what it subscribed to, what was denied or dropped. `emqttd ctl events ID` shows them. A restart forgets them. Beyond each of these limits the oldest events go first. */

@@ -23,6 +23,7 @@ export const makeFoundation = Effect.fnUntraced(function* (settings: Settings) {
   const sink = yield* logSink
   const { history, log: { level, repeatIntervalMillis } } = settings
   const log = new EventLog(sink, clock.now, repeatIntervalMillis, level, history)
+  yield* Effect.addFinalizer(() => Effect.sync(() => log.flush()))
   const counters = new Counters()
   const slowActors = new SlowActors(counters, log)
   const scheduler = new Scheduler({

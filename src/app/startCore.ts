@@ -143,12 +143,10 @@ const makeRetainer = (
     settings: retainWithin(settings),
     wheel,
     journal,
-    warnMillis: settings.log.repeatIntervalMillis,
-    onLimit: (limit, rejected, message) =>
-      log.warning("message not retained", {
+    onLimit: (limit, message) =>
+      log.about(limit, "warning", "message not retained", {
         limit,
         owner: ownerOf(message.origin) || undefined,
-        rejected,
         topic: message.topic,
         client_id: message.publisher
       })

@@ -48,8 +48,11 @@ export class BridgeTally {
   /** `why` says what is wrong and names the setting or the limit of the remote broker. */
   drop(drop: BridgeDrop, topic: string, why: string): void {
     this.count(drop)
-    if (!this.isNew(`${drop} ${topic}`)) return
-    this.log.warning("bridge: message dropped", { bridge: this.name, topic, reason: why })
+    this.log.about(`${this.name} ${drop} ${topic}`, "warning", "bridge: message dropped", {
+      bridge: this.name,
+      topic,
+      reason: why
+    })
   }
 
   /** For a property of the remote broker that each connection finds again. */

@@ -16,6 +16,7 @@ import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { RequestDecoder } from "../mqtt/RequestDecoder.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Timed } from "../otp/TimerWheel.ts"
+import { isHttpCheck } from "../platform/httpHead.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import type { ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
@@ -30,6 +31,7 @@ import { type ConnectionServices, type ListenerHandle, outletFor } from "./Conne
 import { autoSubscribe, FilterRequest } from "./FilterRequest.ts"
 import { loopAdvice } from "./loopAdvice.ts"
 import {
+  afterHttpCheck,
   crashedEnding,
   endedFor,
   type Ending,
@@ -320,7 +322,13 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     }
     this.idle.lastReceivedAt = this.scheduler.now
     this.services.counters.bytes_received_total += chunk.length
-    if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) validateFirstByte(chunk)
+    if (this.phase === Phase.AwaitingConnect && this.reader.pendingBytes === 0) {
+      if (isHttpCheck(chunk)) {
+        this.finish(afterHttpCheck)
+        return false
+      }
+      validateFirstByte(chunk)
+    }
     this.reader.push(chunk)
     return true
   }

@@ -41,6 +41,13 @@ export const withoutDisconnect: Ending = {
   reason: "the client or the network closed the connection"
 }
 
+/** A load balancer checks the port with an HTTP request. */
+export const afterHttpCheck: Ending = {
+  ...withoutDisconnect,
+  because: "protocol_error",
+  reason: "an HTTP request without WebSocket, such as a health check"
+}
+
 export const crashedEnding: Ending = {
   ...withoutDisconnect,
   because: "internal_error",

@@ -1,5 +1,5 @@
-// The log lines and counters of one connection. A line's fields are made only when the line is written, because in a
-// flood most lines are only counted. No password and no token gets into the log.
+// The log lines and counters of one connection. A line's fields are made only if its level is on.
+// No password and no token gets into the log.
 import type { Subject } from "../access/rules/Rule.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
@@ -8,7 +8,7 @@ import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import type { ClientConnection } from "../session/ClientConnection.ts"
 import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 import type { ConnectionServices, PresentClient } from "./ConnectionServices.ts"
-import { endedFor, type Ending, Phase, withoutDisconnect } from "./Phase.ts"
+import { afterHttpCheck, endedFor, type Ending, Phase, withoutDisconnect } from "./Phase.ts"
 
 interface Logged
   extends Pick<ClientConnection, "accepting" | "mountpoint" | "remoteAddress" | "sessionId" | "subject" | "version"> {
@@ -45,7 +45,7 @@ const shownName = (userName: string | undefined): string | undefined =>
 const authenticated = (connection: Logged, claimed: string | undefined): void => {
   const { by, superuser, userName } = connection.subject
   if (claimed !== undefined && userName === undefined) {
-    connection.services.log.info("user name ignored: nothing has checked it", () => ({
+    connection.services.log.about(claimed, "info", "user name ignored: nothing has checked it", () => ({
       client_id: connection.clientId,
       claimed_user_name: shownName(claimed),
       peer: connection.remoteAddress,
@@ -142,7 +142,9 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
   const seconds = idleMillis / 1000
   if (connection.accepting) return `keep alive timeout: no packet for ${seconds} s`
   const what = phase === Phase.AwaitingConnect ? "no CONNECT in time" : "CONNECT not acknowledged in time"
-  log.info(
+  log.about(
+    hostOf(connection.remoteAddress),
+    "info",
     what,
     () => ({
       client_id: connection.clientId,
@@ -154,6 +156,8 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
   return what
 }
 
+const hostOf = (peer: string): string => peer.slice(0, peer.lastIndexOf(":"))
+
 const longestRecordedName = 256
 
 /** Records the end of a connection without CONNACK. The names are those of its CONNECT; "" = no client id. */
@@ -163,9 +167,11 @@ const notAccepted = (
   claimedId: string,
   claimedName: string | undefined
 ): void => {
-  const address = peer.slice(0, peer.lastIndexOf(":"))
+  const address = hostOf(peer)
   if (ending === withoutDisconnect) {
     history.recordByAddress(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
+  } else if (ending === afterHttpCheck) {
+    history.recordByAddress("", address, { event: "refused", peer, reason: ending.reason, mayBeProbe: true })
   } else {
     const userName = (claimedName?.length ?? 0) > longestRecordedName ? undefined : shownName(claimedName)
     const { cause, reason } = ending

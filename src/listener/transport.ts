@@ -92,7 +92,7 @@ export const plainTransport: Transport = {
 /** `reloadChanged` is called every five seconds (Listeners.ts), so this is once a day. */
 const looksPerDay = 17_280
 /** Health checks come every few seconds, so the level info gets one unused connection in this time. */
-const unusedLogMillis = 3_600_000
+const unusedLogMillis = 86_400_000
 
 export const encryptedTransport = Effect.fnUntraced(function* (
   settings: ListenerSettings,
@@ -107,6 +107,14 @@ export const encryptedTransport = Effect.fnUntraced(function* (
   let version = versionOf(settings, currentSettings())
   let inForce = yield* Effect.mapError(readCertificates(settings, currentSettings()), failed)
   let unusedLoggedAt = -Infinity
+  const onUnused = (reason: string, peer: string): void => {
+    const now = services.scheduler.refresh()
+    const level = now - unusedLoggedAt < unusedLogMillis ? "debug" : "info"
+    if (level === "info") unusedLoggedAt = now
+    log[level]("TLS connection closed unused", { listener: name, peer, reason })
+    const info = { event: "refused", reason: `TLS handshake failed: ${reason}`, mayBeProbe: true } as const
+    log.history.recordByAddress("", peer, info)
+  }
   const tls = yield* Effect.mapError(
     makeTls({
       ciphers,
@@ -116,18 +124,13 @@ export const encryptedTransport = Effect.fnUntraced(function* (
       handshakeTimeoutMillis,
       maxHandshakes,
       endsOldest,
-      onFailed: (reason, peer) => {
+      onFailed: (reason, peer, mayBeProbe) => {
+        if (mayBeProbe) return onUnused(reason, peer)
         counters.tls_handshakes_failed_total++
-        log.info("TLS handshake failed", { listener: name, peer, reason })
+        log.about(`${peer} ${reason}`, "info", "TLS handshake failed", { listener: name, peer, reason })
         log.history.turnedAway(peer, `TLS handshake failed: ${reason}`)
       },
-      onUnused: (reason, peer) => {
-        const level = performance.now() - unusedLoggedAt < unusedLogMillis ? "debug" : "info"
-        if (level === "info") unusedLoggedAt = performance.now()
-        log[level]("TLS connection closed unused", { listener: name, peer, reason })
-        const info = { event: "refused", reason: `TLS handshake failed: ${reason}`, mayBeProbe: true } as const
-        log.history.recordByAddress("", peer, info)
-      },
+      onUnused,
       onRefused: (peer) => {
         overload.refuse(services.scheduler.refresh(), `listeners.${name}.max_handshakes`, ReasonCode.ServerBusy)
         counters.tls_handshakes_refused_total++
@@ -143,7 +146,7 @@ export const encryptedTransport = Effect.fnUntraced(function* (
           if (inForce.isMissing) {
             const reason = "the listener has no certificate from ACME yet; `emqttd ctl attention` says why"
             counters.tls_handshakes_failed_total++
-            log.info("TLS handshake failed", { listener: name, peer: remoteAddress, reason })
+            log.about(name, "info", "TLS handshake failed", { listener: name, peer: remoteAddress, reason })
             log.history.turnedAway(remoteAddress, `TLS handshake failed: ${reason}`)
             return false
           }
@@ -212,7 +215,15 @@ const webSocketOptions = (
     },
     maxMessageSize: settings.wsMaxFrameSize,
     maxHeaderSize: settings.wsMaxHeaderSize,
-    onRefused: ({ reason, status }, socket) => {
+    onRefused: ({ isHttpCheck, reason, status }, socket) => {
+      if (isHttpCheck) {
+        const info = {
+          event: "refused",
+          reason: `WebSocket refused with ${status}: ${reason}`,
+          mayBeProbe: true
+        } as const
+        return log.history.recordByAddress("", socket.remoteAddress, info)
+      }
       counters.websocket_refused_total++
       const limit = status === 431 ? `listeners.${settings.name}.ws_max_header_size` : undefined
       log.warning("websocket refused", { listener: settings.name, peer: addressOf(socket), status, reason, limit })

@@ -1,35 +1,20 @@
-// The log for plain code: one line for each event, with fields. The number of lines for each kind of event is limited,
-// so that no client can fill a disk. The app provides the sink (Effect's logger); nothing here waits.
+// The log for plain code: one line for each event, with fields. Repeated events are condensed (Condition.ts),
+// so that neither a client nor a lasting failure can fill a disk. The app provides the sink, and nothing here waits.
 // No field is much longer than `longestField`. So a long client id cannot make a line that a journal would split.
 import { historyDefaults } from "../config/sections/history.ts"
 import { shownId } from "../config/sessionIds.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"
+import { Condition, type LogFields } from "./Condition.ts"
 
 export type LogLevel = "debug" | "info" | "warning" | "error"
-/** Flat, with names in snake_case, and without payloads and passwords. */
-export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>
-/** A function if the fields are expensive to build. It is called only if the line is written. */
+type CondensedLevel = Exclude<LogLevel, "debug">
+export type { LogFields }
+/** A function if the fields are expensive to build. It is called only if the level is on. */
 export type LazyFields = LogFields | (() => LogFields)
 export type LogSink = (level: LogLevel, message: string, fields: LogFields) => void
 
-/** Limit of lines with the same message in one window. Further events are only counted. */
-const linesPerWindow = 10
-const maximumKinds = 1_000
-/**
- * The limits for `about`. The first counts the lines with the same message in one window, for all subjects together.
- * The second counts the remembered subjects.
- */
-const aboutPerWindow = 200
-const maximumSubjects = 10_000
-
-/** Events of one kind about one subject since its last line. */
-interface Repeated {
-  readonly level: LogLevel
-  readonly message: string
-  readonly since: number
-  count: number
-  latest: LazyFields
-}
+/** Messages are constant texts, except those of plugins. */
+const maxConditions = 1_000
 
 /** Longest value of a field in characters. The rest is cut off, and the line says how long the value was. */
 export const longestField = 1_000
@@ -58,7 +43,19 @@ const withShownId = (fields: LogFields): LogFields => {
 const shortened = (value: LogFields[string]): LogFields[string] =>
   typeof value !== "string" || value.length <= longestField
     ? value
-    : `${value.slice(0, longestField)}… (${value.length} characters)`
+    // A slice would keep the whole text in memory, so this makes a copy.
+    : [...value.slice(0, longestField), `… (${value.length} characters)`].join("")
+
+/** The texts of an event say what it is about. Numbers and ports differ between its repeats. */
+const subjectOf = (fields: LogFields): string => {
+  let subject = ""
+  for (const name in fields) {
+    const value = fields[name]
+    if (typeof value !== "string") continue
+    subject += `${name === "peer" || name === "address" ? value.replace(/:\d+$/, "") : value}\n`
+  }
+  return subject
+}
 
 export class EventLog {
   /** The latest events of each client. They are recorded at every log level. */
@@ -69,20 +66,21 @@ export class EventLog {
   explain: (by: string) => string | undefined = () => undefined
   private readonly sink: LogSink
   private readonly clock: () => number
-  private readonly windowMillis: number
+  private readonly repeatMillis: number
   private lowest: number
-  private readonly kinds = new Map<string, { since: number; lines: number; suppressed: number }>()
-  /** Events by message and subject, oldest first. */
-  private readonly repeated = new Map<string, Repeated>()
+  /** By level and message, oldest first. */
+  private readonly conditions = {
+    info: new Map<string, Condition>(),
+    warning: new Map<string, Condition>(),
+    error: new Map<string, Condition>()
+  }
+  private nextDueAt = Infinity
 
-  /**
-   * In each window of `windowMillis` the same message is written at most ten times. Messages below `level` cost
-   * nothing.
-   */
+  /** `repeatMillis` is the time until the first summary, and 0 writes every event. Messages below `level` cost nothing. */
   constructor(
     sink: LogSink,
     clock: () => number,
-    windowMillis: number,
+    repeatMillis: number,
     level: LogLevel | "trace" = "trace",
     history: HistoryLimits = historyDefaults
   ) {
@@ -94,7 +92,7 @@ export class EventLog {
       sink(level, message, fields)
     }
     this.clock = clock
-    this.windowMillis = windowMillis
+    this.repeatMillis = repeatMillis
     this.lowest = levels.indexOf(level)
   }
 
@@ -110,17 +108,21 @@ export class EventLog {
     if (this.writes("debug")) this.sink("debug", message, made(fields))
   }
 
+  /** For changes of state, which are no repeats even if they are equal. */
   info(message: string, fields: LazyFields): void {
-    this.limited("info", message, fields)
+    if (this.writes("info")) this.add("info", message, undefined, made(fields))
   }
 
-  warning(message: string, fields: LazyFields): void {
-    this.limited("warning", message, fields)
+  warning(message: string, given: LazyFields): void {
+    if (!this.writes("warning")) return
+    const fields = made(given)
+    this.add("warning", message, subjectOf(fields), fields)
   }
 
-  /** Never suppressed: an error is a failure of the broker. */
-  error(message: string, fields: LogFields): void {
-    this.sink("error", message, made(fields))
+  /** A failure of the broker. */
+  error(message: string, given: LogFields): void {
+    const fields = made(given)
+    this.add("error", message, subjectOf(fields), fields)
   }
 
   /** For responses to the operator. They are never suppressed, because no client can cause them. */
@@ -128,61 +130,63 @@ export class EventLog {
     if (this.writes(level)) this.sink(level, message, made(fields))
   }
 
-  /**
-   * For events that concern one client. The first event is written at once. Further events of the same client in the
-   * window become one line at its end, with their number. So a client that reconnects in a loop does not hide other
-   * clients.
-   */
+  /** For events that are repeats if they concern the same subject, such as a client, whatever their fields are. */
   about(subject: string, level: "info" | "warning", message: string, fields: LazyFields): void {
-    if (!this.writes(level)) return
-    this.settle()
-    const key = `${message}\n${subject}`
-    const known = this.repeated.get(key)
-    if (known !== undefined) {
-      known.count++
-      known.latest = fields
-      return
-    }
-    if (this.windowMillis > 0 && this.repeated.size < maximumSubjects) {
-      this.repeated.set(key, { level, message, since: this.clock(), count: 0, latest: fields })
-    }
-    this.limited(level, message, fields, aboutPerWindow)
+    if (this.writes(level)) this.add(level, message, String(shortened(subject)), made(fields))
   }
 
-  /** Writes the repeated events whose window is over. The broker's clock calls this. */
-  settle(): void {
-    for (const [key, { count, latest, level, message, since }] of this.repeated) {
-      if (this.clock() - since < this.windowMillis) return
-      this.repeated.delete(key)
-      if (count > 0) this.limited(level, message, () => ({ ...made(latest), times: count }), aboutPerWindow)
+  /** The time at which `settle` may have a line to write, or Infinity. An event can make it earlier. */
+  get dueAt(): number {
+    return this.nextDueAt
+  }
+
+  /** Writes the summaries and ends that are due. Before `dueAt` it does nothing. */
+  settle(now = this.clock()): void {
+    if (now < this.nextDueAt) return
+    this.nextDueAt = Infinity
+    for (const condition of this.allConditions()) {
+      condition.settle(now)
+      this.nextDueAt = Math.min(this.nextDueAt, condition.dueAt)
     }
+  }
+
+  /** Reports all events that were only counted. Call this when the broker stops. */
+  flush(): void {
+    for (const condition of this.allConditions()) condition.summarize(this.clock())
+  }
+
+  private allConditions(): ReadonlyArray<Condition> {
+    return Object.values(this.conditions).flatMap((ofLevel) => [...ofLevel.values()])
   }
 
   private writes(level: LogLevel): boolean {
     return levels.indexOf(level) >= this.lowest
   }
 
-  private limited(level: LogLevel, message: string, fields: LazyFields, most = linesPerWindow): void {
-    if (!this.writes(level)) return
+  private add(level: CondensedLevel, message: string, subject: string | undefined, fields: LogFields): void {
+    if (this.repeatMillis === 0) return this.sink(level, message, fields)
     const now = this.clock()
-    let kind = this.kinds.get(message)
-    if (kind === undefined) {
-      if (this.kinds.size >= maximumKinds) this.kinds.clear()
-      kind = { since: now, lines: 0, suppressed: 0 }
-      this.kinds.set(message, kind)
+    this.settle(now)
+    const condition = this.conditions[level].get(message) ?? this.newCondition(level, message, now)
+    condition.add(subject, fields, now)
+    this.nextDueAt = Math.min(this.nextDueAt, condition.dueAt)
+  }
+
+  private newCondition(level: CondensedLevel, message: string, now: number): Condition {
+    const conditions = this.conditions[level]
+    for (const [oldest, condition] of conditions) {
+      if (conditions.size < maxConditions) break
+      condition.summarize(now)
+      conditions.delete(oldest)
     }
-    let suppressed = 0
-    if (now - kind.since >= this.windowMillis) {
-      suppressed = kind.suppressed
-      kind.since = now
-      kind.lines = 0
-      kind.suppressed = 0
-    } else if (kind.lines >= most) {
-      kind.suppressed++
-      return
+    const write = (fields: LogFields, hasEnded: boolean) => {
+      if (!hasEnded) this.sink(level, message, fields)
+      // An alert on the level error must not fire for an end.
+      else this.sink(level === "info" ? "info" : "warning", `stopped repeating: ${message}`, fields)
     }
-    kind.lines++
-    this.sink(level, message, suppressed > 0 ? { ...made(fields), suppressed_before: suppressed } : made(fields))
+    const condition = new Condition(write, this.repeatMillis, now)
+    conditions.set(message, condition)
+    return condition
   }
 }
 

@@ -5,6 +5,7 @@
  */
 import { GrowingBytes } from "../std/GrowingBytes.ts"
 import { InputError } from "../std/InputError.ts"
+import { isHttpCheck } from "./httpHead.ts"
 import {
   type NamedClient,
   type Preface,
@@ -66,6 +67,11 @@ export class PrefaceReader {
     this.timer = setTimeout(late, preface.timeoutMillis)
   }
 
+  /** True if the bytes so far are those of a health check: none, or an HTTP request. Its end is no failure. */
+  get isProbe(): boolean {
+    return this.collected.length === 0 || isHttpCheck(this.collected.bytes)
+  }
+
   /** Returns undefined if the preface is incomplete. */
   push(chunk: Buffer): PrefaceEnd | InputError | undefined {
     const seen = this.collected.length
@@ -102,9 +108,9 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
     waiting.reader = undefined
     waitingNow--
   }
-  const failed = (waiting: Waiting<S>, reason: string) => {
+  const failed = (waiting: Waiting<S>, reason: string, isProbe = false) => {
     over(waiting)
-    preface.onFailed(reason, waiting.socket.remoteAddress)
+    if (!isProbe) preface.onFailed(reason, waiting.socket.remoteAddress)
     waiting.socket.destroy()
   }
   return {
@@ -122,7 +128,7 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
       if (waiting.opened !== undefined) return handlers.data(waiting.opened.state, chunk)
       const read = waiting.reader?.push(chunk)
       if (read === undefined) return
-      if (read instanceof InputError) return failed(waiting, read.reason)
+      if (read instanceof InputError) return failed(waiting, read.reason, waiting.reader?.isProbe)
       over(waiting)
       const { client, rest } = read
       const { socket } = waiting
@@ -135,8 +141,9 @@ export const withPreface = <S>(handlers: TcpHandlers<S>, preface: Preface): TcpH
     close: (state, error) => {
       if (state.opened !== undefined) return handlers.close(state.opened.state, error)
       if (state.reader === undefined) return
+      const { isProbe } = state.reader
       over(state)
-      preface.onFailed("the connection closed before its PROXY header arrived", "")
+      if (!isProbe) preface.onFailed("the connection closed before its PROXY header arrived", "")
     }
   }
 }

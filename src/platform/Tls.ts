@@ -39,8 +39,11 @@ export interface TlsOptions extends TlsPolicy {
   readonly endsOldest?: boolean
   /** True on the cluster's port. Its failures get no remedy, because the remedies name the settings of a listener. */
   readonly isForNodes?: boolean
-  /** A handshake failed: the client made an error, or it rejected our certificate. `reason` has the likely cause. */
-  readonly onFailed: (reason: string, remoteAddress: string) => void
+  /**
+   * A handshake failed: the client made an error, or it rejected our certificate. `reason` has the likely cause.
+   * `mayBeProbe` is true if the health check of a load balancer looks the same.
+   */
+  readonly onFailed: (reason: string, remoteAddress: string, mayBeProbe: boolean) => void
   /** A client has left right after a successful handshake. It may have rejected our certificate, or be a probe. */
   readonly onUnused?: (reason: string, remoteAddress: string) => void
   /** A connection was closed before a byte was read, because too many handshakes were under way. */
@@ -182,6 +185,10 @@ const failureOf = (error: Error, socket: TLSSocket): HandshakeFailure => {
   return failure.code === "ECONNRESET" && socket.authorizationError ? badCertificate(socket) : failure
 }
 
+/** A client that has sent a server name has begun a handshake, so it has not just opened the port. */
+const mayBeProbe = ({ code }: HandshakeFailure, socket: Socket): boolean =>
+  code === "HTTP_REQUEST" || (code === "ECONNRESET" && !("servername" in socket && socket.servername))
+
 /** A client that leaves later has had another reason. Browsers, for example, open connections in advance. */
 const rejectionMillis = 3_000
 
@@ -274,7 +281,7 @@ const tlsServer = <S>(
   })
   const isUnix = unixPath(listenOptions.address) !== undefined
   const failed = (failure: HandshakeFailure, socket: Socket, address: string) =>
-    options.onFailed(explained(failure, socket, options, contexts()), address)
+    options.onFailed(explained(failure, socket, options, contexts()), address, mayBeProbe(failure, socket))
   server.on("connection", (socket: Socket) => {
     const address = named.get(socket)?.address ?? socket.remoteAddress ?? ""
     if (options.endsOldest === true && handshakes.size >= options.maxHandshakes) handshakes.endOldest()
@@ -338,21 +345,21 @@ const readPreface = (
   }
   waiters.count++
   let over = false
-  const failed = (reason: string) => {
+  const failed = (reason: string, isProbe = false) => {
     if (over) return
     over = true
     waiters.count--
     reader.cancel()
-    preface.onFailed(reason, address)
+    if (!isProbe) preface.onFailed(reason, address)
     socket.destroy()
   }
   const reader = new PrefaceReader(preface, address, () => failed(latePreface))
-  socket.once("close", () => failed("the connection closed before its PROXY header arrived"))
+  socket.once("close", () => failed("the connection closed before its PROXY header arrived", reader.isProbe))
   const onData = (chunk: Buffer) => {
     if (over) return
     const read = reader.push(chunk)
     if (read === undefined) return
-    if (read instanceof InputError) return failed(read.reason)
+    if (read instanceof InputError) return failed(read.reason, reader.isProbe)
     over = true
     waiters.count--
     socket.off("data", onData)

@@ -15,6 +15,16 @@ export const endOfHead = (bytes: Buffer, from: number): number => {
   return found < 0 ? 0 : found + 4
 }
 
+/**
+ * True if the first bytes of a connection look like the HTTP health check of a load balancer. A WebSocket client is none,
+ * even if a proxy has removed its Upgrade header.
+ */
+export const isHttpCheck = (bytes: Buffer): boolean =>
+  (bytes[0] ?? 0) >= 0x41 && /^(?:GET|HEAD|OPTIONS) /.test(bytes.toString("latin1", 0, 8)) &&
+  !/^sec-websocket-/im.test(bytes.toString("latin1", 0, longestCheck))
+
+const longestCheck = 8_192
+
 const headerName = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/
 const lineBreak = /[\r\n]/
 const colon = 0x3a

@@ -12,7 +12,6 @@ import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Timed, TimerWheel } from "../otp/TimerWheel.ts"
 import { evictOldest } from "../std/BoundedMap.ts"
-import { getOrInsert } from "../std/collections.ts"
 import type { Journal } from "../store/Journal.ts"
 import { retainedMemory, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
 import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree } from "./RetainedTree.ts"
@@ -45,12 +44,8 @@ export interface RetainerOptions {
   readonly ledger?: Ledger
   /** Without a wheel, expired messages are not returned, but they stay in memory. */
   readonly wheel?: Pick<TimerWheel<Timed>, "schedule">
-  /**
-   * Called when a limit prevented a message from being retained, at most once in `warnMillis` for each limit.
-   * `limit` names the setting, and `rejected` is the number since the last call.
-   */
-  readonly onLimit?: (limit: string, rejected: number, message: Message) => void
-  readonly warnMillis?: number
+  /** Called when a limit prevented a message from being retained. `limit` names the setting. */
+  readonly onLimit?: (limit: string, message: Message) => void
   /** Stores the changes for the next start. Without a journal nothing is stored. */
   readonly journal?: Journal
   /** Only for tests, to pass a tree that throws. */
@@ -64,13 +59,6 @@ export interface RetainerOptions {
 const sweepSteps = 2_000
 const sweepPauseMillis = 100
 const sweepRestMillis = 5_000
-
-interface Warning {
-  notBefore: number
-  rejected: number
-}
-
-const firstWarning = (): Warning => ({ notBefore: 0, rejected: 0 })
 
 const maxWithControl = 100
 
@@ -88,7 +76,6 @@ export class Retainer extends MailboxActor<Message> {
   /** The topics under `$SYS`: a few messages about this node and the others. They are not stored. */
   private readonly system: RetainedTree
   private readonly options: RetainerOptions
-  private readonly warnings = new Map<string, Warning>()
   /** True while the tree changes. If it is still true after a crash, the tree is rebuilt. */
   private changing = false
   private sweepScheduled = false
@@ -293,16 +280,7 @@ export class Retainer extends MailboxActor<Message> {
   }
 
   private reject(limit: string, message: Message): false {
-    const { onLimit, warnMillis = 10_000 } = this.options
-    if (onLimit === undefined) return false
-    const warning = getOrInsert(this.warnings, limit, firstWarning)
-    warning.rejected++
-    const now = this.scheduler.now
-    if (now < warning.notBefore) return false
-    warning.notBefore = now + warnMillis
-    const rejected = warning.rejected
-    warning.rejected = 0
-    onLimit(limit, rejected, message)
+    this.options.onLimit?.(limit, message)
     return false
   }
 

@@ -298,7 +298,12 @@ describe("a listener of type ws", () => {
 
   it.each<readonly [string, string | Buffer, RegExp, RegExp]>([
     ["a wrong path", upgradeRequest("/ws"), /^HTTP\/1.1 404 [^]*at \/mqtt/, /"status":404,"reason":"path \/ws"/],
-    ["plain HTTP", "GET / HTTP/1.1\r\nHost: x\r\n\r\n", /^HTTP\/1.1 426 [^]*MQTT over WebSocket/, /426.*plain HTTP/],
+    [
+      "a proxy without Upgrade",
+      "GET / HTTP/1.1\r\nHost: x\r\nSec-WebSocket-Version: 13\r\n\r\n",
+      /^HTTP\/1.1 426 [^]*MQTT over WebSocket/,
+      /426.*plain HTTP/
+    ],
     ["no subprotocol", upgradeRequest("/mqtt", ["X: y"]), /^HTTP\/1.1 400 [^]*"mqtt"/, /400.*no subprotocol/],
     [
       "a page from elsewhere in a browser on this machine",

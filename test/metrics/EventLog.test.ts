@@ -1,6 +1,7 @@
 // The log of the plain code: what is written, what is only counted, and that what is not written costs nothing.
 import { assert, describe, it } from "@effect/vitest"
 import { EventLog, type LogFields, type LogLevel, longestField } from "../../src/metrics/EventLog.ts"
+import { sumOf } from "../../src/std/collections.ts"
 
 const written = (level?: LogLevel | "trace") => {
   const lines: Array<readonly [LogLevel, string, LogFields]> = []
@@ -10,16 +11,6 @@ const written = (level?: LogLevel | "trace") => {
 }
 
 describe("EventLog", () => {
-  it("writes ten lines of a kind in a window, counts the others, and gives their number in the next window", () => {
-    const { clock, lines, log } = written()
-    for (let line = 0; line < 15; line++) log.warning("refused", { line })
-    log.info("another kind", {})
-    assert.strictEqual(lines.length, 11)
-    clock.now = 1_000
-    log.warning("refused", { line: 15 })
-    assert.deepStrictEqual(lines.at(-1), ["warning", "refused", { line: 15, suppressed_before: 5 }])
-  })
-
   it("writes every response to the operator, unless its level is off", () => {
     const { lines, log } = written("warning")
     for (let key = 0; key < 30; key++) log.always("warning", "setting changed: needs a restart", { key })
@@ -38,53 +29,92 @@ describe("EventLog", () => {
     assert.deepStrictEqual(lines.map(([, , written]) => written), [cut, cut, cut, cut])
   })
 
-  it("an error is always written", () => {
+  it("builds no fields for a level that is off", () => {
     const { lines, log } = written("error")
-    for (let line = 0; line < 15; line++) log.error("defect", { line })
-    assert.strictEqual(lines.length, 15)
+    const fields = () => assert.fail("built")
+    log.debug("off", fields)
+    log.warning("off", fields)
+    log.about("a", "info", "off", fields)
+    assert.deepStrictEqual([lines, log.dueAt], [[], Infinity])
   })
+})
 
-  it("builds expensive fields only for lines that are written", () => {
-    const { lines, log } = written("info")
-    let made = 0
-    const fields = () => ({ made: ++made })
-    log.debug("below the level", fields)
-    assert.deepStrictEqual([made, lines.length], [0, 0])
-    for (let line = 0; line < 15; line++) log.info("refused", fields)
-    assert.deepStrictEqual([made, lines.length], [10, 10])
-    const all = written("debug")
-    all.log.debug("at the level", { a: 1 })
-    assert.deepStrictEqual(all.lines, [["debug", "at the level", { a: 1 }]])
-    const few = written("error")
-    few.log.warning("below the level", fields)
-    assert.deepStrictEqual([made, few.lines.length], [10, 0])
-  })
+describe("a repeated event", () => {
+  const [second, hour, day] = [1_000, 3_600_000, 86_400_000]
+  /** Has the default interval. The log is settled only when it says that a line is due. */
+  const living = (repeatMillis = 10 * second) => {
+    const lines: Array<LogFields> = []
+    let now = 0
+    const log = new EventLog(
+      (level, message, fields) => lines.push({ at: now / second, level, message, ...fields }),
+      () => now,
+      repeatMillis
+    )
+    const pass = (millis: number) => {
+      const end = now + millis
+      for (; log.dueAt <= end; log.settle()) now = log.dueAt
+      now = end
+    }
+    const events = () => sumOf(lines, ({ times = 1, total }) => total === undefined ? Number(times) : 0)
+    return { lines, log, pass, events }
+  }
 
-  it("joins repeated events about one client into one line, and keeps those of other clients separate", () => {
-    const { clock, lines, log } = written()
-    for (let time = 1; time <= 50; time++) log.about("a", "info", "gone", { client_id: "a", time })
-    for (const client of ["b", "c"]) log.about(client, "info", "gone", { client_id: client })
-    assert.deepStrictEqual(lines.map(([, , fields]) => fields), [
-      { client_id: "a", time: 1 },
-      { client_id: "b" },
-      { client_id: "c" }
+  it.each(["warning", "error"] as const)("gets a first %s, summaries at doubling intervals, and an end", (level) => {
+    const { lines, log, pass } = living()
+    for (let port = 0; port < 100; port++, pass(second)) log[level]("refused", { peer: `10.0.0.1:${port}`, port })
+    pass(day)
+    assert.deepStrictEqual(lines.map(({ at, times }) => [at, times]), [
+      [0, undefined],
+      [10, 9],
+      [30, 20],
+      [70, 40],
+      [150, 30],
+      [259, undefined]
     ])
-    clock.now = 999
-    log.settle()
-    assert.strictEqual(lines.length, 3)
-    clock.now = 1_000
-    log.settle()
-    assert.deepStrictEqual(lines.slice(3), [["info", "gone", { client_id: "a", time: 50, times: 49 }]])
-    log.about("a", "info", "gone", { client_id: "a", time: 51 })
-    assert.deepStrictEqual(lines.at(-1), ["info", "gone", { client_id: "a", time: 51 }])
+    assert.include(lines[4], { level, message: "refused", port: 99, last_seconds_ago: 51 })
+    assert.include(lines[5], { message: "stopped repeating: refused", total: 100, lasted_seconds: 99 })
+    assert.strictEqual(log.dueAt, Infinity)
   })
 
-  it("limits the lines about many clients", () => {
-    const { clock, lines, log } = written()
-    for (let client = 0; client < 20_000; client++) log.about(`${client}`, "info", "gone", { client })
-    assert.strictEqual(lines.length, 200)
-    clock.now = 1_000
-    log.about("late", "info", "gone", { client: "late" })
-    assert.deepStrictEqual(lines.at(-1)?.[2], { client: "late", suppressed_before: 19_800 })
+  it("does not hide another subject, and a single event gets no further line", () => {
+    const { lines, log, pass } = living()
+    for (let time = 0; time < 10_000; time++, pass(10 * second)) log.warning("refused", { client_id: "loop" })
+    log.warning("refused", { client_id: "new" })
+    assert.include(lines.at(-1), { client_id: "new" })
+    log.warning("rare", {})
+    pass(day)
+    assert.lengthOf(lines.filter(({ message }) => String(message).endsWith("rare")), 1)
+  })
+
+  it.each([
+    ["100 full queues", 10 * second, (time: number) => `${time % 100}`, 160],
+    ["a client that retries slowly", hour / 2, () => "slow", 50],
+    ["random client ids", 20 * second, (time: number) => `${time}`, 900]
+  ])("gives a small log in a month of %s, and loses no count", (_, period, subjectAt, most) => {
+    const { events, lines, log, pass } = living()
+    const count = 30 * day / period
+    for (let time = 0; time < count; time++, pass(period)) {
+      log.about(subjectAt(time), "warning", "lost", { messages: 3 })
+    }
+    log.flush()
+    assert.isBelow(lines.length, most)
+    assert.strictEqual(events(), count)
+    assert.strictEqual(sumOf(lines, ({ messages = 0, messages_total = messages }) => Number(messages_total)), 3 * count)
+  })
+
+  it("loses no count among more messages than the log remembers", () => {
+    const { events, log } = living()
+    for (let number = 0; number < 6_000; number++) log.warning(`of a plugin ${number >> 1}`, {})
+    log.flush()
+    assert.strictEqual(events(), 6_000)
+  })
+
+  it("is written each time if the interval is 0, and so is a change of state", () => {
+    const [all, usual] = [living(0), living()]
+    for (let time = 0; time < 50; time++) {
+      all.log.warning("refused", {})
+      usual.log.info("bridge connected", {})
+    }
+    assert.deepStrictEqual([all.lines.length, usual.lines.length], [50, 50])
   })
 })

@@ -66,7 +66,7 @@ const supervised = (settings: Partial<RetainSettings> = {}, options: Partial<Ret
       scheduler,
       settings: { ...defaultSettings.retain, ...settings },
       wheel,
-      onLimit: (limit, rejected, message) => limits.push(`${limit} ${rejected} ${message.topic}`),
+      onLimit: (limit, message) => limits.push(`${limit} ${message.topic}`),
       ...options
     })
     const supervisor = yield* Supervisor.make({
@@ -164,14 +164,9 @@ describe("Retainer", () => {
       assert.isDefined(retainer.limitFor(messageOn("c")))
     }))
 
-  it.effect("counts messages rejected by a full mailbox, and logs them rarely for each limit, with their number", () =>
+  it.effect("counts messages rejected by a full mailbox, and reports each with its limit", () =>
     Effect.gen(function* () {
-      const { counters, limits, pass, retainer, scheduler } = yield* supervised(
-        { mailboxCapacity: 2, maxMessages: 2 },
-        {
-          warnMillis: 1_000
-        }
-      )
+      const { counters, limits, retainer, scheduler } = yield* supervised({ mailboxCapacity: 2, maxMessages: 2 })
       assert.deepStrictEqual([1, 2, 3, 4].map((n) => retainer.store(messageOn(`${n}`))), [true, true, false, false])
       assert.isDefined(retainer.limitFor(messageOn("1")))
       yield* turns(scheduler)
@@ -179,11 +174,12 @@ describe("Retainer", () => {
       retainer.store(messageOn("5"))
       retainer.store(messageOn("5"))
       yield* turns(scheduler)
-      assert.deepStrictEqual(limits, ["retain.mailbox_capacity 1 3", "retain.max_messages 1 5"])
-      yield* pass(1_000)
-      retainer.store(messageOn("6"))
-      yield* turns(scheduler)
-      assert.deepStrictEqual(limits.slice(2), ["retain.max_messages 2 6"])
+      assert.deepStrictEqual(limits, [
+        "retain.mailbox_capacity 3",
+        "retain.mailbox_capacity 4",
+        "retain.max_messages 5",
+        "retain.max_messages 5"
+      ])
     }))
 
   it.effect("[MQTT5-3.3.2-5] expired messages are not returned and their memory is freed; the default expiry applies to messages without one", () =>

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Socket } from "node:net"
 import { ClusterFailed } from "../../cluster/ClusterFailed.ts"
-import { maxHandshakes, RepeatedLines, tooManyHandshakes } from "../../cluster/links/Links.ts"
+import { maxHandshakes, tooManyHandshakes } from "../../cluster/links/Links.ts"
 import { PendingHandshakes } from "../../cluster/links/PendingHandshakes.ts"
 import { readTls } from "../../cluster/readClusterFiles.ts"
 import type { ClusterSettings } from "../../config/Settings.ts"
@@ -24,7 +24,6 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
   if (!settings.tls) return { tcp, tls: undefined, exchange: () => Effect.void, expiries: () => [] }
   const tls = yield* readTls(settings)
   const pending = new PendingHandshakes<object>(settings.maxHandshakesPerAddress, maxHandshakes)
-  const repeated = new RepeatedLines(log, clock)
   const secured = yield* Effect.mapError(
     makeTls({
       isForNodes: true,
@@ -34,9 +33,10 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
       handshakeTimeoutMillis: settings.connectTimeoutMillis,
       // `handshakeLimit` closes the oldest handshake before this limit is reached.
       maxHandshakes: 2 * maxHandshakes,
-      onFailed: (reason, address) => {
+      onFailed: (reason, address, mayBeProbe) => {
+        if (mayBeProbe) return log.debug("cluster: TLS handshake failed", { address, reason })
         counters.cluster_links_refused_total++
-        repeated.warn("cluster: TLS handshake failed", { address, node: undefined, reason })
+        log.warning("cluster: TLS handshake failed", { address, reason })
       },
       onRefused: () => counters.cluster_links_refused_total++,
       handshakeLimit: {
@@ -44,7 +44,7 @@ export const makeClusterTransport = Effect.fnUntraced(function* (
           const leaver = pending.add(connection, networkKey(address), clock())
           if (leaver === undefined) return true
           counters.cluster_handshakes_dropped_total++
-          repeated.warn(tooManyHandshakes.line, { address, node: undefined, reason: tooManyHandshakes.reason })
+          log.warning(tooManyHandshakes.line, { address, reason: tooManyHandshakes.reason })
           if (leaver instanceof Socket) leaver.destroy()
           return true
         },

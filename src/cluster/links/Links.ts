@@ -101,7 +101,6 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   private flushing = false
   private readonly pacer = new WritePacer<Link>((link) => this.unflushed(link))
   private isWithdrawn = false
-  private readonly repeated: RepeatedLines
 
   constructor(options: LinksOptions) {
     this.options = options
@@ -110,7 +109,6 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     this.self = { name, epoch, version: spoken.highest }
     this.secrets = options.secrets
     this.localSecret = options.localSecret.text
-    this.repeated = new RepeatedLines(options.log, () => options.scheduler.now)
     this.pending = new PendingHandshakes(settings.maxHandshakesPerAddress, maxHandshakes)
     this.tls = options.tls
     this.maxFrameBytes = settings.maxFrameBytes
@@ -407,7 +405,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
     }
     const reason = detail === "" ? reasonOf(code) : `${reasonOf(code)}: ${detail}`
     if (byUs) this.options.counters.cluster_links_refused_total++
-    this.repeated.warn(byUs ? "cluster: node refused" : "cluster: refused by a node", {
+    this.options.log.warning(byUs ? "cluster: node refused" : "cluster: refused by a node", {
       address: target === undefined ? addressOf(link.socket) : keyOf(target.address),
       node: link.theirs?.name,
       reason,
@@ -432,7 +430,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   private displaced(link: Link): void {
     this.options.counters.cluster_handshakes_dropped_total++
     const { line, reason } = tooManyHandshakes
-    this.repeated.warn(line, { address: addressOf(link.socket), node: undefined, reason })
+    this.options.log.warning(line, { address: addressOf(link.socket), reason })
     link.close("too many unfinished handshakes", this.options.scheduler.now)
     link.socket.destroy()
   }
@@ -505,39 +503,3 @@ const addressOf = (socket: TcpSocket): string =>
   socket.remotePort === 0 ? "a Unix socket" : hostPort(socket.remoteAddress, socket.remotePort)
 
 const isOfThisMachine = (address: string): boolean => /^(?:::ffff:)?127\.|^::1$/i.test(address)
-
-const againMillis = 600_000
-const maxKept = 1_000
-
-interface RefusalFields {
-  readonly address: string
-  readonly node: string | undefined
-  readonly reason: string
-  readonly hint?: string
-}
-
-/**
- * Logs warnings about other nodes and unknown programs, which may repeat with every connection. Each warning is logged
- * once in ten minutes. Its repetitions are logged at level debug. Used for links and for their TLS handshakes.
- */
-export class RepeatedLines {
-  private readonly log: EventLog
-  private readonly clock: () => number
-  private readonly loggedAt = new Map<string, number>()
-
-  constructor(log: EventLog, clock: () => number) {
-    this.log = log
-    this.clock = clock
-  }
-
-  warn(line: string, fields: RefusalFields): void {
-    const now = this.clock()
-    // The key omits the port, which differs for each connection.
-    const key = `${line} ${fields.node ?? fields.address.replace(/:\d+$/, "")} ${fields.reason}`
-    const before = this.loggedAt.get(key)
-    if (before !== undefined && now - before < againMillis) return this.log.debug(line, { ...fields })
-    if (this.loggedAt.size >= maxKept) this.loggedAt.clear()
-    this.loggedAt.set(key, now)
-    this.log.warning(line, { ...fields })
-  }
-}

@@ -22,8 +22,8 @@ export const log = section({
       "10s",
       "fileOnly"
     )`
-      The log has at most one line about the same limit in this time, with the number of events since the last line.
-      {range}. "0s" logs every event, and then a client in a loop can fill the disk.`
+      The time from the first line about a repeated event to its first summary, {range}. Each further summary takes twice
+      as long, up to a day. "0s" logs every event, and then a client in a loop can fill the disk.`
   }
 })
 

@@ -2,7 +2,7 @@
 // It is between the handlers of the platform and those of the listener. Before the upgrade it collects the request.
 // Afterwards it decodes frames and puts each write into one frame.
 // The inner handlers get only MQTT bytes, in the way that platform/Tcp.ts promises.
-import { endOfHead } from "../../platform/httpHead.ts"
+import { endOfHead, isHttpCheck } from "../../platform/httpHead.ts"
 import {
   type PeerCertificate,
   type TcpHandlers,
@@ -176,7 +176,7 @@ export class WebSocketSocket<S> extends WrappedSocket {
     const { options } = this.shared
     const { peerCertificate, remoteAddress } = this.raw
     const result = checkUpgrade(head, options.rules, { remoteAddress, hasCertificate: peerCertificate !== undefined })
-    if (result._tag === "Refused") return this.refuse(result)
+    if (result._tag === "Refused") return this.refuse({ ...result, isHttpCheck: isHttpCheck(head) })
     this.head = undefined
     this.frames = new FrameDecoder(options.maxMessageSize)
     this.clientAddress = result.address

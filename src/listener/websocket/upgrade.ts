@@ -46,6 +46,7 @@ export interface Refused {
   readonly status: number
   /** For the log. */
   readonly reason: string
+  readonly isHttpCheck?: boolean
 }
 
 /** Section 6 of MQTT requires "mqtt". Older clients of 3.1 and 3.1.1 use the other two. */

@@ -4,7 +4,6 @@ import { Effect, Equal, Schema } from "effect"
 import { Invitations } from "../../../cluster/invitations/Invitations.ts"
 import { JoinRequest, JoinResponse, newInvitationHint } from "../../../cluster/invitations/joining.ts"
 import { acceptToken } from "../../../cluster/links/invitation.ts"
-import { RepeatedLines } from "../../../cluster/links/Links.ts"
 import { keepMembership, type KeptMembership, type KeptPeer } from "../../../config/KeptMembership.ts"
 import { reachableAddresses } from "../../../config/nodeAddresses.ts"
 import { nodeAddressOf } from "../../../config/sections/cluster.ts"
@@ -26,7 +25,6 @@ export const serveInvitations = Effect.fnUntraced(
     const { dataDir } = settings.node
     const { links, membership } = node
     const invitations = new Invitations(dataDir, scheduler.clock.now)
-    const repeated = new RepeatedLines(log, () => scheduler.now)
     let kept = atStart
     let host = atStart?.host ?? ""
 
@@ -48,7 +46,7 @@ export const serveInvitations = Effect.fnUntraced(
       const address = hostPort(socket.remoteAddress, socket.remotePort)
       const report = (reason: string, node?: string) => {
         counters.cluster_links_refused_total++
-        repeated.warn("cluster: invited node refused", { address, node, reason })
+        log.warning("cluster: invited node refused", { address, node, reason })
       }
       const isProved = yield* acceptToken(socket, invitations.keys, (key, text) => {
         const request = Schema.decodeSync(JoinRequest)(text)
@@ -78,7 +76,7 @@ export const serveInvitations = Effect.fnUntraced(
         keepMembership(dataDir, next)
       } catch (error) {
         const reason = errorMessage(error)
-        return repeated.warn("cluster: cannot store the peers, trying again", { address: "", node: undefined, reason })
+        return log.warning("cluster: cannot store the peers, trying again", { reason })
       }
       kept = next
       const gone = former.peers.filter(({ address }) => !next.peers.some((peer) => peer.address === address))
