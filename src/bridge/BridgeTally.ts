@@ -1,11 +1,11 @@
-// Counts what one bridge sends, gets and drops. The log gets one line for each reason and topic.
+// Counts what one bridge sends, gets and drops.
 import type { EventLog } from "../metrics/EventLog.ts"
 import { Histogram } from "../metrics/Histogram.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { BridgeDrop } from "./BridgeStatus.ts"
 
-/** The limit of remembered pairs of reason and topic. A pair above the limit gets a log line for each message. */
-const loggedTopics = 1_000
+/** The limit of remembered warnings. Further ones repeat with each connection. */
+const maxRemembered = 1_000
 /** The shortest time between two measured acks, in ms. It keeps the cost from growing with the load. */
 const measurePauseMillis = 10
 
@@ -62,7 +62,7 @@ export class BridgeTally {
 
   private isNew(key: string): boolean {
     if (this.logged.has(key)) return false
-    if (this.logged.size < loggedTopics) this.logged.add(key)
+    if (this.logged.size < maxRemembered) this.logged.add(key)
     return true
   }
 }

@@ -131,7 +131,7 @@ describe("Retainer", () => {
       assert.deepStrictEqual(topicsOf(retainer), ["a", "c"])
       assert.strictEqual(retainer.get("a"), again)
       assert.strictEqual(counters.rejected.get("retain.max_messages"), 1)
-      assert.deepStrictEqual(limits, ["retain.max_messages 1 c"])
+      assert.deepStrictEqual(limits, ["retain.max_messages c"])
     }))
 
   it.effect("max_payload: refuses only larger payloads", () =>
@@ -143,7 +143,7 @@ describe("Retainer", () => {
       assert.deepStrictEqual(topicsOf(retainer), ["a"])
       assert.isDefined(retainer.limitFor(messageOn("a", { payload: "12345" })))
       assert.strictEqual(counters.rejected.get("retain.max_payload"), 1)
-      assert.deepStrictEqual(limits, ["retain.max_payload 1 b"])
+      assert.deepStrictEqual(limits, ["retain.max_payload b"])
     }))
 
   it.effect("max_total: counts whole packets, and only the difference for a replacement", () =>
