@@ -1,7 +1,7 @@
 // The session of one client: its subscriptions, the messages for the client, its will and its expiry. It may outlive
 // its connection. The router delivers to it, the attached connection hands it acknowledgements and requests, and the
 // registry (Sessions.ts) opens and ends it. The sections of this file follow the life of a session, from its inbox to
-// its end. In its own turn the registry also sets up a session, and calls `charge`, `returned` and `forget`.
+// its end. In its own turn the registry also sets up a session, and calls `returned` and `forget`.
 // All that a cluster adds is in move/, behind the field `move`.
 // Invariant: at most one connection is attached, and only the session's turn attaches or detaches it.
 import { Exit } from "effect"
@@ -20,6 +20,7 @@ import { whenCommittedOrStalled } from "../store/whenCommitted.ts"
 import { applyRulesToResumed, type CheckedSession, hasNothingToCheck, noteChecked } from "./access/applyRules.ts"
 import type { ClientIdentity } from "./access/ReadAuthorizer.ts"
 import { AwaitingPubrel } from "./AwaitingPubrel.ts"
+import { changeOwner, charge, chargeConnection, type Charged, setStored, usageOf } from "./charges.ts"
 import {
   AdministratorRequest,
   type ClientConnection,
@@ -53,9 +54,6 @@ export interface SessionRegistry {
 }
 
 export type Attach = Extract<SessionCommand, { readonly _tag: "Attach" }>
-
-/** Only sessions in the registry are charged. A connection counts as soon as the registry has accepted its CONNECT. */
-type Charged = "nothing" | "session" | "connection"
 
 const crashesAllowed = 3
 const noReplays: ReadonlyArray<Subscription> = []
@@ -93,7 +91,8 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   userName: string | null | undefined = undefined
   /** The owner of its last connection. */
   owner: Owner = noOwner
-  private charged: Charged = "nothing"
+  /** Only charges.ts changes this, `owner` and `stored`. */
+  charged: Charged = "nothing"
   /**
    * How long the session outlives its connection, in ms. 0: it ends with its connection. Infinity: it never expires.
    */
@@ -121,7 +120,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   /** `move` sets this while messages can come from another node too. A field, because each delivery reads it. */
   movedMessages: MovedMessages | null = null
   /** How many deliveries are in the store and not in memory, as long as there is no `lazyOutgoing`. */
-  private stored = 0
+  stored = 0
   /** CONNACK, SUBACK and UNSUBACK that wait for the store. */
   private heldAcks: HeldAcks | null = null
   /** Retained messages go in the next turn, after the connection has written SUBACK. */
@@ -155,7 +154,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   get outgoing(): Outgoing {
     if (this.lazyOutgoing !== null) return this.lazyOutgoing
     const outgoing = new Outgoing(this.services, this, this.durable, this.stored)
-    this.setStored(0)
+    setStored(this, 0)
     this.prepare(outgoing)
     if (this.connection !== null) outgoing.attach(this.connection)
     return this.lazyOutgoing = outgoing
@@ -222,49 +221,10 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     return this.heldAcks !== null || this.awaitsConnack
   }
 
-  // --- the ledger --------------------------------------------------------------------------------------------------
+  // --- the ledger (charges.ts) -------------------------------------------------------------------------------------
 
   get usage(): SessionUsage {
-    const { charged, owner } = this
-    const sessions = charged !== "nothing" && this.isOfClient ? 1 : 0
-    const subscriptions = charged === "nothing" ? 0 : this.subscriptions?.cost ?? 0
-    return { owner, connections: charged === "connection" ? sessions : 0, sessions, subscriptions }
-  }
-
-  charge(charged: Charged): void {
-    if (charged === this.charged || this.isFinished) return
-    const { charged: before, services: { tallies } } = this
-    if (charged === "nothing") tallies.add(this.usage, -1)
-    this.charged = charged
-    if (before === "nothing") tallies.add(this.usage, 1)
-    else if (charged !== "nothing" && this.isOfClient) tallies.addConnection(this.owner, charged === "session" ? -1 : 1)
-  }
-
-  private chargeConnection(isThere: boolean): void {
-    if (this.charged !== "nothing") this.charge(isThere ? "connection" : "session")
-  }
-
-  changeOwner(owner: Owner): void {
-    if (owner === this.owner) return
-    const { charged } = this
-    this.charge("nothing")
-    this.chargeStored(-1)
-    this.owner = owner
-    this.charge(charged)
-    this.chargeStored(1)
-    this.chargeReaders()
-    this.lazyOutgoing?.settle()
-  }
-
-  private setStored(count: number): void {
-    this.chargeStored(-1)
-    this.stored = count
-    this.chargeStored(1)
-  }
-
-  /** An Outgoing charges its messages itself. */
-  private chargeStored(sign: 1 | -1): void {
-    if (this.stored > 0) this.services.ledger.held.queued_bytes.add(this.owner, sign * (this.durable?.storedBytes ?? 0))
+    return usageOf(this)
   }
 
   chargeReaders(): void {
@@ -473,7 +433,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
       this.connection.post(sentAway(connection))
       this.loseConnection()
     }
-    this.chargeConnection(true)
+    chargeConnection(this, true)
     if (hasNothingToCheck(this)) noteChecked(this, connection)
     else if (!this.reauthorize(command, takenOver)) return
     this.resuming = null
@@ -569,7 +529,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.connection = null
     this.connected = false
     this.leftAt = this.scheduler.now
-    this.chargeConnection(false)
+    chargeConnection(this, false)
     this.lazyOutgoing?.detach()
     this.giveBack()
   }
@@ -663,7 +623,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     const { row } = stored
     this.durable = new DurableState(this.services.journal, row.session, stored.lastSequence, stored.owedBytes)
     this.userName = row.userName
-    this.changeOwner(parseOwner(row.owner))
+    changeOwner(this, parseOwner(row.owner))
     if (hasClusterColumns(row)) this.move.restore(row)
     this.expiryMillis = row.expiryMillis
     this.expiresAt = row.connected ? committedAt + row.expiryMillis : row.expiresAt
@@ -671,7 +631,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     // A restart gives an abandoned session no new grace period. For the others, the downtime does not count.
     const leftAt = leftAtOf(row) ?? Infinity
     if (leftAt < committedAt - graceMillis) this.leftAt = leftAt
-    this.setStored(stored.owed)
+    setStored(this, stored.owed)
     if (stored.awaitingPubrel.length > 0) this.awaitingPubrel.restore(stored.awaitingPubrel)
     for (const subscription of subscriptions) (this.subscriptions ??= new Subscriptions(this)).set(subscription)
     if (row.will === null) return
@@ -774,14 +734,14 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.lastWill = null
     this.lazyOutgoing?.release()
     this.lazyOutgoing = null
-    this.setStored(0)
+    setStored(this, 0)
     const batch = this.durable?.end() ?? 0
     this.conclude()
     return batch
   }
 
   private conclude(): void {
-    this.charge("nothing")
+    charge(this, "nothing")
     this.isFinished = true
     this.stop()
   }
@@ -825,7 +785,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
   private dropMessages(): void {
     this.durable?.leave()
     countDropped(this, this.owed)
-    this.setStored(0)
+    setStored(this, 0)
     // Without a store of its own, the session may have records of the queue of a shared group.
     if (this.durable === null) this.lazyOutgoing?.finishRecords()
     this.lazyOutgoing?.release()
@@ -862,7 +822,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
     this.services.counters.sessions_crashed_total++
     if (this.isFinished) return this.stop()
     this.crashes++
-    this.chargeConnection(false)
+    chargeConnection(this, false)
     const reason = "its session crashed"
     if (this.crashes > crashesAllowed) return this.terminate(ReasonCode.ImplementationSpecificError, reason)
     // [MQTT-4.8.0-2] a transient error closes the connection

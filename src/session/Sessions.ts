@@ -19,6 +19,7 @@ import { whenCommitted } from "../store/whenCommitted.ts"
 import { Admission, type AdmittingRegistry, type NodeOverload, type OpenRequest } from "./Admission.ts"
 import { BridgeRegister } from "./bridges/BridgeRegister.ts"
 import { BridgeSession } from "./bridges/BridgeSession.ts"
+import { changeOwner, charge } from "./charges.ts"
 import type { ClientConnection } from "./ClientConnection.ts"
 import type { RemoteSessions } from "./move/RemoteSessions.ts"
 import { type TransferringRegistry, Transfers } from "./move/Transfers.ts"
@@ -226,8 +227,8 @@ export class Sessions extends MailboxActor<SessionsMessage>
       // [MQTT-3.1.2-4] [MQTT5-3.1.2-5]
       counters.sessions_resumed_total++
     }
-    session.changeOwner(owner)
-    session.charge("connection")
+    changeOwner(session, owner)
+    charge(session, "connection")
     // [MQTT-3.2.2-1] [MQTT-3.2.2-2] [MQTT-3.2.2-3] [MQTT5-3.2.2-2] [MQTT5-3.2.2-3] session present
     session.command({ _tag: "Attach", connection, connect, expiryMillis, sessionPresent: resume, batch })
     return session
@@ -297,12 +298,13 @@ export class Sessions extends MailboxActor<SessionsMessage>
 
   enter(session: Session): void {
     this.byClientId.set(session.clientId, session)
-    session.charge(session.connected ? "connection" : "session")
+    charge(session, session.connected ? "connection" : "session")
     if (!session.isOfClient) this.ownIds.add(session.clientId)
   }
 
   remove(clientId: string): void {
-    this.byClientId.get(clientId)?.charge("nothing")
+    const former = this.byClientId.get(clientId)
+    if (former !== undefined) charge(former, "nothing")
     this.byClientId.delete(clientId)
     this.ownIds.delete(clientId)
   }

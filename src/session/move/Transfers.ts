@@ -10,6 +10,7 @@ import { aclFilter } from "../../router/Subscription.ts"
 import { invariant } from "../../std/invariant.ts"
 import { whenCommitted, whenCommittedOrStalled } from "../../store/whenCommitted.ts"
 import { applyRules } from "../access/applyRules.ts"
+import { changeOwner } from "../charges.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import { DurableState, leftAtOf } from "../DurableState.ts"
 import { LastWill } from "../LastWill.ts"
@@ -321,7 +322,7 @@ const recreate = (session: Session, state: SessionState, done: (batch: number) =
   counters.sessions_moved_in_total++
   log.history.record(clientId, { event: "session_arrived" })
   session.userName = row.userName
-  session.changeOwner(parseOwner(row.owner))
+  changeOwner(session, parseOwner(row.owner))
   session.expiryMillis = row.expiryMillis
   session.expiresAt = row.expiresAt
   session.expirySetting = row.expirySetting
