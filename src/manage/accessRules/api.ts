@@ -1,6 +1,6 @@
 // The endpoints for the access rules in the node's store. All nodes of a cluster have the same ones.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { alone, everyone } from "../combining.ts"
 import { changeOfOne, endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
@@ -110,7 +110,7 @@ export const RulesApi = group("rules", {
       combining: alone
     }
   ),
-  endpoint(HttpApiEndpoint.post("reload", "/reload", { success: HttpApiSchema.NoContent, error: Refused }), {
+  endpoint(HttpApiEndpoint.post("reload", "/reload", { error: Refused }), {
     summary: "Read the rule files again",
     description: "If a file is invalid, the former rules stay in force.",
     combining: everyone("workers")

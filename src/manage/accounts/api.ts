@@ -1,7 +1,7 @@
 // The endpoints for the accounts of operators. All nodes of a cluster have the same ones.
 // No response contains a password or its hash.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { alone } from "../combining.ts"
 import { changeByName, endpoint, group } from "../endpoint.ts"
@@ -29,14 +29,11 @@ export const AccountsApi = group("accounts", {
     combining: alone,
     roles: ["administrator"]
   }),
-  endpoint(
-    HttpApiEndpoint.post("add", "/", { payload: NewAccount, success: HttpApiSchema.NoContent, error: Refused }),
-    {
-      summary: "Add an account",
-      description: "The password has at least 8 characters. role is administrator by default.",
-      combining: alone
-    }
-  ),
+  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewAccount, error: Refused }), {
+    summary: "Add an account",
+    description: "The password has at least 8 characters. role is administrator by default.",
+    combining: alone
+  }),
   endpoint(
     HttpApiEndpoint.put("password", "/:name/password", {
       payload: Schema.Struct({ password: Schema.String }),
@@ -47,7 +44,6 @@ export const AccountsApi = group("accounts", {
   endpoint(
     HttpApiEndpoint.put("ownPassword", "/password", {
       payload: Schema.Struct({ present_password: Schema.String, password: Schema.String }),
-      success: HttpApiSchema.NoContent,
       error: Refused
     }),
     {

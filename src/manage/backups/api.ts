@@ -1,7 +1,7 @@
 // The endpoints for a backup of all members of a cluster. A backup has all payloads and the hashes of all passwords, so
 // only administrators may read it. No request names a file.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
@@ -67,15 +67,12 @@ export const BackupsApi = group("backups", {
       combining: alone
     }
   ),
-  endpoint(
-    HttpApiEndpoint.delete("end", "/:id", { params: { id }, success: HttpApiSchema.NoContent, error: Refused }),
-    {
-      summary: "End a backup",
-      description: "All members drop their copies.",
-      unaudited: "it is a step of a backup, which has its entry",
-      combining: alone
-    }
-  ),
+  endpoint(HttpApiEndpoint.delete("end", "/:id", { params: { id }, error: Refused }), {
+    summary: "End a backup",
+    description: "All members drop their copies.",
+    unaudited: "it is a step of a backup, which has its entry",
+    combining: alone
+  }),
   endpoint(
     HttpApiEndpoint.post("step", "/:id/steps", {
       params: { id },

@@ -1,7 +1,7 @@
 // The endpoints for connected clients, and for what the node knows about one client id.
 // No response contains the payload of a message.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { holder, mergedPages } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound } from "../errors.ts"
@@ -169,12 +169,9 @@ export const ClientsApi = group("clients", {
       "Describes connected clients, and sessions of clients that are away: connection, session, subscriptions, waiting messages and will.",
     combining: holder
   }),
-  endpoint(
-    HttpApiEndpoint.delete("kick", "/:clientId", { params, success: HttpApiSchema.NoContent, error: NotFound }),
-    {
-      summary: "Disconnect a client",
-      description: "The session of the client stays, and the client may connect again. Ban it to keep it out.",
-      combining: holder
-    }
-  )
+  endpoint(HttpApiEndpoint.delete("kick", "/:clientId", { params, error: NotFound }), {
+    summary: "Disconnect a client",
+    description: "The session of the client stays, and the client may connect again. Ban it to keep it out.",
+    combining: holder
+  })
 ])

@@ -1,6 +1,6 @@
 // The endpoints for the members of a cluster.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { type All, alone, everyone, merged, Missing, notWithWorkers } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
@@ -200,7 +200,6 @@ export const ClusterApi = group("cluster", {
     HttpApiEndpoint.post("leave", "/leave", {
       // The socket ignores unknown fields, and a request for a dry run must not make the node leave.
       payload: Schema.Struct({ ...leaveFields, dry_run: Schema.optionalKey(Schema.Literal(false)) }),
-      success: HttpApiSchema.NoContent,
       error: Refused
     }),
     {
@@ -224,18 +223,11 @@ export const ClusterApi = group("cluster", {
       combining: notWithWorkers("emqttd ctl cluster leave")
     }
   ),
-  endpoint(
-    HttpApiEndpoint.delete("remove", "/members/:name", {
-      params: { name: Schema.String },
-      success: HttpApiSchema.NoContent,
-      error: Refused
-    }),
-    {
-      summary: "Forget a dead member",
-      description: "The member must not be alive. All nodes drop the messages that they keep for it.",
-      combining: alone
-    }
-  ),
+  endpoint(HttpApiEndpoint.delete("remove", "/members/:name", { params: { name: Schema.String }, error: Refused }), {
+    summary: "Forget a dead member",
+    description: "The member must not be alive. All nodes drop the messages that they keep for it.",
+    combining: alone
+  }),
   endpoint(
     HttpApiEndpoint.post("removeAndReport", "/members/:name/remove", {
       params: { name: Schema.String },

@@ -2,7 +2,7 @@
 // table, and a change as for PATCH /api/v1/config. Without a change they try the table as it is.
 // A dry run stores nothing, and has the same limits as a stored change. Only `createTable` changes something.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { typesWithTables } from "../../config/sections/sinks.ts"
 import { type All, alone, merged } from "../combining.ts"
 import { ConfigChange } from "../config/api.ts"
@@ -178,17 +178,10 @@ export const TrialsApi = group("trials", {
     unaudited: "it changes nothing",
     combining: merged("members", bestTable, { addsMissing: false })
   }),
-  endpoint(
-    HttpApiEndpoint.post("createTable", "/create-table", {
-      payload: NewTable,
-      success: HttpApiSchema.NoContent,
-      error
-    }),
-    {
-      summary: "Create a proposed table in the database of a sink",
-      description:
-        "This is no dry run: the table stays. set and unset describe a sink that is not stored yet. The status is 409 if the table exists, or the database refuses.",
-      combining: alone
-    }
-  )
+  endpoint(HttpApiEndpoint.post("createTable", "/create-table", { payload: NewTable, error }), {
+    summary: "Create a proposed table in the database of a sink",
+    description:
+      "This is no dry run: the table stays. set and unset describe a sink that is not stored yet. The status is 409 if the table exists, or the database refuses.",
+    combining: alone
+  })
 ])

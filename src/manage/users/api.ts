@@ -2,7 +2,7 @@
 // disconnect its own clients of a user.
 // No response contains a hash. Only the response that generates a password contains it.
 import { Schema } from "effect"
-import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
+import { HttpApiEndpoint } from "effect/http-api"
 import { alone, anyone, everyone } from "../combining.ts"
 import { changeByName, changeOfOne, endpoint, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
@@ -70,7 +70,7 @@ export const UsersApi = group("users", {
       combining: alone
     }
   ),
-  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewUser, success: HttpApiSchema.NoContent, error: Refused }), {
+  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewUser, error: Refused }), {
     summary: "Add a user",
     description:
       "A superuser may publish and subscribe to every topic. own_topics adds two access rules that limit the user to NAME/#. They stay if the user is deleted.",
