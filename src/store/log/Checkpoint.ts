@@ -120,6 +120,7 @@ export class Checkpoint<Wait> {
     )
       .sort((one, other) => other.session - one.session)
     tail.frees = false
+    for (const { pending } of this.waiting) pending.beginCheckpoint()
   }
 
   /** Writes about `work` bytes. Returns true when the checkpoint is finished. */
@@ -228,9 +229,25 @@ export class Checkpoint<Wait> {
         countUser(users, record, 1)
         if (message !== undefined) messages.set(message.a, message)
       }
-      addedChunks.push(...chunksOf(session, deliveries, this.limits.chunkBytes))
+      addedChunks.push(...chunksOf(session, deliveries, this.chunkBytesFor(heads, stored, deliveries)))
     }
     return { removedChunks, addedChunks, ...yield* this.changeMessages(users, messages) }
+  }
+
+  /**
+   * A queue that has lost a little at its front will do so again. So the rest of its first chunk is split into pieces
+   * of that size. Otherwise each checkpoint would rewrite all of it.
+   */
+  private chunkBytesFor(
+    heads: ReadonlyArray<ChunkHead>,
+    stored: ReadonlyArray<LogRecord>,
+    left: ReadonlyArray<Delivery>
+  ): number {
+    const { chunkBytes, smallChunkBytes } = this.limits
+    const isTrimmed = left.length < stored.length && left[0]?.record === stored.at(-left.length)
+    if (!isTrimmed) return chunkBytes
+    const trimmedBytes = sumOf(heads, ({ size }) => size) - sumOf(left, ({ record }) => record.size)
+    return Math.min(chunkBytes, Math.max(smallChunkBytes, trimmedBytes))
   }
 
   /** A shared message gets its row with its first user in a chunk, and loses it with the last one. */

@@ -123,7 +123,8 @@ export class LogStore<Wait> {
 
   /** True if a checkpoint at a quiet moment frees space or memory. A few changes are cheaper to keep in the log. */
   get wantsCheckpoint(): boolean {
-    return this.catchUp().frees || this.isCheckpointDue || this.logBytes >= this.limits.tailBytes / 16
+    const tail = this.catchUp()
+    return tail.frees || this.isCheckpointDue || this.logBytes >= this.limits.tailBytes / 16 || tail.hasShrinkingQueue
   }
 
   /** The work of a checkpoint for each commit. It exceeds what the commit adds, to finish before the log is full. */

@@ -26,6 +26,19 @@ export class PendingQueue {
   /** New exchanges of deliveries in chunks, by sequence. */
   private readonly exchanges = new Map<number, number>()
 
+  /** The deliveries that were added since the last checkpoint began, and those of chunks that have ended since. */
+  private grown = 0
+  private shrunk = 0
+
+  /** A full queue drops about as much as it gets. A checkpoint would rewrite both its ends, and free nothing. */
+  get isShrinking(): boolean {
+    return this.shrunk > 2 * this.grown
+  }
+
+  beginCheckpoint(): void {
+    this.grown = this.shrunk = 0
+  }
+
   get isEmpty(): boolean {
     return this.sequences.length === 0 && this.finished.length === 0 && this.exchanges.size === 0
   }
@@ -34,6 +47,7 @@ export class PendingQueue {
     const { added, sequences } = this
     const sequence = record.b
     const delivery = { record, exchange: -1, message }
+    this.grown++
     if (this.exchanges.size > 0) this.exchanges.delete(sequence)
     const at = this.indexFrom(sequence)
     if (at === sequences.length || sequences[at] === sequence) {
@@ -52,13 +66,13 @@ export class PendingQueue {
     else if (delivery !== null) delivery.exchange = exchange
   }
 
-  /** Returns true if the range may have deliveries of chunks. */
-  finish(from: number, to: number): boolean {
+  finish(from: number, to: number): void {
     const start = this.indexFrom(from)
     const end = this.indexFrom(to + 1)
     this.added.fill(null, start, end)
     this.finishStored(from, to)
-    return end - start <= to - from
+    this.grown = Math.max(0, this.grown - (end - start))
+    this.shrunk += to - from + 1 - (end - start)
   }
 
   /** Ends only the deliveries in chunks. */

@@ -79,21 +79,57 @@ export class Queues<Wait> {
     return 0
   }
 
-  /** Passes all deliveries of a session to `take`, some at a time. */
-  *walk(session: number, take: (deliveries: ReadonlyArray<Delivery>) => Step<Wait> | undefined): Step<Wait> {
-    for (let from = 0; from <= lastSequence;) {
-      const { deliveries, to } = yield* this.readPart(session, from, deliveriesAtOnce)
-      yield* take(deliveries) ?? []
+  /** Passes the deliveries of a session to `take`, some at a time. */
+  *walk(
+    session: number,
+    take: (deliveries: ReadonlyArray<Delivery>) => Step<Wait> | undefined,
+    range = { from: 0, to: lastSequence }
+  ): Step<Wait> {
+    for (let { from } = range; from <= range.to;) {
+      const { deliveries, to } = yield* this.readPart(session, from, Math.min(deliveriesAtOnce, range.to - from + 1))
+      yield* take(to <= range.to ? deliveries : deliveries.filter(({ record }) => record.b <= range.to)) ?? []
       from = to + 1
     }
   }
 
-  /** `sessions` are ascending. A queue with changes in the tail has to be read for this. */
+  /** Reads only the parts of a queue that the tail changes. `by` is -1 for the deliveries before, and 1 for those after. */
+  private *walkChanges(session: number, take: (record: LogRecord, by: number) => void): Step<Wait> {
+    const pending = this.pending(session)
+    const each = (by: number) => (deliveries: ReadonlyArray<Delivery>) =>
+      void deliveries.forEach(({ record }) => take(record, by))
+    for (let range = pending.nextChanges(0); range !== undefined; range = pending.nextChanges(range.to + 1)) {
+      yield* this.walk(session, each(1), range)
+      yield* this.withoutTail().walk(session, each(-1), range)
+    }
+  }
+
+  /** Undefined if the last delivery has ended. Only a walk through the whole queue finds the one before. */
+  private *changeSums(stored: QueueSums): Step<Wait, QueueSums | undefined> {
+    const sums = { ...stored }
+    if (this.pending(stored.session).hasFinished(stored.last, stored.last)) return undefined
+    yield* this.walkChanges(stored.session, (record, by) => {
+      sums.last = Math.max(sums.last, record.b)
+      sums.deliveries += by
+      sums.owedBytes += by * owedBytesOf(record)
+      if (!isShared(record)) sums.inline += by
+    })
+    return sums
+  }
+
+  /** `sessions` are ascending. A queue with changes in the tail has to be read for this, a long one only in parts. */
   *readSums(sessions: ReadonlyArray<number>): Step<Wait, ReadonlyMap<number, QueueSums>> {
     const stored = yield* this.tables.readSums(sessions[0] ?? 0, sessions.at(-1) ?? 0)
     const sums = new Map(stored.map((one) => [one.session, one]))
     for (const session of sessions) {
       if (!this.tail.queues.has(session)) continue
+      const before = sums.get(session)
+      const changed = before !== undefined && before.deliveries > deliveriesAtOnce
+        ? yield* this.changeSums(before)
+        : undefined
+      if (changed !== undefined) {
+        sums.set(session, changed)
+        continue
+      }
       const sum = { session, last: 0, deliveries: 0, inline: 0, owedBytes: 0 }
       yield* this.walk(session, (deliveries) => void deliveries.forEach(({ record }) => addTo(sum, record)))
       sums.set(session, sum)
@@ -104,11 +140,8 @@ export class Queues<Wait> {
   /** The number of shared messages that deliveries refer to. */
   *countSharedMessages(): Step<Wait, number> {
     const change = new Map<number, number>()
-    const count = (by: number) => (deliveries: ReadonlyArray<Delivery>) =>
-      void deliveries.forEach(({ record }) => countUser(change, record, by))
     for (const session of [...this.tail.queues.keys()]) {
-      yield* this.walk(session, count(1))
-      yield* this.withoutTail().walk(session, count(-1))
+      yield* this.walkChanges(session, (record, by) => countUser(change, record, by))
     }
     const users = yield* this.tables.readUsers([...change.keys()])
     let messages = yield* this.tables.countMessages()

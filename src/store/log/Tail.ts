@@ -31,7 +31,7 @@ export class Tail {
   readonly retained = new SortedMap<LogRecord>()
   /** By kind and key. */
   readonly records = new Map<string, SortedMap<LogRecord>>()
-  /** True if a change has deleted something that may be in the tables. Then a checkpoint gives space back. */
+  /** True if a change has deleted a row that may be in the tables. Then a checkpoint gives space back. */
   frees = false
 
   constructor(highest: StoredHighest) {
@@ -49,10 +49,16 @@ export class Tail {
         messages.set(a, record)
         if (a > this.highest.message) this.highest = { ...this.highest, message: a }
       } else if (operation === Operation.EndDeliveries) {
-        if (this.queueOf(a).finish(b, b + record.read().varint() - 1)) this.frees = true
+        this.queueOf(a).finish(b, b + record.read().varint() - 1)
       } else if (operation === Operation.SetExchanges) this.setExchanges(record)
       else this.applyToRow(record)
     }
+  }
+
+  /** True if a checkpoint would give the space of finished deliveries back. */
+  get hasShrinkingQueue(): boolean {
+    for (const queue of this.queues.values()) if (queue.isShrinking) return true
+    return false
   }
 
   queueOf(session: number): PendingQueue {
