@@ -325,7 +325,7 @@ export interface BrokerSettings {
       readonly mailbox_capacity?: number | undefined
     } | undefined
     readonly queue?: {
-      /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: 1,000 messages always fit. While the client is connected, and for 5 minutes after that, the queue grows up to 256 MiB if memory and disk have room (docs/reference/limits.md). */
+      /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: a persistent session or a group stores up to 1,000,000 messages with QoS 1 and 2. If the disk is short, the longest queues of the longest-absent clients give way. Of other messages 1,000 fit, and up to 256 MiB while the client is connected and for 5 minutes after that (docs/reference/limits.md). */
       readonly capacity?: number | undefined
       /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
       readonly max_bytes?: string | number | undefined
@@ -1059,7 +1059,7 @@ export interface BrokerSettings {
     readonly mailbox_capacity?: number | undefined
   } | undefined
   readonly queue?: {
-    /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: 1,000 messages always fit. While the client is connected, and for 5 minutes after that, the queue grows up to 256 MiB if memory and disk have room (docs/reference/limits.md). */
+    /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: a persistent session or a group stores up to 1,000,000 messages with QoS 1 and 2. If the disk is short, the longest queues of the longest-absent clients give way. Of other messages 1,000 fit, and up to 256 MiB while the client is connected and for 5 minutes after that (docs/reference/limits.md). */
     readonly capacity?: number | undefined
     /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
     readonly max_bytes?: string | number | undefined

@@ -140,6 +140,8 @@ export class Counters {
 
   /** Dropped because of queue.capacity, queue.max_bytes or queue.max_memory. */
   deliveries_dropped_queue_full_total = 0
+  /** Dropped from long queues, because the disk or store.max_size was nearly reached. */
+  deliveries_dropped_store_full_total = 0
   /** How often a session left its messages on disk because queue.max_memory was reached. */
   queues_left_on_disk_total = 0
   /** QoS 0 messages dropped because the client's socket holds more than connection.write_high_watermark, if that is set. */

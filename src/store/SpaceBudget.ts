@@ -1,6 +1,7 @@
 // Keeps the store within `store.max_size` and within its disk (docs/reference/store.md). Above a high watermark,
-// history gives way first. Then the broker refuses messages that it would have to store. Stored ones can still be
-// delivered, acknowledged and deleted. The log gets one line when the store is full, and one when it has space again.
+// long queues and history give way first. Then the broker refuses messages that it would have to store. Stored ones can
+// still be delivered, acknowledged and deleted. The log gets one line when the store is full, and one when it has space.
+import { sumOf } from "../std/collections.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Engine } from "./Engine.ts"
@@ -8,8 +9,8 @@ import type { Journal } from "./Journal.ts"
 import { headroomOf, highWatermarkOf } from "./Space.ts"
 import type { SpaceUser } from "./StoredState.ts"
 
-/** History keeps this part of the limit, so that a flood of other data cannot erase it. */
-const historyPart = 1 / 4
+/** History and queues each keep this part of the limit, so that a flood of other data cannot erase them. */
+const keptPart = 1 / 4
 /** The part of the headroom that ends the refusals. For a limit of up to 1 GiB, that is 5 % of it. */
 const recoveryPart = 0.4
 /** History is deleted to this part of the headroom below the watermark, so that not each commit deletes some. */
@@ -32,6 +33,8 @@ export class SpaceBudget {
   private readonly parts: SpaceBudgetParts
   /** The batch with the last deletions. The size of the store does not show them before its commit. */
   private freeingBatch = 0
+  /** 0 while the disk has been full since the start. */
+  private largestLimit = 0
 
   constructor(parts: SpaceBudgetParts) {
     this.parts = parts
@@ -43,6 +46,16 @@ export class SpaceBudget {
 
   get usedBytes(): number {
     return this.parts.engine?.usedBytes ?? 0
+  }
+
+  /** Short queues keep their part of the largest limit. So another program that fills the disk does not erase them. */
+  get protectedBytes(): number {
+    return keptPart * this.largestLimit || Infinity
+  }
+
+  /** True while the store takes messages above its limit, because queues are giving way. */
+  get isOverdrawn(): boolean {
+    return this.usedBytes >= this.limitBytes && !this.parts.journal.isOverQuota
   }
 
   /** Why messages are refused. Undefined if they are not. */
@@ -57,19 +70,24 @@ export class SpaceBudget {
     if (refusal !== undefined) return `The store refuses new messages, because ${refusal}.`
     const marginBytes = this.isLimitedByDisk ? warningPart * this.headroomBytes : limitBytes / 10
     const isNear = limitBytes - usedBytes < marginBytes
-    return isNear ? `The store is ${Math.round(100 * usedBytes / limitBytes)} % full.` : undefined
+    const fullness = isNear ? [`The store is ${Math.round(100 * usedBytes / limitBytes)} % full.`] : []
+    return [...fullness, ...this.users.flatMap(({ concern }) => concern ?? [])].join(" ") || undefined
   }
 
   /** Called after each commit and at each tick. `committed` is the last batch that the engine has. */
   check(committed: number): void {
     const { engine, journal } = this.parts
+    for (const user of this.users) user.follow?.(committed)
     if (engine?.space === undefined || engine.usedBytes === undefined) return
     const { space: { isReserveLow, limitBytes, maxWriteBytes }, usedBytes } = engine
     journal.maxWriteBytes = maxWriteBytes
     journal.isReserveLow = isReserveLow
+    if (usedBytes < limitBytes || !this.isLimitedByDisk) this.largestLimit = Math.max(this.largestLimit, limitBytes)
     const excess = usedBytes - highWatermarkOf(limitBytes)
     if (excess >= 0 && committed >= this.freeingBatch) this.free(excess + slackPart * this.headroomBytes)
-    const isFull = usedBytes >= limitBytes - (journal.isOverQuota ? recoveryPart * this.headroomBytes : 0)
+    const leavingBytes = excess < 0 || isReserveLow ? 0 : sumOf(this.users, ({ evictableBytes = 0 }) => evictableBytes)
+    const isFull =
+      usedBytes - leavingBytes >= limitBytes - (journal.isOverQuota ? recoveryPart * this.headroomBytes : 0)
     if (isFull === journal.isOverQuota) return
     journal.isOverQuota = isFull
     this.report()
@@ -86,7 +104,7 @@ export class SpaceBudget {
   private free(bytes: number): void {
     let freed = 0
     for (const user of this.users) {
-      if (freed < bytes) freed += user.freeSpace(bytes - freed, historyPart * this.limitBytes)
+      if (freed < bytes) freed += user.freeSpace(bytes - freed, keptPart * this.limitBytes)
     }
     if (freed > 0) this.freeingBatch = this.parts.journal.barrier()
   }

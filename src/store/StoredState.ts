@@ -25,10 +25,14 @@ export type StateKind = (typeof stateKinds)[number]
 
 /** The part of the contract that the budget for disk space uses. */
 export interface SpaceUser {
-  /** Approximate size in the store. */
-  readonly bytes: number
-  /** Deletes about `bytes` of the oldest data, but keeps `keepBytes`. Returns the bytes that the next commit deletes. */
+  /** Deletes about `bytes` of the oldest data, but keeps `keepBytes`. Returns the bytes that the next commits delete. */
   freeSpace(bytes: number, keepBytes: number): number
+  /** Called at each check of the budget, with the last batch that the engine has. */
+  follow?(committed: number): void
+  /** While deletions take several commits: the most that they can free. */
+  readonly evictableBytes?: number
+  /** A sentence for the operator about recent deletions. */
+  readonly concern?: string | undefined
 }
 
 /** Losses, each with the client id, topic or key that it concerns. Undefined if the damage hides that. */

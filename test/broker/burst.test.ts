@@ -127,8 +127,8 @@ describe("a subscriber that stalls", options, () => {
       publisher.send(...packets)
       for (const _ of packets) await publisher.nextFrame()
     }
-    assert.isAbove(dropped(node), 15_000)
-    assert.isBelow(dropped(node), 18_900)
+    assert.isAbove(node.broker.counters.deliveries_dropped_store_full_total, 4_000)
+    assert.isBelow(node.broker.counters.deliveries_dropped_store_full_total, 12_000)
     assert.strictEqual(node.broker.counters.store_quota_reached_total, 0)
   })
 })
@@ -152,8 +152,8 @@ describe.each(["t", "$share/g/t"])("an absent subscriber of %s", options, (filte
     await receiveBurst(await node.durable(4, "reader"), burst)
   })
 
-  it("keeps its long queue after the grace period, but gets no longer one", async () => {
-    const node = await start()
+  it("keeps its long queue in memory after the grace period, but gets no longer one", async () => {
+    const node = await start((all) => ({ ...all, store: { ...all.store, durability: "memory" } }))
     await leave(node)
     const publisher = await node.connect(4)
     await publishBurst(publisher, 1, 3_000)
@@ -163,23 +163,14 @@ describe.each(["t", "$share/g/t"])("an absent subscriber of %s", options, (filte
     await receiveBurst(await node.durable(4, "reader"), 3_000, 10)
   })
 
-  it("has room for 1,000 messages after the grace period", async () => {
-    const node = await start()
-    await leave(node)
-    endGracePeriod(node)
-    await publishBurst(await node.connect(4), 1, 1_010)
-    assert.strictEqual(dropped(node), 10)
-    await receiveBurst(await node.durable(4, "reader"), 1_000, 10)
-  })
-
   it("gets no new grace period from a restart", async () => {
     const node = await start()
     await leave(node)
     const session = node.broker.sessions.get("reader")
-    if (session !== undefined) session.expiresAt -= 2 * graceMillis
+    if (session !== undefined) session.leftAt -= 2 * graceMillis
     session?.save()
     await node.restart()
-    await publishBurst(await node.connect(4), 1, 1_010)
+    await publishBurst(await node.connect(4), 0, 1_010)
     assert.strictEqual(dropped(node), 10)
   })
 

@@ -6,7 +6,12 @@ import type { TestClient } from "../support/TestClient.ts"
 
 let broker: DurableBroker
 beforeEach(async () => {
-  broker = new DurableBroker((settings) => ({ ...settings, store: { ...settings.store, maxBytes: 1024 * 1024 } }))
+  // With the automatic capacity, the queues would give way.
+  broker = new DurableBroker((settings) => ({
+    ...settings,
+    queue: { ...settings.queue, capacity: 1_000 },
+    store: { ...settings.store, maxBytes: 1024 * 1024 }
+  }))
   await broker.start()
 })
 afterEach(() => broker.stop())

@@ -296,7 +296,13 @@ describe.concurrent("a delayed message", () => {
     }))
 
   it("is retained and queued on a store that delayed messages have filled", () =>
-    usingBroker({ change: (all) => ({ ...all, store: { ...all.store, maxBytes: 1024 * 1024 } }) }, async (at) => {
+    usingBroker({
+      change: (all) => ({
+        ...all,
+        queue: { ...all.queue, capacity: 1_000 },
+        store: { ...all.store, maxBytes: 1024 * 1024 }
+      })
+    }, async (at) => {
       const { services: { delayed, retainer }, sessions } = at.broker
       const reader = await at.connect(4, { clientId: "reader", clean: false })
       await reader.subscribe("#", 1)

@@ -31,7 +31,7 @@ const groups = {
     "listener/tlsErrors",
     "messageRules/sinks/{sinks,roundTrips,*Sink,manual}",
     "platform/{connectPostgres,dialBrokers}",
-    "store/{Postgres*,log,migration,compaction}",
+    "store/{Postgres*,log,migration,compaction,fullQueues}",
     "web/metrics/observability"
   ],
   "clusters, workers and networks of bridges": [
@@ -49,7 +49,7 @@ const groups = {
     "**/workers"
   ],
   "kills, outages and attacks": [
-    "broker/{*Attacks,clock,fuzz,largeFanOut,overload,queuedBytes}",
+    "broker/{*Attacks,clock,fuzz,largeFanOut,overload,queuedBytes,storedQueues}",
     "crash/*",
     "entrances/table",
     "greedy/table",

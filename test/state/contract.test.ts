@@ -100,7 +100,8 @@ const events = {
     })
   },
   "store.max_size": withoutSpace({
-    prepare: (node) => node.settings["store.max_size"] = "8MiB",
+    // With the automatic capacity the ballast would give way (broker/storedQueues.test.ts).
+    prepare: (node) => Object.assign(node.settings, { "store.max_size": "8MiB", "queue.capacity": 1_000 }),
     fill: untilRefused,
     free: (node) => node.ctl("sessions", "delete", "ballast")
   }),

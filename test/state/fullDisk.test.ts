@@ -31,10 +31,11 @@ const putToSleep = async (client: TestClient): Promise<void> => {
   await client.disconnect()
 }
 
-/** The client "sleeper" has subscribed to "q". */
-const start = async (dataDir: () => string | undefined, store: Partial<Settings["store"]> = {}) => {
+/** The client "sleeper" has subscribed to "q". With a fixed `capacity` its queue does not give way. */
+const start = async (dataDir: () => string | undefined, store: Partial<Settings["store"]> = {}, capacity = 1_000) => {
   const node = new DurableBroker((settings) => ({
     ...settings,
+    queue: { ...settings.queue, capacity },
     streams: fromToml(stream)(settings).settings.streams,
     node: { ...settings.node, dataDir: dataDir() ?? settings.node.dataDir },
     store: { ...settings.store, retryIntervalMillis: 100, ...store }
@@ -68,7 +69,7 @@ describe("a small disk", { ...onlyIf(canMount), timeout: 120_000 }, () => {
 
   it("clients empty the store while another program takes each free byte, also after a restart", async () => {
     const disk = diskOf(20)
-    const node = await start(() => disk.directory)
+    const node = await start(() => disk.directory, {}, 0)
     const dying = await node.connect(5, { will: { topic: "will", payload: Buffer.from("gone"), retain: true } })
     const publisher = await node.connect(5)
     const before = await publishMany(publisher, "q", Array.from({ length: 200 }, (_, at) => `${at}`.padEnd(10_000)))
@@ -204,7 +205,11 @@ describe("a small disk", { ...onlyIf(canMount), timeout: 120_000 }, () => {
 })
 
 it("a node refuses messages for the sessions of a full peer, which still retains", { timeout: 120_000 }, async () => {
-  const cluster = new BrokerCluster((settings) => ({ ...settings, store: { ...settings.store, maxBytes: mebibyte } }))
+  const cluster = new BrokerCluster((settings) => ({
+    ...settings,
+    queue: { ...settings.queue, capacity: 1_000 },
+    store: { ...settings.store, maxBytes: mebibyte }
+  }))
   onTestFinished(() => cluster.stop())
   const [a, b] = await cluster.start("a", "b")
   if (a === undefined || b === undefined) throw new Error("no node")

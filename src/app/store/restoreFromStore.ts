@@ -11,6 +11,7 @@ import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
 import { groupOfRow } from "../../session/groups/Line.ts"
 import { takenKind } from "../../session/move/TakenDeliveries.ts"
 import { applyPersistentExpiry } from "../../session/persistentExpiry.ts"
+import { QueueEviction } from "../../session/QueueEviction.ts"
 import type { Session } from "../../session/Session.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { storedSubscription } from "../../session/subscriptions/Subscriptions.ts"
@@ -94,7 +95,9 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
   return {
     sessions: {
       ...queueState(scheduler, () => queuesOfSessions(sessions, "client")),
-      restore: ifStored((engine) => restoreSessions(recovery, engine))
+      restore: ifStored((engine) => restoreSessions(recovery, engine)),
+      // It has the queues of groups too, because it compares them with those of sessions.
+      expendable: new QueueEviction(sessions)
     },
     retained: {
       restore: ifStored((engine) => restoreRetained(recovery, engine)),

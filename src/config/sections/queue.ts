@@ -7,6 +7,9 @@ export const whenFull = choice(["drop_oldest_qos0_first", "drop_oldest", "drop_n
 /** With the automatic capacity, this many messages always fit (session/outgoing/queueCapacity.ts). */
 export const baseCapacity = 1_000
 
+/** With the automatic capacity, a queue holds up to this many stored messages. */
+export const storedCapacity = 1_000_000
+
 /** The number of messages that always fit. */
 export const leastCapacity = ({ capacity }: { readonly capacity: number }): number => capacity || baseCapacity
 
@@ -14,8 +17,9 @@ export const leastCapacity = ({ capacity }: { readonly capacity: number }): numb
 export const sessionQueue = {
   capacity: setting("capacity", "Maximum queued messages", integer(0, 10_000_000), 0, "uniform")`
     Messages that wait for one offline or slow client, {range}, without those in flight. At this limit, when_full
-    decides which message is dropped. Every drop is counted. 0 = automatic: 1,000 messages always fit. While the client
-    is connected, and for 5 minutes after that, the queue grows up to 256 MiB if memory and disk have room
+    decides which message is dropped. Every drop is counted. 0 = automatic: a persistent session or a group stores up to
+    1,000,000 messages with QoS 1 and 2. If the disk is short, the longest queues of the longest-absent clients give
+    way. Of other messages 1,000 fit, and up to 256 MiB while the client is connected and for 5 minutes after that
     (docs/reference/limits.md).`,
   maxBytes: setting("max_bytes", "Maximum queue size", size("64KiB", "1TiB"), "1GiB", "uniform")`
     Bytes of the packets that wait for one session, in memory or on disk, {range}. At this limit, when_full decides

@@ -21,6 +21,7 @@ import type { SharedGroup } from "../../router/SharedGroup.ts"
 import { backoffMillis } from "../../std/backoff.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
+import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
 import { capacityOf } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
@@ -137,6 +138,16 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     }
   }
 
+  get absentMillis(): number | undefined {
+    const { members: { leftAt }, remote, services: { scheduler } } = this
+    return leftAt === undefined || remote.connected ? undefined : scheduler.now - Math.max(leftAt, remote.leftAt)
+  }
+
+  get evictable(): ReadonlyArray<Outgoing> {
+    if (!this.members.areAutomatic) return []
+    return this.lines.all.flatMap(({ hasStored, outgoing }) => hasStored && outgoing.storedMessages > 0 ? outgoing : [])
+  }
+
   /** A group of sessions that end with their connections needs no store. */
   get isStored(): boolean {
     return this.members.hadDurable || this.lines.main.hasStored || this.members.isEmpty
@@ -158,7 +169,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const outbox = members.isEmpty ? Math.min(1, shares) * cluster.outboxMessages : 0
     const capacity = shares === 0
       ? 0
-      : Math.round(Math.max(outbox, shares * capacityOf(services, remote, lines.main.load)))
+      : Math.round(Math.max(outbox, shares * capacityOf(services, remote, lines.main.load, false)))
     if (capacity < elsewhere.capacity) lines.main.keepLimits()
     elsewhere.capacity = capacity
     elsewhere.maxBytes = shares === 0 ? 0 : Math.round(shares * queue.maxBytes)

@@ -10,13 +10,13 @@ import { getOrInsert, sumOf } from "../../std/collections.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { DropLog } from "../outgoing/DropLog.ts"
-import { capacityOf, noLoad } from "../outgoing/queueCapacity.ts"
+import { noLoad } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import { GiveBack } from "./GiveBack.ts"
 import { GroupQueue, type QueueList } from "./GroupQueue.ts"
 import type { Groups } from "./Groups.ts"
 import { hasCapacityLeft, routeTo } from "./Line.ts"
-import { isMember, isSession, memberForNew, type MemberSession, ownerOfMember, servicesOf } from "./Members.ts"
+import { isMember, isSession, limitOf, memberForNew, type MemberSession, ownerOfMember, servicesOf } from "./Members.ts"
 
 export class GroupQueues implements Groups, QueueList, Queues {
   isStarted = true
@@ -70,11 +70,16 @@ export class GroupQueues implements Groups, QueueList, Queues {
   entrance(key: string): Route | undefined {
     const services = this.services()
     const { router, settings } = services
-    const members = this.byKey.has(key) ? [] : router.share(key)?.routes.map(({ subscriber }) => subscriber) ?? []
-    const [first] = members
+    const routes = this.byKey.has(key) ? [] : router.share(key)?.routes ?? []
+    const first = routes[0]?.subscriber
+    const hasRoom = (route: Route) => {
+      const { subscriber } = route
+      const member = { route, subscriber, services: servicesOf(subscriber, services) }
+      return hasCapacityLeft(subscriber, limitOf(member, "capacity", noLoad))
+    }
     if (
       first === undefined ||
-      members.some((one) => hasCapacityLeft(one, capacityOf(servicesOf(one, services), one, noLoad))) ||
+      routes.some(hasRoom) ||
       router.remote.otherMembers.shares(key) * leastCapacity(settings.queue) >= 1
     ) return this.open(key)?.route
     const drops = new DropLog(services, first.clientId)

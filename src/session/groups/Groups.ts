@@ -5,6 +5,7 @@ import type { MemberCounts } from "../../router/Queues.ts"
 import type { Subscriber } from "../../router/Route.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import type { StoredQueue } from "../../store/StoredState.ts"
+import type { Outgoing } from "../outgoing/Outgoing.ts"
 
 export interface QueueStatus {
   readonly key: string
@@ -12,6 +13,10 @@ export interface QueueStatus {
   readonly lines: { readonly size: number; readonly bytes: number; readonly all: ReadonlyArray<StoredQueue> }
   /** The members on all nodes. */
   readonly counts: MemberCounts
+  /** Undefined while a member is connected. */
+  readonly absentMillis: number | undefined
+  /** The stored lines that may give way when the store is short of space. */
+  readonly evictable: ReadonlyArray<Outgoing>
 }
 
 export interface Groups {

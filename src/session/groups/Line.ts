@@ -3,6 +3,7 @@
 // In the store a line is a session without subscriptions. Its id is that of a message rule, so that no client can open
 // it, and an earlier release keeps its messages.
 // Invariant: a line has a row in the store from its first stored message to its end.
+import { baseCapacity } from "../../config/sections/queue.ts"
 import { ruleZone } from "../../config/sessionIds.ts"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
@@ -51,7 +52,7 @@ export class Line implements Subscriber, Waiter {
   private readonly allowedMessages: Allowance
   private readonly allowedBytes: Allowance
   private readonly state: DurableState | null
-  private readonly outgoing: Outgoing
+  readonly outgoing: Outgoing
   private readonly route: Route
   /** Deliveries that sessions without a store have taken. They stay on disk until their clients acknowledge them. */
   private loans: Array<DurableDelivery> = []
@@ -186,11 +187,18 @@ export class Line implements Subscriber, Waiter {
     this.endsStored = state !== null && (this.hasStored || (isStored && message.qos > 0))
     if (this.endsStored) this.save()
     const record = this.endsStored ? state?.deliver(message, route, message.retain) ?? null : null
+    const qos0Before = outgoing.queue.qos0Size
     if (isNew) outgoing.deliver(message, route, record)
     else outgoing.takeOver(message, route, record)
+    if (isNew && qos0Before >= baseCapacity && outgoing.queue.qos0Size > qos0Before) this.limitQos0(qos0Before)
     outgoing.settle()
     this.wake()
     return true
+  }
+
+  private limitQos0(messages: number): void {
+    const { outgoing, queue: { members } } = this
+    if (members.areAutomatic && members.isFullOfQos0(messages, outgoing.queue.qos0Bytes)) outgoing.dropQos0()
   }
 
   save(): void {
@@ -208,6 +216,7 @@ export class Line implements Subscriber, Waiter {
     const { outgoing, outgoing: { queue } } = this
     outgoing.readBack()
     if (isWanted) outgoing.backlog?.readOn(queue.size, true, queue.bytes)
+    else if (this.hasStored) outgoing.spillAbsent()
   }
 
   /** Undefined: the line is empty, or its next message is on disk. */

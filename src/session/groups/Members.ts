@@ -9,7 +9,7 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { QoS } from "../../mqtt/Packet.ts"
 import type { Picker } from "../../router/Queues.ts"
 import type { Route, Subscriber } from "../../router/Route.ts"
-import { capacityOf, type CapacityParts, type QueueLoad } from "../outgoing/queueCapacity.ts"
+import { capacityOf, type CapacityParts, mayGrow, type QueueClient, type QueueLoad } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
 
@@ -129,14 +129,16 @@ export interface Limits {
 
 export interface Member {
   /** The route forgets its subscriber when it leaves the router. */
-  readonly subscriber: Subscriber
+  readonly subscriber: Subscriber & QueueClient
   readonly route: Route
   readonly services: CapacityParts
 }
 
+const isDurable = ({ qos, subscriber }: Route): boolean => qos > 0 && (subscriber.durable ?? null) !== null
+
 /** How much the member may cover of a line with this load. */
-export const limitOf = ({ services, subscriber }: Member, limit: keyof Limits, load: QueueLoad): number =>
-  limit === "capacity" ? capacityOf(services, subscriber, load) : services.settings.queue.maxBytes
+export const limitOf = ({ route, services, subscriber }: Member, limit: keyof Limits, load: QueueLoad): number =>
+  limit === "capacity" ? capacityOf(services, subscriber, load, isDurable(route)) : services.settings.queue.maxBytes
 
 const isCurrent = ({ route, subscriber }: Member): boolean => isMember(subscriber, route.topicFilter)
 
@@ -175,6 +177,32 @@ export class Members {
     return this.list.some((member) => !member.subscriber.connected && isCurrent(member))
   }
 
+  /** When the last member left. Undefined while one is connected. */
+  get leftAt(): number | undefined {
+    let last = -Infinity
+    for (const { subscriber: { connected, leftAt = -Infinity } } of this.list) {
+      if (connected) return undefined
+      last = Math.max(last, leftAt)
+    }
+    return last
+  }
+
+  /** True if all members here have the automatic capacity. */
+  get areAutomatic(): boolean {
+    return this.list.length > 0 && this.list.every(({ services }) => services.settings.queue.capacity === 0)
+  }
+
+  /** The room that durable members bring is on disk. So messages with QoS 0 have the limit of other members. */
+  isFullOfQos0(messages: number, bytes: number): boolean {
+    let capacity = this.elsewhere.capacity
+    for (const { services, subscriber } of this.list) {
+      const { queue } = services.settings
+      if (queue.capacity === 0 && mayGrow(services, subscriber, messages, bytes)) return false
+      capacity += leastCapacity(queue)
+    }
+    return this.list.length > 0 && messages >= capacity
+  }
+
   /** Undefined: the session has ended or has unsubscribed, or it never was a member. */
   filterOf(subscriber: Subscriber): string | undefined {
     const member = this.members.get(subscriber)
@@ -182,10 +210,10 @@ export class Members {
   }
 
   add(route: Route): void {
-    const { qos, subscriber } = route
+    const { subscriber } = route
     this.members.set(subscriber, { subscriber, route, services: servicesOf(subscriber, this.services) })
     this.listed = null
-    if (qos > 0 && (subscriber.durable ?? null) !== null) this.hadDurable = true
+    if (isDurable(route)) this.hadDurable = true
   }
 
   delete(subscriber: Subscriber): void {

@@ -46,6 +46,13 @@ export class DropLog {
     this.services.log.about(this.clientId, "warning", "queue full: message dropped", fields)
   }
 
+  /** QueueEviction.ts writes one line of the log for all queues. */
+  evicted(messages: number): void {
+    const { counters, log } = this.services
+    counters.deliveries_dropped_store_full_total += messages
+    log.history.record(this.clientId, { event: "messages_dropped", reason: "the store is short of space" }, messages)
+  }
+
   /** The session gives its memory back. No message is dropped. */
   leftOnDisk(messages: number): void {
     this.services.counters.queues_left_on_disk_total++

@@ -13,7 +13,7 @@ export interface Claim {
 }
 
 /** Returns the level to which the largest amounts have to be cut, so that all fit. Infinity: they fit as they are. */
-const levelOf = (amounts: Float64Array, budget: number): number => {
+export const levelOf = (amounts: Float64Array, budget: number): number => {
   let left = budget
   let count = amounts.length
   for (const amount of amounts.sort()) {

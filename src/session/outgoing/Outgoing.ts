@@ -3,7 +3,7 @@
 // handles the acknowledgements of QoS 1 and 2.
 // Messages with QoS 1 and 2 leave in the order in which they came [MQTT-4.6.0-5] [MQTT-4.6.0-6]
 // [MQTT5-4.6.0-5] [MQTT5-4.6.0-6]. Each message that is dropped is counted.
-import { baseCapacity } from "../../config/sections/queue.ts"
+import { baseCapacity, storedCapacity } from "../../config/sections/queue.ts"
 import { isOfClient } from "../../config/sessionIds.ts"
 import { noOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -28,7 +28,15 @@ import type { InflightWindow } from "./InflightWindow.ts"
 import { costOf, littleBytes, type MemoryHolder, MemoryUsage, partOf, sizeOf } from "./MemoryHolder.ts"
 import { type Delivery, OutgoingQueue, surplusFactor } from "./OutgoingQueue.ts"
 import { PacketWriter } from "./PacketWriter.ts"
-import { exceedsBurst, isPresent, mayGrow, type QueueClient, type QueueLoad } from "./queueCapacity.ts"
+import {
+  burstBytes,
+  exceedsBurst,
+  isPresent,
+  mayGrow,
+  type QueueClient,
+  type QueueLoad,
+  storedCapacityOf
+} from "./queueCapacity.ts"
 import type { QueuedMemory } from "./QueuedMemory.ts"
 import { RetainedDeliveries } from "./RetainedDeliveries.ts"
 
@@ -47,6 +55,7 @@ const limitFor = (held: number, setting: number, former: number): number =>
   held > setting ? Math.max(setting, Math.min(former, surplusFactor * setting)) : setting
 
 interface Recipient extends QueueClient, ReadingSession, Subscriber, Waiter {
+  readonly owner: Owner
   /** True for a line in the queue of a shared group. It has no client, so it continues no exchange. */
   readonly isLine?: true
   readonly movedMessages?: Repeats | null
@@ -189,10 +198,15 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       }
     }
     if (isNew && this.services.ledger.hasQuota.queued_bytes && this.refusesByQuota(message, record)) return
+    if (isNew && record !== null && this.isDropping && this.services.budget.isOverdrawn) {
+      // Messages come faster than the eviction drops them.
+      this.drops.evicted(1)
+      return this.backlog?.refuse(record)
+    }
     if (this.session.isLine === true) return this.keep(message, route, record)
     if (isNew) {
       if (connection === null && this.queue.qos0Size > baseCapacity) this.shedQos0()
-      const exceeded = this.updateLimits(record !== null)
+      const exceeded = this.updateLimits() ?? this.makeRoom(message, record)
       return exceeded === undefined ? this.keep(message, route, record) : this.refuse(message, record, exceeded)
     }
     this.queue.capacity = this.queue.maxBytes = Infinity
@@ -208,7 +222,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   /**
    * Sets the limits for the next message. Returns the key of a limit if the surplus is too large for any new message.
    */
-  updateLimits(isStored = true): string | undefined {
+  updateLimits(): string | undefined {
     const { queue } = this
     const { capacity, maxBytes, whenFull } = this.services.settings.queue
     queue.whenFull = whenFull
@@ -218,14 +232,56 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (capacity > 0) {
       queue.capacity = limitFor(queuedMessages, capacity, queue.capacity)
       if (queue.capacity > capacity && queuedMessages > queue.capacity) return "queue.capacity"
-    } else if (mayGrow(this.services, this.session, this)) queue.capacity = Infinity
+    } else if (this.durable !== null) {
+      queue.capacity = Infinity // See `makeRoom`.
+      if (this.storedMessages > surplusFactor * storedCapacity) return "queue.capacity"
+    } else if (mayGrow(this.services, this.session, queuedMessages, queuedBytes)) queue.capacity = Infinity
     else {
-      // A message that is not stored passes the backlog, so only the queue in memory counts for it.
-      queue.capacity = Math.max(baseCapacity, queue.size, isStored ? queuedMessages : 0)
-      if (exceedsBurst(this, surplusFactor)) return "queue.capacity"
+      queue.capacity = Math.max(baseCapacity, queue.size)
+      if (exceedsBurst(queuedMessages, queuedBytes, surplusFactor)) return "queue.capacity"
     }
     const isLarge = queue.maxBytes > maxBytes && queuedBytes > queue.maxBytes
     return isLarge && backlog?.isTooLarge !== true ? "queue.max_bytes" : undefined
+  }
+
+  /**
+   * With the automatic capacity, the stored messages of a durable session and those with QoS 0 have separate limits.
+   * Neither kind pushes the other out. Returns the key of the limit if the new message has to be dropped.
+   */
+  private makeRoom(message: Message, record: DurableDelivery | null): string | undefined {
+    const { queue, services, session } = this
+    if (this.durable === null || services.settings.queue.capacity > 0) return undefined
+    const held = record === null ? queue.qos0Size : this.storedMessages
+    if (held < baseCapacity) return undefined
+    const hasRoom = record === null
+      ? mayGrow(services, session, held, queue.qos0Bytes)
+      : held < storedCapacityOf(services, session, this)
+    if (hasRoom) return undefined
+    if (queue.whenFull === "drop_newest") return "queue.capacity"
+    const oldest = record === null ? queue.takeOldestQos0() : queue.takeOldestAboveQos0()
+    if (oldest !== undefined) this.drop(oldest, "queue.capacity")
+    else if (this.backlog !== null) {
+      this.drops.queueFull(message, "queue.capacity", this.owner)
+      this.backlog.excess++
+    }
+    return undefined
+  }
+
+  /** Drops the oldest stored messages, because the store is short of space. Those on disk go when they are read. */
+  evict(count: number): void {
+    const { backlog, queue } = this
+    const evicted = Math.min(count, this.storedMessages)
+    if (evicted <= 0) return
+    const inMemory = Math.min(evicted, queue.size - queue.qos0Size)
+    for (let left = inMemory; left > 0; left--) this.forget(queue.takeOldestAboveQos0()?.record ?? null)
+    if (backlog !== null) backlog.excess += evicted - inMemory
+    this.drops.evicted(evicted)
+    this.wake()
+  }
+
+  /** True while dropped messages are still on disk. */
+  get isDropping(): boolean {
+    return this.backlog !== null && this.backlog.excess > 0
   }
 
   /** After the grace period, each new message frees the memory of one QoS 0 message of a burst. */
@@ -233,6 +289,13 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     const { queue, services: { scheduler, settings }, session } = this
     if (settings.queue.capacity > 0 || isPresent(session, scheduler.now)) return
     const dropped = queue.takeOldestQos0()
+    if (dropped !== undefined) this.drop(dropped, "queue.capacity")
+  }
+
+  /** For a line that has just taken one message with QoS 0 too many. */
+  dropQos0(): void {
+    const { queue } = this
+    const dropped = queue.whenFull === "drop_newest" ? queue.takeNewest() : queue.takeOldestQos0()
     if (dropped !== undefined) this.drop(dropped, "queue.capacity")
   }
 
@@ -461,6 +524,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   readBack(): void {
     if (this.request !== null) this.reclaimMemory(this.request)
     if (this.queue.size > baseCapacity) this.spillBurst()
+    if (this.connection === null && this.session.isLine !== true) this.spillAbsent()
     const { backlog } = this
     if (backlog === null) return
     for (const row of backlog.take() ?? []) {
@@ -684,9 +748,18 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
   private spillBurst(): void {
     const { backlog, durable, memory, services, storedBytes, storedMessages } = this
     if (durable === null || backlog !== null || services.settings.queue.capacity > 0) return
-    if (storedMessages <= 2 * baseCapacity || costOf(storedBytes, storedMessages) <= memory.limit / 4) return
+    const mostBytes = Math.min(memory.limit / 4, burstBytes)
+    if (storedMessages <= 2 * baseCapacity || costOf(storedBytes, storedMessages) <= mostBytes) return
     this.leaveOnDisk(durable, baseCapacity)
     this.drops.leftOnDisk(this.onDisk.messages)
+  }
+
+  /** A long queue without a client waits on disk. A short one stays in memory, in order with its QoS 0 messages. */
+  spillAbsent(): void {
+    const { backlog, durable, queue, services: { settings } } = this
+    if (durable === null || settings.queue.capacity > 0) return
+    if (backlog === null && queue.size - queue.qos0Size > baseCapacity) this.leaveOnDisk(durable, 0)
+    else if (backlog !== null && backlog.held > fewMessages) backlog.leaveFreshOnDisk()
   }
 
   /** For bridges and message rules, whose queues may have millions of messages. Call it at the end of a turn. */

@@ -49,6 +49,8 @@ export class OutgoingQueue {
   private qos0 = 0
   /** No QoS 0 message stands before this position. So a long queue is searched once, not for each drop. */
   private qos0From = 0
+  /** The same for the other messages. */
+  private othersFrom = 0
   private live = 0
 
   constructor(capacity: number, whenFull: WhenFull, maxBytes = Infinity, memory = new QueuedMemory(Infinity)) {
@@ -149,7 +151,7 @@ export class OutgoingQueue {
       if (delivery !== undefined) (gone(delivery) ? removed : kept).push(delivery)
     }
     this.items = kept
-    this.head = this.qos0From = 0
+    this.head = this.qos0From = this.othersFrom = 0
     for (const delivery of removed) this.left(delivery)
     return removed
   }
@@ -168,10 +170,11 @@ export class OutgoingQueue {
     return prefersQos0 && this.qos0 > 0 ? this.takeOldestQos0() : this.shift()
   }
 
-  private takeNewest(): Delivery | undefined {
+  takeNewest(): Delivery | undefined {
     while (this.items.length > this.head) {
       const delivery = this.items.pop()
       this.qos0From = Math.min(this.qos0From, this.items.length)
+      this.othersFrom = Math.min(this.othersFrom, this.items.length)
       if (delivery === undefined) continue
       this.left(delivery)
       return delivery
@@ -180,12 +183,20 @@ export class OutgoingQueue {
   }
 
   takeOldestQos0(): Delivery | undefined {
-    if (this.qos0 === 0) return undefined
-    for (let i = Math.max(this.head, this.qos0From); i < this.items.length; i++) {
+    return this.qos0 === 0 ? undefined : this.takeFirst(true)
+  }
+
+  takeOldestAboveQos0(): Delivery | undefined {
+    return this.qos0 === this.live ? undefined : this.takeFirst(false)
+  }
+
+  private takeFirst(isQos0: boolean): Delivery | undefined {
+    for (let i = Math.max(this.head, isQos0 ? this.qos0From : this.othersFrom); i < this.items.length; i++) {
       const delivery = this.items[i]
-      if (delivery === undefined || effectiveQos(delivery) !== 0) continue
+      if (delivery === undefined || (effectiveQos(delivery) === 0) !== isQos0) continue
       this.items[i] = undefined
-      this.qos0From = i + 1
+      if (isQos0) this.qos0From = i + 1
+      else this.othersFrom = i + 1
       this.left(delivery)
       this.compact()
       return delivery
@@ -201,7 +212,7 @@ export class OutgoingQueue {
     const kept: Array<Delivery | undefined> = []
     for (let i = this.head; i < this.items.length; i++) if (this.items[i] !== undefined) kept.push(this.items[i])
     this.items = kept
-    this.head = this.qos0From = 0
+    this.head = this.qos0From = this.othersFrom = 0
   }
 }
 

@@ -1,0 +1,187 @@
+// With the automatic capacity, a persistent session or a group stores a long backlog. When the store is short of space,
+// abandoned queues give way, and no publisher is refused.
+import { Effect } from "effect"
+import { describe, expect, it, onTestFinished } from "vitest"
+import type { Broker } from "../../src/app/Broker.ts"
+import { storedCapacity } from "../../src/config/sections/queue.ts"
+import type { Settings } from "../../src/config/Settings.ts"
+import { BrokerCluster } from "../cluster/BrokerCluster.ts"
+import { publishMany } from "../state/publishMany.ts"
+import { onlyIf } from "../support/applicable.ts"
+import { publishBurst, receiveBurst } from "../support/bursts.ts"
+import { DurableBroker } from "../support/durableBroker.ts"
+import { eventually } from "../support/eventually.ts"
+import { fromToml } from "../support/fromToml.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
+import { canMount, SmallDisk } from "../support/SmallDisk.ts"
+import type { TestClient } from "../support/TestClient.ts"
+
+const options = { timeout: 300_000 }
+const mebibyte = 1024 * 1024
+const day = 86_400_000
+
+type Node = Pick<DurableBroker, "broker" | "connect">
+
+const start = async (toml = "", change = (settings: Settings) => settings) => {
+  const node = await new DurableBroker((settings) => change(fromToml(toml)(settings).settings)).start()
+  onTestFinished(() => node.stop())
+  return node
+}
+
+const resume = (node: Node, clientId: string) => node.connect(4, { clientId, clean: false })
+
+/** Leaves a session behind whose client has been away for `millis`. */
+const abandon = async (node: Node, clientId: string, filter: string, millis = day) => {
+  const client = await resume(node, clientId)
+  await client.subscribe(filter, 1)
+  await client.disconnect()
+  const session = node.broker.sessions.get(clientId)
+  await eventually("the client has left", () => session?.connected === false)
+  if (session === undefined) return
+  session.leftAt -= millis
+  session.save()
+}
+
+const dropsOf = ({ broker: { counters } }: { broker: Broker }) => ({
+  queueFull: counters.deliveries_dropped_queue_full_total,
+  storeFull: counters.deliveries_dropped_store_full_total
+})
+const noDrops = { queueFull: 0, storeFull: 0 }
+
+/** Publishes numbered messages of `size` bytes to "t". None may be refused. */
+const flood = async (publisher: TestClient, count: number, size: number, atOnce = 50) => {
+  for (let sent = 0; sent < count; sent += atOnce) {
+    const payloads = Array.from({ length: atOnce }, (_, index) => `${sent + index}`.padEnd(size))
+    expect((await publishMany(publisher, "t", payloads)).length).toBe(atOnce)
+  }
+}
+
+describe.each(["t", "$share/g/t"])("a subscriber of %s that has been away for a day", options, (filter) => {
+  it("gets a long backlog, which takes no memory, also over a restart and a crash", async () => {
+    const node = await start()
+    await abandon(node, "reader", filter)
+    for (const [round, way] of (["restart", "crash"] as const).entries()) {
+      const publisher = await node.connect(4)
+      await publishBurst(publisher, 1, 4_999, round * 5_000)
+      await publishBurst(publisher, 1, 1, round * 5_000 + 4_999)
+      expect(node.broker.services.memory.used).toBeLessThan(200_000)
+      expect(dropsOf(node)).toEqual(noDrops)
+      await node[way]()
+    }
+    await receiveBurst(await resume(node, "reader"), 10_000)
+  })
+
+  it("keeps 1,000 messages with QoS 0, which push no stored message out", async () => {
+    const node = await start(`queue.when_full = "drop_oldest"`)
+    await abandon(node, "reader", filter)
+    const publisher = await node.connect(4)
+    await publishBurst(publisher, 1, 1_500)
+    await publishBurst(publisher, 0, 1_200)
+    expect(dropsOf(node).queueFull).toBe(200)
+    await node.restart()
+    await receiveBurst(await resume(node, "reader"), 1_500)
+  })
+
+  it.each([`store.durability = "memory"`, "queue.capacity = 1000"])("keeps 1,000 messages with %s", async (toml) => {
+    const node = await start(toml)
+    await abandon(node, "reader", filter)
+    await publishBurst(await node.connect(4), 1, 1_010)
+    await receiveBurst(await resume(node, "reader"), 1_000, 10)
+  })
+
+  it("leaves half of its owner's quota to other sessions", async () => {
+    const node = await start(`quotas.queued_bytes = "100KiB"`)
+    await abandon(node, "old", filter)
+    const publisher = await node.connect(4)
+    for (let sent = 0; sent < 20_000; sent += 500) await publishBurst(publisher, 1, 500, sent)
+    expect(node.broker.services.ledger.held.queued_bytes.total / 1024).toSatisfy((kib: number) => kib > 45 && kib < 65)
+    expect(node.broker.counters.quota_exceeded_total).toBe(0)
+  })
+
+  it("gives way in a short store, keeps its newest messages in order, and is reported", async () => {
+    const node = await start(`store.max_size = "4MiB"`)
+    await abandon(node, "reader", filter)
+    await flood(await node.connect(5), 10_000, 1_000)
+    const { budget, counters, log } = node.broker.services
+    expect(counters.store_quota_reached_total).toBe(0)
+    const dropped = dropsOf(node).storeFull
+    expect(10_000 - dropped).toBeGreaterThan(2_000)
+    expect(budget.concern).toContain(`have lost ${dropped} messages`)
+    if (filter === "t") {
+      const info = { event: "messages_dropped", reason: "the store is short of space" }
+      expect(log.history.ofClient("reader").at(-1)).toMatchObject({ info, times: dropped })
+    }
+    const reader = await resume(node, "reader")
+    for (let number = dropped; number < 10_000; number++) {
+      await reader.acknowledge(await reader.receive("publish", { payload: `${number}`.padEnd(1_000) }))
+    }
+    await reader.expectNothing()
+  })
+
+  it("keeps the last million messages", onlyIf(isReleaseCheck), async () => {
+    const node = await start()
+    await abandon(node, "reader", filter)
+    await publishBurst(await node.connect(4), 1, storedCapacity + 10)
+    expect(dropsOf(node).queueFull).toBe(10)
+    await receiveBurst(await resume(node, "reader"), storedCapacity, 10)
+  })
+})
+
+describe("abandoned sessions", options, () => {
+  const outliveThem = async (node: DurableBroker, count: number, size: number, atOnce?: number) => {
+    for (let at = 0; at < 10; at++) await abandon(node, `app-${at}`, "#", (at + 1) * day)
+    await abandon(node, "device", "command", 20 * day)
+    await abandon(node, "historian", "plant", 0)
+    await (await node.connect(4)).publish("command", "open", { qos: 1 })
+    await node.restart()
+    const publisher = await node.connect(5)
+    await publishMany(publisher, "plant", Array.from({ length: 1_200 }, () => "x"))
+    await flood(publisher, count, size, atOnce)
+    expect(node.broker.counters.store_quota_reached_total).toBe(0)
+    expect(dropsOf(node).storeFull).toBeGreaterThan(0)
+    expect(node.broker.sessions.get("historian")?.owed).toBe(1_200)
+    await (await resume(node, "device")).receive("publish", { payload: "open" })
+  }
+
+  it.each([[12_000, 200, 200], [200, 50_000, 5]])(
+    "cause no refusal and no loss for others under store.max_size: %i messages of %i bytes",
+    async (count, size, atOnce) => outliveThem(await start(`store.max_size = "3MiB"`), count, size, atOnce)
+  )
+
+  it("do not either on a small disk", onlyIf(canMount), async () => {
+    const disk = new SmallDisk(6 * mebibyte)
+    onTestFinished(() => disk.remove())
+    const node = await start("", (all) => ({ ...all, node: { ...all.node, dataDir: disk.directory } }))
+    await outliveThem(node, 8_000, 1_000)
+    expect(node.broker.counters.store_failures_total).toBe(0)
+  })
+
+  it("leave most of the store to a stream", async () => {
+    const node = await start(`store.max_size = "4MiB"\nstreams.all.filters = ["t"]`)
+    await abandon(node, "app", "t")
+    await flood(await node.connect(5), 10_000, 500)
+    const { budget, streams } = node.broker.services
+    expect(streams.bytes / budget.limitBytes).toBeGreaterThan(0.45)
+    expect(node.broker.sessions.get("app")?.owed).toBeGreaterThan(1_500)
+  })
+
+  it("with drop_newest stop growing before their oldest messages would give way", async () => {
+    const node = await start(`store.max_size = "4MiB"\nqueue.when_full = "drop_newest"`)
+    await abandon(node, "app", "t")
+    await flood(await node.connect(5), 10_000, 500)
+    expect(dropsOf(node).storeFull).toBe(0)
+    await (await resume(node, "app")).receive("publish", { payload: "0".padEnd(500) })
+  })
+})
+
+it.each(["reconnects", "is handed over"])("a long queue stays whole when its session %s", options, async (way) => {
+  const cluster = new BrokerCluster((all) => ({ ...all, cluster: { ...all.cluster, suspicionTimeoutMillis: 60_000 } }))
+  onTestFinished(() => cluster.stop())
+  const [a, b] = await cluster.start("a", "b")
+  await abandon(a, "reader", "t")
+  await cluster.settled()
+  await publishBurst(await a.connect(4), 1, 10_000)
+  if (way === "is handed over") await Effect.runPromise(a.broker.clusteredNode?.leave([]) ?? Effect.die("no cluster"))
+  await publishBurst(await b.connect(4), 1, 2_000, 10_000)
+  await receiveBurst(await resume(b, "reader"), 12_000)
+})
