@@ -5,8 +5,7 @@
 import { sumOf } from "../std/collections.ts"
 import { counted } from "../std/text.ts"
 import type { SpaceUser } from "../store/StoredState.ts"
-import type { Outgoing } from "./outgoing/Outgoing.ts"
-import { type EvictionLimits, planEviction, type QueueSize } from "./outgoing/planEviction.ts"
+import { type EvictableQueue, type EvictionLimits, planEviction, type QueueSize } from "./outgoing/planEviction.ts"
 import { storedSizeOf } from "./outgoing/queueCapacity.ts"
 import type { Session } from "./Session.ts"
 import type { Sessions } from "./Sessions.ts"
@@ -146,7 +145,7 @@ export class QueueEviction implements SpaceUser {
   }
 }
 
-const evictNow = (outgoing: Outgoing, count: number): () => boolean => {
+const evictNow = (outgoing: EvictableQueue, count: number): () => boolean => {
   outgoing.evict(count)
   return () => !outgoing.isDropping
 }

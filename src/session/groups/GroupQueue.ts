@@ -21,8 +21,8 @@ import type { SharedGroup } from "../../router/SharedGroup.ts"
 import { backoffMillis } from "../../std/backoff.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import { sizeOf } from "../outgoing/MemoryHolder.ts"
-import type { Outgoing } from "../outgoing/Outgoing.ts"
 import type { Delivery } from "../outgoing/OutgoingQueue.ts"
+import type { EvictableQueue } from "../outgoing/planEviction.ts"
 import { capacityOf } from "../outgoing/queueCapacity.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { QueueStatus } from "./Groups.ts"
@@ -143,7 +143,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     return leftAt === undefined || remote.connected ? undefined : scheduler.now - Math.max(leftAt, remote.leftAt)
   }
 
-  get evictable(): ReadonlyArray<Outgoing> {
+  get evictable(): ReadonlyArray<EvictableQueue> {
     if (!this.members.areAutomatic) return []
     return this.lines.all.flatMap(({ hasStored, outgoing }) => hasStored && outgoing.storedMessages > 0 ? outgoing : [])
   }

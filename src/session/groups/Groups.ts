@@ -5,7 +5,7 @@ import type { MemberCounts } from "../../router/Queues.ts"
 import type { Subscriber } from "../../router/Route.ts"
 import type { StoredSession } from "../../store/Engine.ts"
 import type { StoredQueue } from "../../store/StoredState.ts"
-import type { Outgoing } from "../outgoing/Outgoing.ts"
+import type { EvictableQueue } from "../outgoing/planEviction.ts"
 
 export interface QueueStatus {
   readonly key: string
@@ -16,7 +16,7 @@ export interface QueueStatus {
   /** Undefined while a member is connected. */
   readonly absentMillis: number | undefined
   /** The stored lines that may give way when the store is short of space. */
-  readonly evictable: ReadonlyArray<Outgoing>
+  readonly evictable: ReadonlyArray<EvictableQueue>
 }
 
 export interface Groups {

@@ -5,6 +5,14 @@ import { baseCapacity } from "../../config/sections/queue.ts"
 import { sumOf } from "../../std/collections.ts"
 import { levelOf } from "./FairShares.ts"
 
+/** The sending half of a session, or a line in the queue of a group. */
+export interface EvictableQueue {
+  readonly storedMessages: number
+  readonly storedBytes: number
+  readonly isDropping: boolean
+  evict(count: number): void
+}
+
 export interface QueueSize {
   readonly messages: number
   readonly bytes: number
