@@ -150,7 +150,7 @@ export class MessageRules implements Extension {
       { ...brokerSource, ackMode: AckMode.ReasonCode },
       publishCapacity
     )
-    ruleSessions.resultsOf = (session, message) => this.runner.resultsOf(session, message)
+    ruleSessions.resultsOf.set((session, message) => this.runner.resultsOf(session, message))
   }
 
   // --- messages in -------------------------------------------------------------------------------------------------

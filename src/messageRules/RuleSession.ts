@@ -8,6 +8,7 @@ import { ExchangeState, type InflightEntry } from "../session/outgoing/InflightW
 import { Session, type SessionRegistry } from "../session/Session.ts"
 import type { Sessions } from "../session/Sessions.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
+import { SetOnce } from "../std/hooks.ts"
 
 export type ResultsOf = (session: RuleSession, message: Message) => ReadonlyArray<Message>
 
@@ -116,16 +117,21 @@ export class RuleSession extends Session {
  */
 export class RuleSessions {
   /** The message rules set this when they are loaded. */
-  resultsOf: ResultsOf = () => []
+  readonly resultsOf = new SetOnce<ResultsOf>()
   private readonly sessions: Sessions
   private readonly made = new Map<string, RuleSession>()
 
   /** Call this before sessions are restored. */
   constructor(sessions: Sessions) {
     this.sessions = sessions
-    sessions.services.pendingEnds.rules = () => this.all().map((session) => (done) => session.awaitEvents(done))
+    sessions.services.pendingEnds.rules.set(() => this.all().map((session) => (done) => session.awaitEvents(done)))
     sessions.makers.set("rule", (clientId, services, registry) => {
-      const session = new RuleSession(clientId, services, registry, (own, message) => this.resultsOf(own, message))
+      const session = new RuleSession(
+        clientId,
+        services,
+        registry,
+        (own, message) => this.resultsOf.value?.(own, message) ?? []
+      )
       this.made.set(clientId, session)
       return session
     })

@@ -5,6 +5,7 @@
 // caught up.
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
+import { SetOnce } from "../std/hooks.ts"
 
 /** How long a round waits for the rules, and then for the other nodes, in ms. */
 const patienceMillis = 1_000
@@ -19,9 +20,9 @@ interface Round {
 
 export class PendingEnds {
   /** The sessions of the message rules. */
-  rules: () => ReadonlyArray<Awaited> = () => []
-  /** The other nodes. Null: there is no cluster. */
-  peers: Awaited | null = null
+  readonly rules = new SetOnce<() => ReadonlyArray<Awaited>>()
+  /** The other nodes of a cluster. */
+  readonly peers = new SetOnce<Awaited>()
   /** True if different rules select the starts and the ends of connections. Then a start on this node waits too. */
   areRulesSplit = false
   private readonly scheduler: Scheduler
@@ -38,7 +39,7 @@ export class PendingEnds {
 
   /** `$SYS` or the message rules have just been told that a connection of this session has ended. */
   add(sessionId: string): void {
-    if (this.peers === null && !this.areRulesSplit) return
+    if (this.peers.value === undefined && !this.areRulesSplit) return
     const round = this.next ??= { sessionIds: [], waiting: [] }
     if (this.rounds.get(sessionId) !== round) round.sessionIds.push(sessionId)
     this.rounds.set(sessionId, round)
@@ -61,9 +62,10 @@ export class PendingEnds {
     this.next = null
     this.isRunning = round !== null
     if (round === null) return
-    const awaitPeers = () => this.awaitAll(this.peers === null ? [] : [this.peers], () => this.finish(round))
+    const peers = this.peers.value
+    const awaitPeers = () => this.awaitAll(peers === undefined ? [] : [peers], () => this.finish(round))
     // `$SYS` publishes in tasks that are queued already.
-    this.scheduler.enqueue({ run: () => this.awaitAll(this.rules(), awaitPeers) })
+    this.scheduler.enqueue({ run: () => this.awaitAll(this.rules.value?.() ?? [], awaitPeers) })
   }
 
   private awaitAll(all: ReadonlyArray<Awaited>, goOn: () => void): void {

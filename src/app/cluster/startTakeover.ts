@@ -98,7 +98,7 @@ export const startTakeover = Effect.fnUntraced(function* (
   if (takeover.ownership instanceof GossipOwnership) takeover.ownership.begin()
   if (owners !== undefined) startDatabase(needs, takeover, owners, stages)
   cluster.add(takeover, earlyCopies)
-  services.pendingEnds.peers = (done) => takeover.roundTrip(done)
+  services.pendingEnds.peers.set((done) => takeover.roundTrip(done))
   return { reconciler, takeover }
 })
 
