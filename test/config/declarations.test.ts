@@ -4,7 +4,8 @@ import { Result } from "effect"
 import { changedForRestart, withLiveTables } from "../../src/config/changedSettings.ts"
 import { decodeSettings, formatError } from "../../src/config/decodeSettings.ts"
 import { parseSettings } from "../../src/config/parseSettings.ts"
-import { duration } from "../../src/config/settingCodecs.ts"
+import { sinkTypes } from "../../src/config/sections/sinks.ts"
+import { duration, quotedList } from "../../src/config/settingCodecs.ts"
 import { defaultSettings, sections } from "../../src/config/Settings.ts"
 import { paragraphsOf, setting } from "../../src/config/table.ts"
 import { differentSettings, uniformSettings } from "../../src/config/uniformSettings.ts"
@@ -48,8 +49,8 @@ describe("a required setting", () => {
   })
 
   it("is reported once if it is wrong or misspelt", () => {
-    assert.deepStrictEqual(errorsOf('[sinks.a]\ntype = "kafka"\n[sinks.b]\ntyp = "file"'), [
-      'a.toml:2: sinks.a.type: expected "postgres", "mysql", "influx", "redis", "http" or "file", got "kafka"',
+    assert.deepStrictEqual(errorsOf('[sinks.a]\ntype = "pigeon"\n[sinks.b]\ntyp = "file"'), [
+      `a.toml:2: sinks.a.type: expected ${quotedList(sinkTypes, "or")}, got "pigeon"`,
       "a.toml:4: sinks.b.typ: unknown key; did you mean sinks.b.type?"
     ])
   })
@@ -156,5 +157,15 @@ describe("the settings that nodes compare", () => {
   it("have no secret", () => {
     const all = Object.values(sections).flatMap(({ fields }) => Object.values(fields))
     assert.deepStrictEqual(all.filter(({ codec, marks }) => codec.isSecret && marks.includes("uniform")), [])
+  })
+})
+
+describe("the table of a sink", () => {
+  it("keeps the order of the released settings, on which the digests of other nodes depend", () => {
+    const released = ("type url password headers method body tls tls_verify ca certificate key path format " +
+      "max_file_size max_files batch_size batch_bytes batch_time timeout pool_size retry_min retry_max").split(" ")
+    const keys = Object.values(sections.sinks.fields).map(({ key }) => key)
+    assert.deepStrictEqual(keys.filter((key) => released.includes(key)), released)
+    assert.includeMembers([...sinkTypes], ["postgres", "mysql", "influx", "redis", "http", "file"])
   })
 })

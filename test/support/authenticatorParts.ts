@@ -1,7 +1,9 @@
 // The parts that a test needs to make one authenticator. They include counters and a log, which the test may ignore.
+import { Effect } from "effect"
 import type { AuthenticatorParts } from "../../src/access/authentication/AuthenticatorFactory.ts"
+import { makeAllAuthenticators } from "../../src/access/authentication/makeAuthenticators.ts"
 import { PasswordChecks } from "../../src/access/authentication/passwords/PasswordChecks.ts"
-import { defaultSettings } from "../../src/config/Settings.ts"
+import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { EventLog } from "../../src/metrics/EventLog.ts"
 
@@ -16,3 +18,7 @@ export const authenticatorParts = (change: Partial<AuthenticatorParts> = {}): Au
     ...change
   }
 }
+
+/** Makes the authenticators of `authentication.links`. */
+export const makeAuthenticators = (settings: Settings, parts: AuthenticatorParts) =>
+  Effect.map(makeAllAuthenticators(settings, parts), ({ common }) => common)

@@ -20,15 +20,6 @@ export class AuthenticationInvalid
   }
 }
 
-const anonymousOf = (
-  settings: Settings,
-  chain: ReadonlyArray<AuthenticatorType>,
-  first?: Authenticator
-): Authenticator =>
-  first === undefined
-    ? anonymousAuthenticator(settings.access.anonymous, chain.length === 1, !checksUserNames(settings))
-    : anonymousAuthenticator(settings.access.anonymous, false)
-
 /**
  * Returns the listeners that do not use `authentication.links`. They include closed listeners, because `emqttd ctl` can
  * open them.
@@ -64,9 +55,13 @@ export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
     }
     if (errors.length > 0) return yield* new AuthenticationInvalid({ errors })
     const { first } = parts
+    const takesNames = first === undefined && !checksUserNames(settings)
+    const anonymous = (isAlone: boolean) => anonymousAuthenticator(settings.access.anonymous, isAlone, takesNames)
     const chain = (types: ReadonlyArray<AuthenticatorType>): ReadonlyArray<Authenticator> => [
       ...first === undefined ? [] : [first],
-      ...types.flatMap((type) => type === "anonymous" ? anonymousOf(settings, types, first) : made.get(type) ?? [])
+      ...types.flatMap((type) =>
+        type === "anonymous" ? anonymous(types.length === 1 && first === undefined) : made.get(type) ?? []
+      )
     ]
     return {
       common: chain(settings.authentication.links),
@@ -74,10 +69,6 @@ export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
     }
   }
 )
-
-/** Makes the authenticators of `authentication.links`. */
-export const makeAuthenticators = (settings: Settings, parts: AuthenticatorParts) =>
-  Effect.map(makeAllAuthenticators(settings, parts), ({ common }) => common)
 
 /**
  * For `emqttd check`: finds errors in the settings and files of the authenticators. An authenticator sends no request
@@ -92,7 +83,7 @@ export const checkAuthenticators = (settings: Settings) => {
     log: new EventLog(() => {}, () => 0, 1),
     now: () => 0
   }
-  return Effect.scoped(makeAuthenticators(settings, parts))
+  return Effect.scoped(makeAllAuthenticators(settings, parts))
 }
 
 /**

@@ -16,11 +16,11 @@ import {
   ignore
 } from "../../../src/access/authentication/Authenticator.ts"
 import { FailureGuard } from "../../../src/access/authentication/FailureGuard.ts"
-import { makeAuthenticators, unknownClientReason } from "../../../src/access/authentication/makeAuthenticators.ts"
+import { unknownClientReason } from "../../../src/access/authentication/makeAuthenticators.ts"
 import { type AuthenticatorType, defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
-import { authenticatorParts } from "../../support/authenticatorParts.ts"
+import { authenticatorParts, makeAuthenticators } from "../../support/authenticatorParts.ts"
 import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 
 export const credentials = (change: Partial<Credentials> = {}): Credentials => ({

@@ -2,11 +2,9 @@ import * as NodeFileSystem from "@effect/platform-node/NodeFileSystem"
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import type { AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
-import { makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
-import type { AuthCertificateSettings } from "../../../src/access/authenticators/certificate/declaration.ts"
-import { defaultSettings } from "../../../src/config/Settings.ts"
+import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { credentials } from "./tokens.ts"
-import { authenticatorParts } from "../../support/authenticatorParts.ts"
+import { authenticatorParts, makeAuthenticators } from "../../support/authenticatorParts.ts"
 
 const [listener] = defaultSettings.listeners
 const listeners = listener === undefined ? [] : [
@@ -14,7 +12,7 @@ const listeners = listener === undefined ? [] : [
   { ...listener, name: "tls", certificateAs: "user_name_cn" as const }
 ]
 
-const authenticatorsOf = (change: Partial<AuthCertificateSettings>) =>
+const authenticatorsOf = (change: Partial<Settings["auth_certificate"]>) =>
   Effect.provide(
     makeAuthenticators({
       ...defaultSettings,
@@ -25,7 +23,7 @@ const authenticatorsOf = (change: Partial<AuthCertificateSettings>) =>
     NodeFileSystem.layer
   )
 
-const ask = (change: Partial<AuthCertificateSettings>, given: Partial<Credentials>) =>
+const ask = (change: Partial<Settings["auth_certificate"]>, given: Partial<Credentials>) =>
   Effect.map(
     authenticatorsOf(change),
     ([authenticator]) => authenticator?.check(credentials(undefined, { address: "203.0.113.9", ...given }))
@@ -83,7 +81,7 @@ describe("the authenticator certificate", () => {
         certificateName: "plc-7",
         superuser: false
       }
-      const stays = (change: Partial<AuthCertificateSettings>, listener: string) =>
+      const stays = (change: Partial<Settings["auth_certificate"]>, listener: string) =>
         Effect.map(authenticatorsOf(change), ([authenticator]) => authenticator?.stillAllows?.({ ...who, listener }))
       assert.isTrue(yield* stays({}, "tls"))
       assert.isFalse(yield* stays({ listeners: ["wss"] }, "tls"))

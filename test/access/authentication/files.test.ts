@@ -16,12 +16,12 @@ import {
 } from "../../../src/access/authenticators/clientIdFile/authenticator.ts"
 import { passwordFileAuthenticator } from "../../../src/access/authenticators/passwordFile/authenticator.ts"
 import { readLineFile } from "../../../src/access/authenticators/readLineFile.ts"
-import { AuthenticationInvalid, makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
+import { AuthenticationInvalid } from "../../../src/access/authentication/makeAuthenticators.ts"
 import { PasswordChecks } from "../../../src/access/authentication/passwords/PasswordChecks.ts"
 import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
 import { EventLog } from "../../../src/metrics/EventLog.ts"
-import { authenticatorParts } from "../../support/authenticatorParts.ts"
+import { authenticatorParts, makeAuthenticators } from "../../support/authenticatorParts.ts"
 import { parseClientIds, parsePasswordFile } from "../../support/parseAccessFiles.ts"
 
 const who = (change: Partial<Credentials>): Credentials => ({

@@ -7,7 +7,6 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect, Exit, Fiber, Redacted, Scope } from "effect"
 import { TestClock } from "effect/testing"
 import type { AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
-import { makeAuthenticators } from "../../../src/access/authentication/makeAuthenticators.ts"
 import type { AuthHttpSettings } from "../../../src/access/authenticators/http/declaration.ts"
 import { defaultSettings, type Settings } from "../../../src/config/Settings.ts"
 import { Counters } from "../../../src/metrics/Counters.ts"
@@ -15,7 +14,7 @@ import { EventLog } from "../../../src/metrics/EventLog.ts"
 import { certificates, opensslMissing } from "../../support/certificates.ts"
 import { TestServer } from "../http/TestServer.ts"
 import { credentials, told } from "./tokens.ts"
-import { authenticatorParts } from "../../support/authenticatorParts.ts"
+import { authenticatorParts, makeAuthenticators } from "../../support/authenticatorParts.ts"
 
 /** The authenticator of these settings, made as the broker makes it. */
 const httpLink = (change: Partial<AuthHttpSettings>) =>

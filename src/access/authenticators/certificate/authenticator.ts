@@ -3,17 +3,16 @@
 // name.
 import { Effect } from "effect"
 import { InputError } from "../../../std/InputError.ts"
-import { type Authenticator, ignore } from "../../authentication/Authenticator.ts"
+import { ignore } from "../../authentication/Authenticator.ts"
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
 import { NamePattern } from "../../rules/NamePattern.ts"
-import type { AuthCertificateSettings } from "./declaration.ts"
 
-/** `bySubject` has the listeners that use the certificate's subject as user name. */
-export const certificateAuthenticator = (
-  { listeners }: AuthCertificateSettings,
-  names: NamePattern | undefined,
-  bySubject: ReadonlySet<string>
-): Authenticator => {
+export const makeAuthenticator: AuthenticatorFactory = Effect.fnUntraced(function* (settings) {
+  const { commonNameRegex, listeners } = settings.auth_certificate
+  const names = commonNameRegex === "" ? undefined : NamePattern.parse(commonNameRegex)
+  if (names instanceof InputError) return yield* Effect.fail([`auth_certificate.common_name_regex: ${names.reason}`])
+  /** These listeners use the certificate's subject as user name. */
+  const bySubject = new Set(settings.listeners.flatMap((one) => one.certificateAs === "user_name_dn" ? [one.name] : []))
   const lets = (listener: string, name: string | undefined): name is string =>
     name !== undefined && name !== "" && (listeners.length === 0 || listeners.includes(listener)) &&
     (names === undefined || names.matches(name) === true)
@@ -28,18 +27,4 @@ export const certificateAuthenticator = (
     },
     stillAllows: ({ certificateName, listener }) => lets(listener, certificateName)
   }
-}
-
-export const makeAuthenticator: AuthenticatorFactory = (
-  { auth_certificate: authCertificate, listeners }
-) => {
-  const { commonNameRegex } = authCertificate
-  const names = commonNameRegex === "" ? undefined : NamePattern.parse(commonNameRegex)
-  return names instanceof InputError
-    ? Effect.fail([`auth_certificate.common_name_regex: ${names.reason}`])
-    : Effect.succeed(certificateAuthenticator(
-      authCertificate,
-      names,
-      new Set(listeners.flatMap(({ certificateAs, name }) => certificateAs === "user_name_dn" ? [name] : []))
-    ))
-}
+})

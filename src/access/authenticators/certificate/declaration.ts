@@ -15,5 +15,3 @@ export const declaration = authenticatorType({
       The whole common name must match this expression. "" = any.`
   }
 })
-
-export type AuthCertificateSettings = typeof declaration.defaults

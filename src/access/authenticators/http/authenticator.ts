@@ -78,28 +78,17 @@ const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, 
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true })
 
-export const makeAuthenticator: AuthenticatorFactory = ({ auth_http: authHttp }, parts) =>
-  Effect.gen(function* () {
-    const { authReq, authReqMethod, authReqParams, superReq, superReqMethod, superReqParams } = authHttp
-    const headers = headersOf(authHttp)
-    const errors: Array<string> = []
-    const template = (key: string, request: RequestSettings): RequestTemplate | undefined => {
-      const parsed = RequestTemplate.parse(request, headers, placeholdersOfConnect)
-      if (!(parsed instanceof InputError)) return parsed
-      errors.push(`auth_http.${key}: ${parsed.reason}`)
-      return undefined
-    }
-    if (authReq === "") errors.push("auth_http.auth_req: needed by the authenticator")
-    const auth = authReq === ""
-      ? undefined
-      : template("auth_req", { url: authReq, method: authReqMethod, params: authReqParams })
-    const superuser = superReq === ""
-      ? undefined
-      : template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
-    const backend = yield* Effect.catch(makeHttpBackend(authHttp, parts), (error) =>
-      Effect.sync(() => void errors.push(error)))
-    if (auth === undefined || backend === undefined || errors.length > 0) {
-      return yield* Effect.fail(errors)
-    }
-    return httpAuthenticator(backend, auth, superuser)
-  })
+export const makeAuthenticator: AuthenticatorFactory = Effect.fnUntraced(function* ({ auth_http: settings }, parts) {
+  const { authReq, authReqMethod, authReqParams, superReq, superReqMethod, superReqParams } = settings
+  const errors = authReq === "" ? ["auth_http.auth_req: needed by the authenticator"] : []
+  const template = (key: string, request: RequestSettings): RequestTemplate | undefined => {
+    if (request.url === "") return undefined
+    const parsed = RequestTemplate.parse(request, headersOf(settings), placeholdersOfConnect)
+    return parsed instanceof InputError ? void errors.push(`auth_http.${key}: ${parsed.reason}`) : parsed
+  }
+  const auth = template("auth_req", { url: authReq, method: authReqMethod, params: authReqParams })
+  const superuser = template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
+  const backend = yield* Effect.mapError(makeHttpBackend(settings, parts), (error) => [...errors, error])
+  if (auth === undefined || errors.length > 0) return yield* Effect.fail(errors)
+  return httpAuthenticator(backend, auth, superuser)
+})

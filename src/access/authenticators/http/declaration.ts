@@ -1,7 +1,6 @@
 // `[auth_http]`: an HTTP service that decides who may connect, who is a superuser, and what clients may do. The
-// requests are the original's auth_req, super_req and acl_req. Used by the authenticator and the source of access rules
-// "http".
-import { authenticatorType } from "../../../config/sections/authenticatorType.ts"
+// requests are the original's auth_req, super_req and acl_req.
+import { authenticatorType, backendFields } from "../../../config/sections/authenticatorType.ts"
 import {
   addressText,
   choice,
@@ -78,9 +77,7 @@ export const declaration = authenticatorType({
       CONNACK 0x89 Server busy (3.x: 3). For a further request of the rule source, acl_on_failure applies.`,
     maxAnswerBytes: setting("max_answer", "Maximum response size", size("1KiB", "1MiB"), "64KiB")`
       The largest response that the broker reads, {range}.`,
-    breakerFailures: setting("breaker_failures", "Failures until a pause", integer(0, 1_000), 5)`
-      After this number of failures in a row, the broker pauses: it sends no requests for breaker_rest. {range}; 0 =
-      never.`,
+    breakerFailures: backendFields.breakerFailures,
     breakerRestMillis: setting("breaker_rest", "Pause after failures", duration("100ms", "10m"), "1s")`
       Length of the pause after failures, {range}. Then one request tests whether the service is back.`,
     aclOnFailure: setting("acl_on_failure", "When the service does not respond", choice(["deny", "ignore"]), "deny")`
