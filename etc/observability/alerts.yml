@@ -67,6 +67,14 @@ groups:
           summary: "{{ $labels.instance }}: the store takes no changes"
           description: Messages that must be stored are refused. The log has the reason, such as a full disk.
 
+      - alert: EmqttdBackupFailing
+        expr: emqttd_backup_failing == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: the scheduled backup fails"
+          description: The log and emqttd ctl attention have the reason, such as a full disk.
+
       - alert: EmqttdStoreDamaged
         expr: emqttd_store_losses > 0
         labels: { severity: critical }

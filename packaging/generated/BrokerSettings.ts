@@ -1176,6 +1176,15 @@ export interface BrokerSettings {
     /** Acknowledgements to one client that may wait for the store, and acknowledgements from it that may wait until its session is loaded, 1 to 65,535. At this number the broker stops reading from the client, and its keep alive does not expire (connections_held_total). */
     readonly max_held_answers?: number | undefined
   } | undefined
+  /** The node backs up the SQLite stores of all its workers on a schedule, and verifies each backup (docs/operate/backup.md). Backups contain payloads, password hashes and secrets. */
+  readonly backup?: {
+    /** The directory for scheduled backups. "" = there are none. A relative path starts in node.data_dir. Choose another disk, so that the backups survive a failure of the store's disk. */
+    readonly directory?: string | undefined
+    /** The time between two backups, "1s" to "365d". It continues across restarts. A failed backup is retried after one minute, and then with a back-off of up to one hour. */
+    readonly interval?: string | number | undefined
+    /** The number of backups to keep, 1 to 1,000. The node deletes its oldest backup after it has verified a new one. It deletes no other files. */
+    readonly keep?: number | undefined
+  } | undefined
   /** Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster, unless "emqttd ctl cluster invite" has made one. Each node needs a different node.name. */
   readonly cluster?: {
     /** The name of the cluster, 1 to 255 characters. Nodes with another cluster name are rejected. */

@@ -2,6 +2,7 @@
 export const threads = [
   "src/store/sqlite/writer.ts",
   "src/store/backup/copierThread.ts",
+  "src/store/backup/scheduledThread.ts",
   "src/app/watchdog/watchdogThread.ts",
   "src/access/authentication/passwords/bcryptThread.ts",
   "src/plugin/pluginThread.ts"

@@ -34,6 +34,7 @@ import { lockReason, type Losses } from "../store/Losses.ts"
 import { type NodeState, recordState } from "../store/StoredState.ts"
 import { clientRecheck, countRevoked, recheckClients } from "./access/recheckClients.ts"
 import { type AccessControl, readAccessRules, startAccess } from "./access/startAccess.ts"
+import { type Backups, makeBackups } from "./backup/makeBackups.ts"
 import { AwaitWorkers, meetWorkers } from "./cluster/meetWorkers.ts"
 import { type Extensions, listExtensions, startExtensions } from "./extensions.ts"
 import { HttpListeners, lazySite } from "./http/HttpListeners.ts"
@@ -51,6 +52,7 @@ import { type Core, type CoreParts, startCore } from "./startCore.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
 import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
+import { reportDisplacedFiles } from "./store/reportDisplacedFiles.ts"
 import { AdoptedAt } from "./store/StoredClock.ts"
 
 /**
@@ -64,6 +66,7 @@ export class BrokerStartFailed extends Data.TaggedError("BrokerStartFailed")<{
 
 /** The parts that the phases of a start have made. */
 interface BrokerParts extends CoreParts {
+  readonly backups: Backups
   readonly extensions: Extensions
   readonly clusteredNode: ClusteredNode | undefined
   readonly catchUp: CatchUp
@@ -126,6 +129,7 @@ export class Broker {
   readonly nodeSettings: NodeSettings
   readonly settingsPeers: SettingsPeers
   readonly catchUp: CatchUp
+  readonly backupStatus: ManagedNode["backupStatus"]
   private readonly access: AccessControl
   private readonly root: Supervisor
   private readonly live: LiveSettings
@@ -171,6 +175,7 @@ export class Broker {
     this.shutdownState = shutdown
     this.streams = shutdown.streams
     this.catchUp = parts.catchUp
+    this.backupStatus = parts.backups.status
     this.nodeSettings = new NodeSettings(this, stored)
     this.settingsPeers = new SettingsPeers(this.nodeSettings, clusteredNode)
     this.live.beforeChange(({ former, isReload, next: { log: { level } } }) =>
@@ -255,6 +260,7 @@ export class Broker {
       offerShutdown?.(shutdown.run)
       yield* recovery.beginSessions
       health.joined(clusteredNode)
+      yield* Effect.forkScoped(reportDisplacedFiles(store))
       health.watchStores(store, clusteredNode, settings)
       // This may record a change, which then has to reach the other nodes.
       access.builtIn.change(settings)
@@ -266,7 +272,8 @@ export class Broker {
       const listeners = yield* makeListeners(parts, core, shutdown)
 
       const run = yield* runTree(core.root)
-      const broker = new Broker({ ...parts, core, extensions, http, listeners, run, shutdown, state, stored })
+      const backups = makeBackups(foundation, store, live)
+      const broker = new Broker({ ...parts, backups, core, extensions, http, listeners, run, shutdown, state, stored })
       core.root.startChild(clientRecheck(broker, live))
       const { curves } = recordersOf(broker)
       started = broker
@@ -282,6 +289,7 @@ export class Broker {
       store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))
       yield* broker.nodeSettings.follow
       if ((yield* AdoptedAt) === undefined && (yield* RecoveryDetails) === undefined) {
+        if (settings.node.worker <= 1) yield* Effect.forkScoped(backups.run)
         const useNew = Effect.andThen(listeners.reloadCertificates, http?.reloadCertificates ?? Effect.void)
         Object.assign(broker, yield* startRenewal(broker, live, useNew))
       }

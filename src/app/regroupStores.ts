@@ -194,7 +194,8 @@ const startMember = Effect.fnUntraced(function* (settings: Settings, owner: Stor
     try: () => createDataFolder(settings.node.dataDir),
     catch: (error) => new BrokerStartFailed({ message: errorMessage(error), exitCode: 74 })
   })
-  const broker = yield* Effect.annotateLogs(Broker.start(settings), { worker: owner.worker })
+  const withoutBackups = { ...settings, backup: { ...settings.backup, directory: "" } }
+  const broker = yield* Effect.annotateLogs(Broker.start(withoutBackups), { worker: owner.worker })
   const stop = yield* Effect.cached(broker.shutdown)
   yield* Effect.addFinalizer(() => stop)
   invariant(broker.clusteredNode !== undefined, "a worker is in a cluster")

@@ -6,6 +6,7 @@ import { acme } from "./sections/acme.ts"
 import { access, authentication, authenticatorTables, authScram } from "./sections/authentication.ts"
 import { authorization } from "./sections/authorization.ts"
 import { autoSubscribe } from "./sections/autoSubscribe.ts"
+import { backup } from "./sections/backup.ts"
 import { bridges } from "./sections/bridges.ts"
 import { cluster } from "./sections/cluster.ts"
 import { connection } from "./sections/connection.ts"
@@ -104,6 +105,7 @@ const declared = {
   auto_subscribe: autoSubscribe,
   sparkplug,
   store,
+  backup,
   cluster,
   sys
 }

@@ -48,6 +48,7 @@ export const categories: { readonly [Table in keyof Settings]: string } = {
   node: operation,
   admin: operation,
   store: operation,
+  backup: operation,
   cluster: operation,
   log: operation,
   history: operation,

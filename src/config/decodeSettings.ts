@@ -130,6 +130,12 @@ const streamErrors = ({ streams }: Settings): ReadonlyArray<CrossError> =>
       : []
   )
 
+const backupErrors = ({ backup, store }: Settings): ReadonlyArray<CrossError> => {
+  if (backup.directory === "" || (store.engine === "sqlite" && store.durability !== "memory")) return []
+  const instead = store.engine === "postgres" ? "use pg_dump for PostgreSQL" : "this node keeps its data in memory"
+  return [{ paths: [["backup", "directory"]], message: `scheduled backups need an SQLite store; ${instead}` }]
+}
+
 const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
   const found = [
     ...listenerErrors(settings),
@@ -137,6 +143,7 @@ const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
     ...acmeErrors(settings),
     ...clusterErrors(settings),
     ...streamErrors(settings),
+    ...backupErrors(settings),
     ...topicErrors(settings),
     ...quotaErrors(settings),
     ...bridgeErrors(settings)

@@ -5,6 +5,7 @@ import { InputError } from "../std/InputError.ts"
 import { azureTopics } from "./bridgePresets.ts"
 import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
+import { backup } from "./sections/backup.ts"
 import { isTlsType } from "./sections/listener.ts"
 import type { BridgeSettings, Settings } from "./Settings.ts"
 import { firstPlaceholder } from "./TopicTemplate.ts"
@@ -14,8 +15,14 @@ export const settingsWarnings = (settings: Settings): ReadonlyArray<string> => [
   ...bridgeWarnings(settings),
   ...placeholderWarnings(settings),
   ...clusterWarnings(settings),
+  ...backupWarnings(settings),
   ...databaseWarnings(settings)
 ]
+
+const backupWarnings = ({ backup: { directory, intervalMillis, keep } }: Settings): ReadonlyArray<string> =>
+  directory === "" && (intervalMillis !== backup.defaults.intervalMillis || keep !== backup.defaults.keep)
+    ? ["backup.directory is not set, so there are no scheduled backups"]
+    : []
 
 /** The type defaults to "tcp", so it is easy to forget. It is no error, because released versions start with it. */
 const plainListenerWarnings = ({ listeners }: Settings): ReadonlyArray<string> =>

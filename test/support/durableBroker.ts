@@ -62,6 +62,11 @@ export class DurableBroker {
     await this.start()
   }
 
+  /** Stops the broker and keeps its files, for a later `start`. */
+  end(): Promise<void> {
+    return this.#end()
+  }
+
   async stop(): Promise<void> {
     await this.#end()
     for (const folder of this.#folders) rmSync(folder, { recursive: true, force: true })

@@ -36,6 +36,7 @@ export const processMetrics = (broker: ManagedNode) => {
         ...acmeGauges(broker),
         ...messageGauges(broker),
         ...storeGauges(broker),
+        ...backupGauges(broker),
         clusterGauge(broker),
         skewGauge(broker),
         ...broker.extensions.toReversed().flatMap((extension) => extension.metrics()),
@@ -176,6 +177,24 @@ const skewGauge = ({ clusteredNode }: ManagedNode): Family =>
     Math.max(0, ...Array.from(clusteredNode?.clocks.skewed.values() ?? [], ({ millis }) => Math.abs(millis))) / 1000,
     "same"
   )
+
+const backupGauges = (broker: ManagedNode): ReadonlyArray<Family> => {
+  const status = broker.backupStatus()
+  return [
+    gauge(
+      "backup_failing",
+      "1 while the scheduled backup fails.",
+      Number(status?.failure !== undefined),
+      "each"
+    ),
+    gauge(
+      "backup_last_success_timestamp_seconds",
+      "When the last verified scheduled backup began, in seconds since 1970.",
+      status?.lastAt === undefined ? [] : status.lastAt / 1000,
+      "each"
+    )
+  ]
+}
 
 const storeGauges = (
   { engine, losses, services: { budget, journal, settings } }: ManagedNode

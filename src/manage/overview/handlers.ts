@@ -51,6 +51,7 @@ const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
   const found: ReadonlyArray<FoundConcern> = [
     ...ofLosses(node),
     ...ofNode(node),
+    ...ofBackups(node),
     ...ofClock(node),
     ...ofSkew(node),
     ...settingsConcerns(node),
@@ -74,6 +75,16 @@ function* ofLosses(node: ManagedNode): Iterable<FoundConcern> {
     ? `Clients are refused, because ${lockReason}. ${lockAdvice}.`
     : `Damage has cost data in ${counted(others.length + 1, "place")}. \`emqttd ctl store status\` lists the losses.`
   yield { kind: "store", subject: `losses of ${nodeName(node)}`, message, since: oldest.foundAt }
+}
+
+function* ofBackups(node: ManagedNode): Iterable<FoundConcern> {
+  const { failure, lastAt } = node.backupStatus() ?? {}
+  if (failure === undefined) return
+  const last = lastAt === undefined
+    ? "There is no backup yet."
+    : `The last one is of ${new Date(lastAt).toISOString()}.`
+  const message = `The scheduled backup fails: ${failure.reason}. ${last}`
+  yield { kind: "store", subject: `backup of ${nodeName(node)}`, message, since: failure.since }
 }
 
 /** Earlier releases reject a new kind of concern, so the clock counts as a setting. */

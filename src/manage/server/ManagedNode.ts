@@ -116,11 +116,21 @@ export interface ManagedNode {
   readonly acmeStatus: () => AcmeStatus | undefined
   /** The certificates of the own CA that are due and could not be renewed. */
   readonly renewalFailures: () => ReadonlyArray<RenewalFailure>
+  /** Returns undefined without scheduled backups, and in all workers but the first one. */
+  readonly backupStatus: () => BackupStatus | undefined
   readonly isClosing: boolean
   /** Reads the settings again from the same sources. */
   readonly reloadSettings: Effect.Effect<Reloaded, Refused>
   readonly reloadRules: () => Effect.Effect<void, RulesInvalid>
   readonly tree: (limit: number) => TreeNode
+}
+
+/** The times are in ms since 1970. */
+export interface BackupStatus {
+  /** When the last verified backup began. Undefined if there is none. */
+  readonly lastAt: number | undefined
+  /** Why the last attempt has failed. */
+  readonly failure: { readonly reason: string; readonly since: number } | undefined
 }
 
 export interface RenewalFailure {

@@ -22,6 +22,8 @@ export interface BackupJob {
   readonly to: string
   /** If true, the backup fails unless each of its rows can be read. Otherwise it keeps damaged rows as they are. */
   readonly verifiesRows: boolean
+  /** Runs between two steps of the copy, which blocks its thread on Bun and Deno. It may throw to cancel the backup. */
+  readonly onStep?: () => void
 }
 
 interface Snapshot {
@@ -70,6 +72,7 @@ const copyStore = Effect.fnUntraced(
     yield* Effect.callback<void, StoreFailure>((resume, signal) => {
       const check = () => {
         signal.throwIfAborted()
+        job.onStep?.()
         room.require()
       }
       const ended = copySnapshot(database, copy, check).then(

@@ -23,6 +23,7 @@ const figures: ReadonlyArray<readonly [series: string, well: number | string, il
   ["emqttd_queued_bytes", 80, 95],
   ["emqttd_queued_limit_bytes", 100, 100],
   ["emqttd_store_failing", 0, 1],
+  ["emqttd_backup_failing", 0, 1],
   ["emqttd_store_losses", 0, 1],
   ["emqttd_store_oldest_batch_seconds", 0.1, 65],
   ["emqttd_store_used_bytes", 80, 95],
