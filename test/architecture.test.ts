@@ -3,6 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
 import { authenticatorModules } from "../src/access/authenticators/authenticatorModules.ts"
+import { texts } from "../src/dashboard/texts.ts"
 import { sinkModules } from "../src/messageRules/openSink.ts"
 
 const floors: ReadonlyArray<ReadonlyArray<string>> = [
@@ -28,7 +29,11 @@ const isSubcommand = (file: string): boolean => /^manage\/(?:\w+\/)?ctl/.test(fi
 /** The declaration of a sink or an authenticator stands in its folder, and belongs to the settings. */
 const isDeclaration = (file: string): boolean =>
   /^(?:messageRules\/sinks|access\/authenticators)\/\w+\/declaration\.ts$/.test(file)
-const topFolderOf = (file: string): string => isDeclaration(file) ? "config" : file.split("/")[0] ?? ""
+/** The page and the settings of a resource stand in its folder too. */
+const isPage = (file: string): boolean => /^(?:dashboard\/|manage\/.*\.tsx$)/.test(file)
+const isSettings = (file: string): boolean => /^manage\/\w+\/settings\.ts$/.test(file)
+const topFolderOf = (file: string): string =>
+  isDeclaration(file) || isSettings(file) ? "config" : isPage(file) ? "dashboard" : file.split("/")[0] ?? ""
 const floorOf = (file: string): number => {
   const folder = isSubcommand(file) ? "cli" : topFolderOf(file)
   return file === entryPoint ? floors.length : floors.findIndex((folders) => folders.includes(folder))
@@ -213,7 +218,6 @@ describe("the building", () => {
   })
 
   it("dashboard/ runs in the browser: it takes only types and a few pure files from the broker, and gives it nothing", () => {
-    const isPage = (file: string) => file.startsWith("dashboard/")
     const crossing = files.flatMap((file) =>
       importsOf(file, textOf(file).replace(/^import type [^"]+"[^"]+"/gm, "")).filter((to) =>
         isPage(to) !== isPage(file)
@@ -223,6 +227,12 @@ describe("the building", () => {
       /^(?:std\/(?:backoff|BoundedMap|collections|errors|text)\.ts|mqtt\/(?:ReasonCode\.ts|Topic\.ts|scanUtf8\.ts|sparkplug\/)|manage\/(?:topicTree\/chartedNumber|streams\/fieldTable)\.ts|platform\/(?:plainLetters|spreadsheetText)\.ts)/
     assert.isNotEmpty(crossing)
     assert.deepStrictEqual(crossing.flatMap((file) => [...loadedWith(file)]).filter((file) => !shared.test(file)), [])
+  })
+
+  it("each part of the dashboard to which others link adds itself, and no name stands twice", () => {
+    const added = files.filter(isPage).flatMap((file) => textOf(file).match(/(?<=^addPart\(\s*")\w+/gm) ?? [])
+    assert.includeMembers(added, Object.keys(texts.parts))
+    assert.deepStrictEqual(added, [...new Set(added)])
   })
 
   it("no name that explains nothing", () => {

@@ -43,7 +43,7 @@ it("links between pages lead somewhere", () => {
   }))
 })
 
-// This includes the links of the dashboard, in src/dashboard/manualSections.ts.
+// This includes the links of the dashboard.
 it("the code names only pages and headings that exist", () => {
   const files = ["src", "etc", "packaging", "scripts"]
     .flatMap((folder) => filesIn(path.join(root, folder)).map((name) => `${folder}/${name}`))

@@ -68,7 +68,7 @@ export const Delayed = () => {
   const response = useLive<DelayedPage>(withQuery("delayed", { limit: 50, after: pages.after }))
   const { delayed, next, total } = response.value ?? {}
   const adding = (
-    <Action words={t.add} manual="delayed" run={schedule}>
+    <Action words={t.add} manual="docs/guides/delayed-messages.md" run={schedule}>
       <Field label={c.topic} name="topic" required wide />
       <Field label={texts.values.publish.payload} name="payload" type="lines" wide />
       <Field label={t.delay} name="delay" type="number" defaultValue="10" required />

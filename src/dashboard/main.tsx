@@ -1,5 +1,5 @@
-// Starts the dashboard in the browser. All files of this folder run there, and import only types and a few pure files
-// from the broker. Text of clients reaches the page only as text nodes, through widgets/Text.tsx.
+// Starts the dashboard. This folder and the files *.tsx of manage/ run in the browser, and import only types and a few
+// pure files from the broker. Text of clients reaches the page only as text nodes, through widgets/Text.tsx.
 import { render } from "preact"
 import { Page } from "./Page.tsx"
 import { loadLogin } from "./state/api.ts"

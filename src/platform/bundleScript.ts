@@ -1,15 +1,18 @@
-// Makes one script for browsers from a TypeScript module and all that it imports. Bun has a bundler. Deno's bundler
+// Makes one script for browsers from TypeScript modules and all that they import. Bun has a bundler. Deno's bundler
 // must be downloaded and run as a separate program. So on Deno, Sucrase translates the modules, and a few lines link
 // them.
 import { readFile } from "node:fs/promises"
 import { createRequire } from "node:module"
 
-export const bundleScript = (entry: string): Promise<string> =>
-  typeof Bun === "undefined" ? withSucrase(entry) : withBun(entry)
+/** The script runs the modules in their order. */
+export const bundleScript = (entries: ReadonlyArray<string>): Promise<string> =>
+  typeof Bun === "undefined" ? withSucrase(entries) : withBun(entries)
 
-const withBun = async (entry: string): Promise<string> => {
+const withBun = async (entries: ReadonlyArray<string>): Promise<string> => {
+  const entry = `${entries[0]}.all.js`
   const { outputs: [script] } = await Bun.build({
     entrypoints: [entry],
+    files: { [entry]: entries.map((file) => `import ${JSON.stringify(file)}`).join("\n") },
     target: "browser",
     minify: true,
     jsx: { runtime: "automatic", importSource: "preact", development: false }
@@ -30,10 +33,10 @@ const withRequire = (source: string): string =>
 /** Sucrase keeps comments, which are an eighth of the compressed script. This removes those that begin a line. */
 const withoutComments = (source: string): string => source.replace(/^ *(?:\/\/.*|\/\*\*[^]*?\*\/)$/gm, "")
 
-const withSucrase = async (entry: string): Promise<string> => {
+const withSucrase = async (entries: ReadonlyArray<string>): Promise<string> => {
   // An import would put this development tool into the executable.
-  const { transform }: typeof import("sucrase") = createRequire(entry)("sucrase")
-  const files = [entry]
+  const { transform }: typeof import("sucrase") = createRequire(import.meta.url)("sucrase")
+  const files = [...entries]
   const modules: Array<string> = []
   for (const file of files) {
     const source = await readFile(file, "utf8")
@@ -54,5 +57,5 @@ const withSucrase = async (entry: string): Promise<string> => {
   }
   return `const modules = [${modules.join(",\n")}], loaded = []
 const require = (index) => (loaded[index] ?? modules[index](loaded[index] = {}), loaded[index])
-require(0)`
+for (let index = 0; index < ${entries.length}; index++) require(index)`
 }

@@ -8,7 +8,7 @@ import { startBroker } from "../../scripts/dashboard/startBroker.ts"
 import { ManualSearch } from "../../scripts/site/browser/ManualSearch.ts"
 import { termsOf } from "../../scripts/site/browser/terms.ts"
 import { buildSite, packFile } from "../../scripts/site/buildSite.ts"
-import { addressInManual, manualSections } from "../../src/dashboard/manualSections.ts"
+import { addressInManual } from "../../src/dashboard/manualSections.ts"
 import { unpackManual } from "../../src/web/manual/manualPack.ts"
 import { nginxMissing, startNginx } from "../dashboard/nginx.ts"
 import { openPage, patient } from "../dashboard/openPage.ts"
@@ -65,7 +65,10 @@ describe("the built site", () => {
   it("has the section of each page, form and table of settings of the dashboard", async () => {
     const { tables } = await broker.api("GET", "config/schema")
     assert.isAbove(tables.length, 10)
-    const sections = [...Object.keys(manualSections), ...tables.map(({ name }) => ({ table: name }))]
+    const script = await (await fetch(`${broker.url}/dashboard/page.js`)).text()
+    const ofPages = script.match(/(?<=["'`])docs\/[\w./#-]+/g)
+    assert.isAbove(ofPages.length, 20)
+    const sections = [...ofPages, ...tables.map(({ name }) => ({ table: name }))]
     assert.deepStrictEqual(sections.map(addressInManual).filter((one) => !exists(one.replace("manual/", ""))), [])
   })
 })

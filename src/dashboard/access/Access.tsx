@@ -3,9 +3,11 @@ import { useEffect, useState } from "preact/hooks"
 import type { AccessResult } from "../../manage/accessRules/api.ts"
 import { ask, mayChange, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
+import { addPart } from "../state/parts.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { Field, type Fields, Form } from "../widgets/Form.tsx"
+import { lock } from "../widgets/Icon.tsx"
 import { Badge } from "../widgets/notices.tsx"
 import { Text } from "../widgets/Text.tsx"
 import { AccessRules } from "./AccessRules.tsx"
@@ -14,7 +16,7 @@ import { Bans } from "./Bans.tsx"
 import { Keys } from "./Keys.tsx"
 import { Users } from "./Users.tsx"
 
-export const Access = () => (
+const Access = () => (
   <div class="columns">
     <div class="part">
       <Users />
@@ -53,7 +55,7 @@ const AccessTest = () => {
   return (
     <Card title={t.title}>
       <div onInput={() => setResponse(undefined)}>
-        <Form manual="accessRules" verb={t.check} run={run}>
+        <Form manual="docs/guides/access-rules.md" verb={t.check} run={run}>
           <Field label={c.user} name="user_name" placeholder={texts.testClient.anonymous} />
           <Field label={c.action} name="action" options={["publish", "subscribe"]} />
           <Field label={c.topic} name="topic" required />
@@ -73,3 +75,10 @@ const AccessTest = () => {
     </Card>
   )
 }
+
+addPart("access", Access, {
+  title: texts.parts.access,
+  place: ["setUp", 2],
+  icon: lock,
+  manual: "docs/concepts/security.md#users-accounts-and-api-keys"
+})

@@ -15,6 +15,7 @@ import { Text } from "../widgets/Text.tsx"
 import { InactiveNote, offerActivation } from "./Activation.tsx"
 
 const t = texts.accessRules
+const manual = "docs/guides/access-rules.md"
 const c = texts.columns
 
 const listed = (value: unknown): string =>
@@ -154,7 +155,7 @@ const RuleActions = ({ down, row, rules, up }: RowProps) => {
   const edit = () =>
     question.set({
       words: t.edit,
-      manual: "accessRules",
+      manual,
       subject,
       run: (field) => changeRule(row, { rule: ruleOf(field, row.rule), ...beforeOf(field) }),
       children: <RuleFields rule={row.rule} others={rules.filter((one) => one !== row)} />
@@ -175,7 +176,7 @@ export const AccessRules = () => {
   const { rules, total } = response.value ?? {}
   const end = Number(pages.after ?? 0) + (rules?.length ?? 0)
   const adding = (
-    <Action words={t.add} manual="accessRules" run={add}>
+    <Action words={t.add} manual={manual} run={add}>
       <RuleFields others={rules ?? []} />
     </Action>
   )

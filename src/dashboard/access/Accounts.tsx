@@ -10,6 +10,7 @@ import { Field, type Fields } from "../widgets/Form.tsx"
 import { Pager, Table, usePages } from "../widgets/Table.tsx"
 import { accountTexts as t } from "./accountTexts.ts"
 
+const manual = "docs/start/secure.md#add-a-dashboard-account"
 const c = texts.columns
 const perPage = 20
 
@@ -24,7 +25,7 @@ export const Accounts = () => {
   const pages = usePages()
   const response = useLive<AccountsPage>(withQuery("accounts", { limit: perPage, after: pages.after }))
   const adding = (
-    <Action words={t.add} manual="accounts" run={add}>
+    <Action words={t.add} manual={manual} run={add}>
       <Field label={c.name} name="name" required wide />
       <Password />
       <Field label={texts.keys.role} name="role" options={["administrator", "viewer"]} />
@@ -42,7 +43,7 @@ export const Accounts = () => {
           <>
             <Action
               words={t.password}
-              manual="accounts"
+              manual={manual}
               subject={name}
               run={(field) => change("PUT", `accounts/${inPath(name)}/password`, { password: field("password") })}
             >

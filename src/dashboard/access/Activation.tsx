@@ -35,7 +35,7 @@ const confirm = async (subject: Subject, activation: Activation, next?: () => Pr
   const clients = sumOf(foreseen, ({ disconnects }) => disconnects)
   const consequences = [...activation.consequences, ...clients === 0 ? [] : [t.disconnects(clients)]]
   question.set({
-    manual: "access",
+    manual: "docs/concepts/security.md#users-accounts-and-api-keys",
     words: { title: t[subject].question, verb: obstacle === undefined ? t.turnOn : t.reload },
     isQuiet: obstacle === undefined,
     run: () => (obstacle === undefined ? store(activation) : reload(subject)).then(next),

@@ -39,7 +39,7 @@ export const Bans = () => {
   const adding = (
     <Action
       words={t.add}
-      manual="bans"
+      manual="docs/operate/limits.md#kick-or-ban-a-client"
       isDangerous
       run={(field) => addBan(field("kind"), field("value"), field)}
     >

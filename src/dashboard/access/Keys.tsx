@@ -24,7 +24,7 @@ export const Keys = () => {
     setAdded(await (await change("POST", "keys", key)).json())
   }
   const adding = (
-    <Action words={t.add} manual="keys" run={add}>
+    <Action words={t.add} manual="docs/reference/http.md#api-keys-and-roles" run={add}>
       <Field label={c.name} name="name" required wide />
       <Field label={t.role} name="role" options={["viewer", "publisher", "administrator"]} />
       <Field label={c.expires} name="days" options={t.days} />

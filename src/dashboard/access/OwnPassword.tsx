@@ -4,6 +4,8 @@ import { question } from "../widgets/Dialog.tsx"
 import { Field, type Fields } from "../widgets/Form.tsx"
 import { accountTexts } from "./accountTexts.ts"
 
+const manual = "docs/start/secure.md#add-a-dashboard-account"
+
 const t = accountTexts.own
 
 export const OwnPassword = () => {
@@ -26,7 +28,7 @@ export const OwnPassword = () => {
   return (
     <button
       class="plain"
-      onClick={() => question.set({ words: t, manual: "accounts", subject: name, run, children })}
+      onClick={() => question.set({ words: t, manual, subject: name, run, children })}
     >
       {t.open}
     </button>

@@ -14,6 +14,7 @@ import { Name } from "../widgets/Text.tsx"
 import { InactiveNote, offerActivation, withAccessRules } from "./Activation.tsx"
 
 const t = texts.users
+const manual = "docs/start/secure.md#add-users-without-a-restart"
 const c = texts.columns
 const perPage = 20
 
@@ -34,7 +35,7 @@ const showPassword = ({ name, password }: UserWithPassword, next?: () => Promise
   question.set({
     words: t.generated,
     subject: name,
-    manual: "users",
+    manual,
     isQuiet: true,
     run: () => next?.(),
     children: (
@@ -67,7 +68,7 @@ const setPassword = async (name: string, field: Fields): Promise<unknown> => {
 }
 
 export const AddUser = () => (
-  <Action words={t.add} manual="users" run={add}>
+  <Action words={t.add} manual={manual} run={add}>
     <Field label={c.name} name="name" required wide />
     <Password />
     <Check label={t.ownTopics} name="own_topics" />
@@ -109,7 +110,7 @@ const Actions = ({ name }: { readonly name: string }) => (
   <>
     <Action
       words={t.password}
-      manual="users"
+      manual={manual}
       subject={name}
       run={(field) => setPassword(name, field)}
     >
@@ -118,7 +119,7 @@ const Actions = ({ name }: { readonly name: string }) => (
     </Action>
     <Action
       words={t.remove}
-      manual="users"
+      manual={manual}
       subject={name}
       isDangerous
       run={(field) => change("DELETE", removalPath("users", name, { kick: String(field("kick") !== "") }))}

@@ -54,7 +54,7 @@ export const ClientDetails = ({ id }: { readonly id: string }) => {
         )}
         <Action
           words={isAddress ? t.banAddress : t.ban}
-          manual="bans"
+          manual="docs/operate/limits.md#kick-or-ban-a-client"
           subject={id}
           isDangerous
           run={(field) => addBan(isAddress ? "address" : "client_id", id, field)}

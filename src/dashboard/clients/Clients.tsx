@@ -6,6 +6,7 @@ import type { SessionsPage } from "../../manage/sessions/api.ts"
 import { protocolText } from "../format/numbers.ts"
 import { fitsInPath, withQuery } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
+import { addPart } from "../state/parts.ts"
 import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
@@ -46,7 +47,7 @@ const Refused = ({ find }: { readonly find: string }) => {
   )
 }
 
-export const Clients = () => {
+const Clients = () => {
   const { subject } = useShared(route)
   const [find, setFind] = useState("")
   const [view, setView] = useState<(typeof views)[number][0]>("connected")
@@ -143,3 +144,10 @@ export const Clients = () => {
     </div>
   )
 }
+
+addPart("clients", Clients, {
+  title: texts.parts.clients,
+  place: ["traffic", 1],
+  icon: "M7 7h10v10H7zM10 3v4M14 3v4M10 17v4M14 17v4M3 10h4M3 14h4M17 10h4M17 14h4",
+  manual: "docs/guides/dashboard.md#see-why-a-client-disconnects"
+})

@@ -35,7 +35,7 @@ export const DeleteSessions = ({ prefix }: { readonly prefix: string }) => {
   const ask = () =>
     question.set({
       words: t.choose,
-      manual: "deleteSessions",
+      manual: "docs/concepts/sessions.md#delete-abandoned-sessions",
       run: count,
       children: (
         <>

@@ -4,7 +4,7 @@ import { useContext, useId, useState } from "preact/hooks"
 import type { KeyError } from "../../manage/errors.ts"
 import { texts } from "../texts.ts"
 import { plainText } from "../widgets/Form.tsx"
-import { Icon } from "../widgets/Icon.tsx"
+import { Icon, lock } from "../widgets/Icon.tsx"
 import { Code, Paragraph, Text } from "../widgets/Text.tsx"
 import { type OpenDraft, useBasis } from "./basis.tsx"
 import { Control } from "./Control.tsx"
@@ -99,7 +99,7 @@ export const SettingField = (
     <>
       {isLocked && (
         <p class="lock">
-          <Icon of="access" /> <Text of={fixed ? t.fixed(fixed.origin) : t.fileOnly} />
+          <Icon path={lock} /> <Text of={fixed ? t.fixed(fixed.origin) : t.fileOnly} />
         </p>
       )}
       <Explanation

@@ -43,7 +43,7 @@ export const saveChange = async (wanted: ConfigChange, { asks, onSaved }: Saving
   if (asks === undefined && !dryRun.nodes.some((node) => disrupts(node) || node.state === "failed")) return run()
   question.set({
     ...asks ?? { words: t.confirm },
-    manual: "changes",
+    manual: "docs/operate/configure.md#undo-a-change",
     isDangerous: true,
     isQuiet: true,
     run,

@@ -6,6 +6,8 @@ import { Command } from "../widgets/Copy.tsx"
 import { Field, Form } from "../widgets/Form.tsx"
 import { loginTexts as t } from "./texts.ts"
 
+const manual = "docs/guides/dashboard.md#open-the-dashboard-and-log-in"
+
 export const LoginForm = () => {
   const [usesKey, setUsesKey] = useState(false)
   // A link that was opened in another tab logs this tab in too.
@@ -19,7 +21,7 @@ export const LoginForm = () => {
   return (
     <main class="login card">
       <h1 class="brand">emqttd</h1>
-      <Form key={name} manual="login" verb={texts.login.logIn} run={(field) => logIn(field("name"), field("secret"))}>
+      <Form key={name} manual={manual} verb={texts.login.logIn} run={(field) => logIn(field("name"), field("secret"))}>
         <Field label={name} name="name" autocomplete="username" required wide />
         <Field label={secret} name="secret" type="password" autocomplete="current-password" required wide />
       </Form>

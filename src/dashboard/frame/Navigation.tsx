@@ -4,7 +4,8 @@ import { OwnPassword } from "../access/OwnPassword.tsx"
 import { isError } from "../overview/Attention.tsx"
 import { login, logOut } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { go, type PartName, route } from "../state/route.ts"
+import { type Group, groups, partsIn } from "../state/parts.ts"
+import { go, route } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
 import { isDark, switchTheme } from "../state/theme.ts"
 import { useKey } from "../state/useKey.ts"
@@ -16,12 +17,6 @@ import { discardFrame } from "./KeptFrame.tsx"
 
 const t = texts.navigation
 
-const groups: ReadonlyArray<readonly [title: string, parts: ReadonlyArray<PartName>]> = [
-  [t.traffic, ["clients", "topics", "streams", "try"]],
-  [t.setUp, ["listeners", "access", "bridges", "rules", "plugins"]],
-  [t.system, ["cluster", "settings", "changes", "log"]]
-]
-
 const isMenuOpen = new Shared(false)
 route.listeners.add(() => isMenuOpen.set(false))
 
@@ -32,7 +27,7 @@ export const MenuButton = () => (
     aria-expanded={useShared(isMenuOpen)}
     onClick={() => isMenuOpen.set(!isMenuOpen.value)}
   >
-    <Icon of="menu" />
+    <Icon path="M4 6h16M4 12h16M4 18h16" />
   </button>
 )
 
@@ -42,13 +37,13 @@ export const Navigation = () => {
     <nav class={useShared(isMenuOpen) ? "open" : undefined} aria-label={texts.page.parts}>
       <p class="brand">emqttd</p>
       <div class="entries">
-        <Entry part="overview" />
+        <Entries group="top" />
         <ConcernCount />
       </div>
-      {groups.map(([title, parts]) => (
-        <div key={title} class="entries" role="group" aria-label={title}>
-          <p aria-hidden>{title}</p>
-          {parts.map((part) => <Entry key={part} part={part} />)}
+      {groups.map((group) => (
+        <div key={group} class="entries" role="group" aria-label={t[group]}>
+          <p aria-hidden>{t[group]}</p>
+          <Entries group={group} />
         </div>
       ))}
       <div class="account">
@@ -70,12 +65,19 @@ export const Navigation = () => {
   )
 }
 
-const Entry = ({ part }: { readonly part: PartName }) => (
-  <button aria-current={part === useShared(route).part && "page"} onClick={() => go(part)}>
-    <Icon of={part} />
-    {texts.parts[part]}
-  </button>
-)
+const Entries = ({ group }: { readonly group: Group }) => {
+  const open = useShared(route).part
+  return partsIn(group).map((part) => (
+    <button
+      key={part.name}
+      aria-current={part === open && "page"}
+      onClick={() => go(part)}
+    >
+      <Icon path={part.icon} />
+      {part.title}
+    </button>
+  ))
+}
 
 /** Shows on every page that the overview has something to look at. */
 const ConcernCount = () => {

@@ -62,7 +62,7 @@ export const StateLine = () => {
         <p class="quiet about wide-only">
           {status && t.about(status.version, status.nodes?.length ?? 1, spanText(status.uptime_seconds))}
         </p>
-        <HelpLink to={part} />
+        <HelpLink to={part.manual} />
       </div>
       {broken && (
         <p class="note bad">

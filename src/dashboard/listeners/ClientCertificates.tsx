@@ -59,7 +59,7 @@ export const ClientCertificates = () => {
     setWarning(not_enforced.map(({ node, reason }) => t.notEnforced(node, reason)).join(" ") || undefined)
   }
   const issuing = (
-    <Action words={t.issue} manual="clientCertificates" run={issue}>
+    <Action words={t.issue} manual="docs/guides/mutual-tls.md#issue-a-client-certificate" run={issue}>
       <Field label={c.name} name="name" required wide />
       <Field label={texts.files.keyType} name="key_type" options={texts.files.keyTypes} />
       <Field label={c.expires} name="days" options={t.days} defaultValue="1825" />

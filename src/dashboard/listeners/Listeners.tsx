@@ -10,6 +10,7 @@ import { FieldRow, Fields, MoreFields, NameField, SettingField } from "../forms/
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { messageOf } from "../state/api.ts"
 import { change, useLive } from "../state/live.ts"
+import { addPart } from "../state/parts.ts"
 import { State } from "../system/State.tsx"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -22,9 +23,10 @@ import { ClientCertificates } from "./ClientCertificates.tsx"
 import { CaButton, Files } from "./Files.tsx"
 
 const t = texts.listeners
+const manual = "docs/reference/listeners.md"
 const c = texts.columns
 
-export const Listeners = () => (
+const Listeners = () => (
   <ListOrForm kind="listeners" form={ListenerForm}>
     <List />
     <Files />
@@ -102,7 +104,7 @@ const ListenerForm = ({ name }: FormProps) => {
   }
   return (
     <Editor
-      manual="listeners"
+      manual={manual}
       title={name === undefined ? t.new : t.one(name)}
       drafts={isAcme ? [withoutFiles, acme] : [listener]}
       removal={t.remove}
@@ -188,3 +190,10 @@ const NewCertificate = ({ of }: { readonly of: OpenDraft }) => {
     </>
   )
 }
+
+addPart("listeners", Listeners, {
+  title: texts.parts.listeners,
+  place: ["setUp", 1],
+  icon: "M9 3v5M15 3v5M6 8h12v3a6 6 0 0 1-12 0zM12 17v4",
+  manual
+})

@@ -4,6 +4,7 @@ import type { MessageRulesList } from "../../manage/messageRules/api.ts"
 import { AddButton, FormLink, type FormProps, ListOrForm } from "../forms/ListOrForm.tsx"
 import { PartFigures } from "../overview/Figures.tsx"
 import { useLive } from "../state/live.ts"
+import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { Counts, RuleState } from "../system/State.tsx"
@@ -20,7 +21,7 @@ const t = texts.messageRules
 const c = texts.columns
 const ofSinks = { table: "sinks" }
 
-export const MessageRules = () => {
+const MessageRules = () => {
   const isSink = useShared(route).parameters.get("table") === ofSinks.table
   return (
     <ListOrForm kind={isSink ? "sinks" : "message_rules"} form={isSink ? SinkForm : RulePage}>
@@ -109,3 +110,10 @@ const Lists = () => {
     </>
   )
 }
+
+addPart("rules", MessageRules, {
+  title: texts.parts.rules,
+  place: ["setUp", 4],
+  icon: "M4 5h16l-6 8v7l-4-2v-5z",
+  manual: "docs/concepts/message-rules.md"
+})

@@ -120,7 +120,7 @@ export const RuleForm = ({ name }: FormProps) => {
   const usual = [...sink ? [] : forTopic, ...typed.isNew ? [] : ["enabled"]]
   return (
     <Editor
-      manual="rule"
+      manual="docs/reference/sql.md"
       title={name === undefined ? t.new : t.one(name)}
       drafts={sink === fresh ? [rule, fresh] : [rule]}
       removal={t.remove}

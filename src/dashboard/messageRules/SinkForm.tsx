@@ -77,7 +77,7 @@ export const SinkForm = ({ name }: FormProps) => {
   const sink = useSink(name)
   return (
     <Editor
-      manual="sink"
+      manual="docs/reference/sinks.md"
       title={name === undefined ? t.new : t.one(name)}
       drafts={[sink]}
       removal={t.remove}

@@ -8,7 +8,8 @@ import type { UsersPage } from "../../manage/users/api.ts"
 import { AddUser } from "../access/Users.tsx"
 import { mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
-import { go, type PartName } from "../state/route.ts"
+import { addPart, type PartName, partOf } from "../state/parts.ts"
+import { go } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
 import { storage } from "../state/theme.ts"
 import { texts } from "../texts.ts"
@@ -29,7 +30,7 @@ const dismiss = (): void => {
   storage()?.setItem(storageKey, "true")
 }
 
-export const Overview = () => (
+const Overview = () => (
   <>
     <FirstStart />
     <Figures />
@@ -87,7 +88,7 @@ const Line = (
   }
 ) => (
   <li>
-    <Icon of={part} />
+    <Icon path={partOf(part).icon} />
     <button class="link" onClick={() => go(part)}>{texts.parts[part]}</button>
     <Paragraph class="quiet" of={text} most={160} />
     {children}
@@ -96,3 +97,10 @@ const Line = (
 
 const Add = ({ part, verb }: { readonly part: PartName; readonly verb: string }) =>
   mayChange() ? <button onClick={() => go(part, undefined, { form: "new" })}>{verb}</button> : null
+
+addPart("overview", Overview, {
+  title: texts.parts.overview,
+  place: ["top", 1],
+  icon: "M4 4h7v9H4zM15 4h5v5h-5zM15 13h5v7h-5zM4 17h7v3H4z",
+  manual: "docs/operate/monitor.md#which-metrics-to-watch"
+})

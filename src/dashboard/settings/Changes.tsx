@@ -4,9 +4,11 @@ import { Differences } from "../forms/Differences.tsx"
 import { saveChange } from "../forms/saveChange.tsx"
 import { ask, mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
+import { addPart } from "../state/parts.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
+import { circle } from "../widgets/Icon.tsx"
 import { Alert, Badge, showError } from "../widgets/notices.tsx"
 import { save } from "../widgets/Payload.tsx"
 import { Table } from "../widgets/Table.tsx"
@@ -21,7 +23,7 @@ const exportToml = () => ask<ConfigExport>("config/export").then(({ toml }) => s
 const restore = ({ id, revision }: RevisionEntry) =>
   saveChange({ restore: id }, { asks: { words: t.restore, subject: t.revision(revision) } }).catch(showError)
 
-export const Changes = () => {
+const Changes = () => {
   const response = useLive<Config>("config")
   const { error, value } = useLive<ConfigHistory>("config/history")
   const config = response.value
@@ -85,3 +87,10 @@ export const Changes = () => {
     </>
   )
 }
+
+addPart("changes", Changes, {
+  title: texts.parts.changes,
+  place: ["system", 3],
+  icon: `${circle(12, 12, 9)}M12 7v5l3 2`,
+  manual: "docs/operate/configure.md#undo-a-change"
+})

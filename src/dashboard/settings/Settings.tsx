@@ -5,13 +5,14 @@ import { SettingValue } from "../forms/Differences.tsx"
 import { type Basis, findSetting, type Value } from "../forms/draft.ts"
 import { Editor } from "../forms/Editor.tsx"
 import { SettingField } from "../forms/Fields.tsx"
+import { addPart } from "../state/parts.ts"
 import { go, route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
 import { ctl } from "../widgets/Copy.tsx"
 import { Search, Switch } from "../widgets/Form.tsx"
-import { Icon } from "../widgets/Icon.tsx"
+import { circle, Icon, lock } from "../widgets/Icon.tsx"
 import { Table } from "../widgets/Table.tsx"
 import { Code, Text } from "../widgets/Text.tsx"
 
@@ -77,7 +78,7 @@ const found = (rows: ReadonlyArray<Listed>, search: string): ReadonlyArray<Liste
   ]
 }
 
-export const Settings = () => (
+const Settings = () => (
   <WithBasis>
     <ListAndForm />
   </WithBasis>
@@ -146,7 +147,7 @@ const List = ({ current, initial }: { readonly initial: string; readonly current
             title: t.origin,
             cell: ({ isFixed, origin }) => (
               <span class="quiet lock">
-                {isFixed && <Icon of="access" />}
+                {isFixed && <Icon path={lock} />}
                 <Text of={origin} />
               </span>
             )
@@ -186,3 +187,10 @@ const SettingForm = ({ name, setting }: { readonly name: string; readonly settin
     </div>
   )
 }
+
+addPart("settings", Settings, {
+  title: texts.parts.settings,
+  place: ["system", 2],
+  icon: `M4 7h8M18 7h2M4 17h2M12 17h8${circle(15, 7, 3)}${circle(9, 17, 3)}`,
+  manual: "docs/operate/configure.md"
+})

@@ -1,31 +1,20 @@
 // The open part, the open row and further parameters. All are in the address after "#", so links and the back button work.
+import { type Part, type PartName, partOf } from "./parts.ts"
 import { Shared } from "./Shared.ts"
-
-export const partNames = [
-  "overview",
-  "clients",
-  "topics",
-  "streams",
-  "try",
-  "listeners",
-  "access",
-  "bridges",
-  "rules",
-  "plugins",
-  "cluster",
-  "settings",
-  "changes",
-  "log"
-] as const
-export type PartName = (typeof partNames)[number]
 
 type Parameters = Readonly<Record<string, string>>
 
 const read = () => {
-  const [name, query] = location.hash.slice(1).split("?")
-  const part = partNames.find((one) => one === name) ?? "overview"
+  const [name = "", query] = location.hash.slice(1).split("?")
   const parameters = new URLSearchParams(query)
-  return { part, subject: parameters.get("open") ?? undefined, parameters }
+  return {
+    // The first address is read before the parts have added themselves.
+    get part() {
+      return partOf(name)
+    },
+    subject: parameters.get("open") ?? undefined,
+    parameters
+  }
 }
 
 export const route = new Shared(read())
@@ -62,7 +51,8 @@ addEventListener("hashchange", () => {
 })
 addEventListener("beforeunload", (event) => guard && event.preventDefault())
 
-export const go = (part: PartName, subject?: string, parameters: Parameters | URLSearchParams = {}): void => {
+export const go = (to: PartName | Part, subject?: string, parameters: Parameters | URLSearchParams = {}): void => {
+  const part = typeof to === "string" ? to : to.name
   const open = subject === undefined ? [] : [["open", subject]]
   const query = String(new URLSearchParams([...open, ...new URLSearchParams(parameters)]))
   goToHash(query === "" ? `#${part}` : `#${part}?${query}`)

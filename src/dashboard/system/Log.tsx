@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks"
 import type { LogLine, LogLines } from "../../manage/support/api.ts"
 import { useLive } from "../state/live.ts"
+import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
@@ -16,7 +17,7 @@ const t = texts.log
 const textOf = ({ fields, level, message, node }: LogLine): string =>
   [node, level, message, ...Object.entries(fields).map((pair) => pair.join("="))].join(" ").toLowerCase()
 
-export const Log = () => <LogList key={route.value.subject} initial={route.value.subject ?? ""} />
+const Log = () => <LogList key={route.value.subject} initial={route.value.subject ?? ""} />
 
 const LogList = ({ initial }: { readonly initial: string }) => {
   const { error, value } = useLive<LogLines>("log")
@@ -68,3 +69,10 @@ const LogList = ({ initial }: { readonly initial: string }) => {
     </Card>
   )
 }
+
+addPart("log", Log, {
+  title: texts.parts.log,
+  place: ["system", 4],
+  icon: "M5 3h14v18H5zM9 8h6M9 12h6M9 16h3",
+  manual: "docs/operate/monitor.md#where-are-the-logs"
+})

@@ -5,6 +5,7 @@ import type { JointStatus } from "../../manage/node/api.ts"
 import { contentOf } from "../format/payload.ts"
 import { mayChange } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
+import { addPart } from "../state/parts.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card, Properties } from "../widgets/Card.tsx"
@@ -16,6 +17,7 @@ import type { Outgoing, Received } from "./packets.ts"
 import { type Identity, type Line, TestConnection, testState, update } from "./TestConnection.ts"
 
 const t = texts.testClient
+const manual = "docs/reference/http.md#test-client-and-page-behavior"
 const c = texts.columns
 const levels = ["0", "1", "2"]
 const ownId = `dashboard-${Math.random().toString(36).slice(2, 8)}`
@@ -35,7 +37,7 @@ const messageOf = (field: Fields): Outgoing => {
   }
 }
 
-export const TestClient = () => {
+const TestClient = () => {
   const { connection, filters, identity, isRepeating, sent } = useShared(testState)
   // This request makes the broker count messages, so the topics of the test client appear in the tree.
   useLive("topics/tree")
@@ -73,7 +75,7 @@ export const TestClient = () => {
         </Card>
         <Card title={t.subscribe}>
           <Form
-            manual="try"
+            manual={manual}
             verb={t.subscribe}
             isDisabled={!connection}
             run={(field) => connection?.subscribe(field("filter"), Number(field("qos")))}
@@ -95,7 +97,7 @@ export const TestClient = () => {
           tools={isRepeating && <button onClick={() => connection?.stopRepeating()}>{t.stop}</button>}
         >
           <Form
-            manual="try"
+            manual={manual}
             verb={t.publish}
             isDisabled={!connection}
             run={(field) => connection?.publish(messageOf(field), Number(field("repeat")))}
@@ -141,7 +143,7 @@ const Connect = ({ last }: { readonly last: Identity | undefined }) => {
       field("password")
     ).accepted
   return (
-    <Form manual="try" verb={t.connect} isDisabled={listeners.length === 0} run={connect}>
+    <Form manual={manual} verb={t.connect} isDisabled={listeners.length === 0} run={connect}>
       <Field label={c.user} name="user" defaultValue={last?.userName} placeholder={t.anonymous} />
       <Field label={c.password} name="password" type="password" autocomplete="new-password" />
       <Field label={c.client} name="id" defaultValue={last?.clientId ?? ownId} required />
@@ -247,3 +249,10 @@ const Content = ({ of: { payload, properties, qos, topic } }: { readonly of: Rec
     />
   </>
 )
+
+addPart("try", TestClient, {
+  title: texts.parts.try,
+  place: ["traffic", 4],
+  icon: "M21 3 3 10l7 4 4 7zM21 3 10 14",
+  manual
+})

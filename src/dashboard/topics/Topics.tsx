@@ -3,6 +3,7 @@ import { useLayoutEffect, useState } from "preact/hooks"
 import type { StreamsList } from "../../manage/streams/api.ts"
 import { login } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
+import { addPart } from "../state/parts.ts"
 import { route } from "../state/route.ts"
 import { useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
@@ -18,7 +19,7 @@ import { Tree } from "./Tree.tsx"
 
 const t = texts.topics
 
-export const Topics = () => {
+const Topics = () => {
   const { subject } = useShared(route)
   const { error, value } = useLive<StreamsList>("streams")
   const streams = error === undefined ? value?.streams : []
@@ -67,3 +68,10 @@ const TopicList = ({ current }: { readonly current: string | undefined }) => {
     </Card>
   )
 }
+
+addPart("topics", Topics, {
+  title: texts.parts.topics,
+  place: ["traffic", 2],
+  icon: "M4 4h7v4H4zM13 10h7v4h-7zM13 17h7v4h-7zM7.5 8v11H13M7.5 12H13",
+  manual: "docs/guides/dashboard.md#browse-all-topics-and-messages"
+})

@@ -12,7 +12,7 @@ export const keyOf = ({ field, topic }: ChartedField): string => field === "" ? 
 
 const current = () => {
   const { parameters, part, subject } = route.value
-  return part === "topics"
+  return part.name === "topics"
     ? { open: subject, keys: [...new Set(parameters.getAll("chart"))], range: parameters.get("range") ?? undefined }
     : { open: undefined, keys: [], range: undefined }
 }

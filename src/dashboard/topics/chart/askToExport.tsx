@@ -96,5 +96,6 @@ export const askToExport = (all: ReadonlyArray<Exported>, range: string, span: S
   }
   const usual = new Intl.NumberFormat().format(1.5).includes(",") ? "comma" : "point"
   const children = <Field label={t.style} name="style" options={t.styles} defaultValue={usual} wide />
-  question.set({ words: t, manual: "export", isQuiet: true, run, children })
+  const manual = "docs/guides/history.md#export-messages-to-csv-or-json"
+  question.set({ words: t, manual, isQuiet: true, run, children })
 }

@@ -1,15 +1,16 @@
 // The plugins of the operator.
-import type { ListedPlugin, PluginsList } from "../../manage/plugins/api.ts"
-import { inPath } from "../state/api.ts"
-import { change, useLive } from "../state/live.ts"
-import { route } from "../state/route.ts"
-import { texts } from "../texts.ts"
-import { Card } from "../widgets/Card.tsx"
-import { ctl } from "../widgets/Copy.tsx"
-import { Action } from "../widgets/Dialog.tsx"
-import { Table } from "../widgets/Table.tsx"
-import { Paragraph, Text } from "../widgets/Text.tsx"
-import { Counts, State } from "./State.tsx"
+import { inPath } from "../../dashboard/state/api.ts"
+import { change, useLive } from "../../dashboard/state/live.ts"
+import { addPart } from "../../dashboard/state/parts.ts"
+import { route } from "../../dashboard/state/route.ts"
+import { Counts, State } from "../../dashboard/system/State.tsx"
+import { texts } from "../../dashboard/texts.ts"
+import { Card } from "../../dashboard/widgets/Card.tsx"
+import { ctl } from "../../dashboard/widgets/Copy.tsx"
+import { Action } from "../../dashboard/widgets/Dialog.tsx"
+import { Table } from "../../dashboard/widgets/Table.tsx"
+import { Paragraph, Text } from "../../dashboard/widgets/Text.tsx"
+import type { ListedPlugin, PluginsList } from "./api.ts"
 
 const t = texts.plugins
 const c = texts.columns
@@ -19,7 +20,7 @@ const actionFor = ({ name, state }: ListedPlugin) => {
   return <Action words={t[order]} subject={name} run={() => change("POST", `plugins/${inPath(name)}/${order}`)} />
 }
 
-export const Plugins = () => {
+const Plugins = () => {
   const response = useLive<PluginsList>("plugins")
   return (
     <Card title={texts.parts.plugins} count={response.value?.plugins.length} command={ctl("plugins", "list")}>
@@ -49,3 +50,10 @@ export const Plugins = () => {
     </Card>
   )
 }
+
+addPart("plugins", Plugins, {
+  title: texts.parts.plugins,
+  place: ["setUp", 5],
+  icon: "M4 9h4a3 3 0 1 1 4 0h4v3a3 3 0 1 1 0 4v4H4z",
+  manual: "docs/guides/plugins.md"
+})

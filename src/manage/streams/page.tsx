@@ -1,29 +1,30 @@
 // The streams, which keep the history of topics, and the form for one of them.
-import type { ListedStream, StreamsList } from "../manage/streams/api.ts"
-import { commonFilter } from "../manage/streams/fieldTable.ts"
-import { Delayed } from "./Delayed.tsx"
-import { commandText, nameFor } from "./format/names.ts"
-import { bytesText, spanText } from "./format/numbers.ts"
-import { useDraft } from "./forms/basis.tsx"
-import { Editor } from "./forms/Editor.tsx"
-import { Fields, MoreFields, NameField } from "./forms/Fields.tsx"
-import { AddButton, type FormProps, ListOrForm } from "./forms/ListOrForm.tsx"
-import { useEntrance } from "./listeners/useEntrance.ts"
-import { PartFigures } from "./overview/Figures.tsx"
-import { inPath, login } from "./state/api.ts"
-import { useLive } from "./state/live.ts"
-import { go, route } from "./state/route.ts"
-import { texts } from "./texts.ts"
-import { Card } from "./widgets/Card.tsx"
-import { Command, ctl } from "./widgets/Copy.tsx"
-import { Table } from "./widgets/Table.tsx"
-import { NameLink, Time } from "./widgets/Text.tsx"
+import { Delayed } from "../../dashboard/Delayed.tsx"
+import { commandText, nameFor } from "../../dashboard/format/names.ts"
+import { bytesText, spanText } from "../../dashboard/format/numbers.ts"
+import { useDraft } from "../../dashboard/forms/basis.tsx"
+import { Editor } from "../../dashboard/forms/Editor.tsx"
+import { Fields, MoreFields, NameField } from "../../dashboard/forms/Fields.tsx"
+import { AddButton, type FormProps, ListOrForm } from "../../dashboard/forms/ListOrForm.tsx"
+import { useEntrance } from "../../dashboard/listeners/useEntrance.ts"
+import { PartFigures } from "../../dashboard/overview/Figures.tsx"
+import { inPath, login } from "../../dashboard/state/api.ts"
+import { useLive } from "../../dashboard/state/live.ts"
+import { addPart } from "../../dashboard/state/parts.ts"
+import { go, route } from "../../dashboard/state/route.ts"
+import { texts } from "../../dashboard/texts.ts"
+import { Card } from "../../dashboard/widgets/Card.tsx"
+import { Command, ctl } from "../../dashboard/widgets/Copy.tsx"
+import { Table } from "../../dashboard/widgets/Table.tsx"
+import { NameLink, Time } from "../../dashboard/widgets/Text.tsx"
+import type { ListedStream, StreamsList } from "./api.ts"
+import { commonFilter } from "./fieldTable.ts"
 
 const t = texts.streams
 const c = texts.columns
 const usual = ["filters", "max_age", "max_bytes"]
 
-export const Streams = () => (
+const Streams = () => (
   <ListOrForm kind="streams" form={StreamForm}>
     <List />
     <Delayed />
@@ -116,7 +117,7 @@ const StreamForm = ({ name }: FormProps) => {
   )
   return (
     <Editor
-      manual="stream"
+      manual="docs/guides/history.md#record-messages-in-a-stream"
       title={name === undefined ? t.new : t.one(name)}
       drafts={[stream]}
       removal={t.remove}
@@ -128,3 +129,10 @@ const StreamForm = ({ name }: FormProps) => {
     </Editor>
   )
 }
+
+addPart("streams", Streams, {
+  title: texts.parts.streams,
+  place: ["traffic", 3],
+  icon: "M3 8l9-4 9 4-9 4zM3 12l9 4 9-4M3 16l9 4 9-4",
+  manual: "docs/guides/history.md"
+})

@@ -1,20 +1,22 @@
 // The nodes of the broker. A broker without a cluster has one node.
-import type { JointStatus } from "../../manage/node/api.ts"
-import type { ClusterStatus } from "../../manage/cluster/api.ts"
-import { bytesText, spanText } from "../format/numbers.ts"
-import { useLive } from "../state/live.ts"
-import { route } from "../state/route.ts"
-import { texts } from "../texts.ts"
-import { Card } from "../widgets/Card.tsx"
-import { Command, ctl } from "../widgets/Copy.tsx"
-import { Table } from "../widgets/Table.tsx"
-import { Paragraph } from "../widgets/Text.tsx"
-import { State } from "./State.tsx"
+import { bytesText, spanText } from "../../dashboard/format/numbers.ts"
+import { useLive } from "../../dashboard/state/live.ts"
+import { addPart } from "../../dashboard/state/parts.ts"
+import { route } from "../../dashboard/state/route.ts"
+import { State } from "../../dashboard/system/State.tsx"
+import { texts } from "../../dashboard/texts.ts"
+import { Card } from "../../dashboard/widgets/Card.tsx"
+import { Command, ctl } from "../../dashboard/widgets/Copy.tsx"
+import { circle } from "../../dashboard/widgets/Icon.tsx"
+import { Table } from "../../dashboard/widgets/Table.tsx"
+import { Paragraph } from "../../dashboard/widgets/Text.tsx"
+import type { JointStatus } from "../node/api.ts"
+import type { ClusterStatus } from "./api.ts"
 
 const t = texts.cluster
 const c = texts.columns
 
-export const Cluster = () => (
+const Cluster = () => (
   <>
     <Nodes />
     <Card title={t.add}>
@@ -81,3 +83,10 @@ const Nodes = () => {
     </Card>
   )
 }
+
+addPart("cluster", Cluster, {
+  title: texts.parts.cluster,
+  place: ["system", 1],
+  icon: `${circle(12, 6, 3)}${circle(5, 18, 3)}${circle(19, 18, 3)}M10.5 9l-4 6M13.5 9l4 6M8 18h8`,
+  manual: "docs/operate/cluster.md"
+})

@@ -1,21 +1,22 @@
 // The connections to other brokers, and the form for one of them.
-import type { BridgesList, ListedBridge } from "../manage/bridges/api.ts"
-import type { BridgeDryRun } from "../manage/trials/api.ts"
-import { useDraft } from "./forms/basis.tsx"
-import { Editor } from "./forms/Editor.tsx"
-import { Fields, MoreFields, NameField } from "./forms/Fields.tsx"
-import { AddButton, FormLink, type FormProps, ListOrForm } from "./forms/ListOrForm.tsx"
-import { Steps, Tester } from "./forms/Tester.tsx"
-import { PartFigures } from "./overview/Figures.tsx"
-import { inPath } from "./state/api.ts"
-import { change, useLive } from "./state/live.ts"
-import { Counts, State } from "./system/State.tsx"
-import { texts } from "./texts.ts"
-import { Card } from "./widgets/Card.tsx"
-import { ctl } from "./widgets/Copy.tsx"
-import { Action } from "./widgets/Dialog.tsx"
-import { Table } from "./widgets/Table.tsx"
-import { Text } from "./widgets/Text.tsx"
+import { useDraft } from "../../dashboard/forms/basis.tsx"
+import { Editor } from "../../dashboard/forms/Editor.tsx"
+import { Fields, MoreFields, NameField } from "../../dashboard/forms/Fields.tsx"
+import { AddButton, FormLink, type FormProps, ListOrForm } from "../../dashboard/forms/ListOrForm.tsx"
+import { Steps, Tester } from "../../dashboard/forms/Tester.tsx"
+import { PartFigures } from "../../dashboard/overview/Figures.tsx"
+import { inPath } from "../../dashboard/state/api.ts"
+import { change, useLive } from "../../dashboard/state/live.ts"
+import { addPart } from "../../dashboard/state/parts.ts"
+import { Counts, State } from "../../dashboard/system/State.tsx"
+import { texts } from "../../dashboard/texts.ts"
+import { Card } from "../../dashboard/widgets/Card.tsx"
+import { ctl } from "../../dashboard/widgets/Copy.tsx"
+import { Action } from "../../dashboard/widgets/Dialog.tsx"
+import { Table } from "../../dashboard/widgets/Table.tsx"
+import { Text } from "../../dashboard/widgets/Text.tsx"
+import type { BridgeDryRun } from "../trials/api.ts"
+import type { BridgesList, ListedBridge } from "./api.ts"
 
 const t = texts.bridges
 const c = texts.columns
@@ -25,7 +26,7 @@ const actionFor = ({ name, state }: ListedBridge) => {
   return <Action words={t[order]} subject={name} run={() => change("POST", `bridges/${inPath(name)}/${order}`)} />
 }
 
-export const Bridges = () => (
+const Bridges = () => (
   <ListOrForm kind="bridges" form={BridgeForm}>
     <List />
   </ListOrForm>
@@ -85,7 +86,7 @@ const BridgeForm = ({ name }: FormProps) => {
   )
   return (
     <Editor
-      manual="bridge"
+      manual="docs/guides/edge-bridge.md#configure-the-bridge-on-the-gateway"
       title={name === undefined ? t.new : t.one(name)}
       drafts={[bridge]}
       removal={t.remove}
@@ -103,3 +104,10 @@ const PresentState = ({ name }: { readonly name: string }) => {
   const { value } = useLive<ListedBridge>(`bridges/${inPath(name)}`)
   return <div class="inset">{value && <State {...value} />}</div>
 }
+
+addPart("bridges", Bridges, {
+  title: texts.parts.bridges,
+  place: ["setUp", 3],
+  icon: "M4 8h16l-4-4M20 16H4l4 4",
+  manual: "docs/concepts/bridges.md"
+})
