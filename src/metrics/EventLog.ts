@@ -22,10 +22,18 @@ export const longestField = 1_000
 const levels: ReadonlyArray<LogLevel | "trace"> = ["trace", "debug", "info", "warning", "error"]
 const made = (fields: LazyFields): LogFields => {
   const all = withShownId(typeof fields === "function" ? fields() : fields)
-  const isLong = (value: LogFields[string]) => typeof value === "string" && value.length > longestField
-  return Object.values(all).some(isLong)
+  return hasLongField(all)
     ? Object.fromEntries(Object.entries(all).map(([name, value]) => [name, shortened(value)]))
     : all
+}
+
+/** A full queue calls this for each dropped message, so it allocates nothing. */
+const hasLongField = (fields: LogFields): boolean => {
+  for (const name in fields) {
+    const value = fields[name]
+    if (typeof value === "string" && value.length > longestField) return true
+  }
+  return false
 }
 
 /** The fields as a line of the log has them. */

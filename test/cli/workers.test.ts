@@ -113,6 +113,15 @@ describe("workers", { timeout: 300_000 }, () => {
     expect(fs.existsSync(path.join(node.directory, "workers"))).toBe(false)
   })
 
+  it("ctl sessions delete takes the sessions of all of them", async () => {
+    const node = await start()
+    for (let number = 0; number < 16; number++) await node.durable(`app-${number}`)
+    expect((await node.ctlInProcess("sessions", "delete", "--prefix", "app-")).stdout).toContain(
+      "deleted sessions: 16,"
+    )
+    expect(JSON.parse((await node.ctlInProcess("sessions", "list", "--json")).stdout).total).toBe(0)
+  })
+
   it("--kick sends the clients of a user away from all of them", async () => {
     const node = await start("--set", "authentication.links=users")
     const data = ["--data", node.directory]

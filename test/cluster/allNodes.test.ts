@@ -69,6 +69,16 @@ describe("the HTTP API of a cluster", { timeout: 120_000 }, () => {
     assert.deepInclude(again, { status: 404, body: { _tag: "NotFound", message: "no client m/1 is connected" } })
   })
 
+  it("counts and deletes the sessions that match on all nodes", async () => {
+    for (const node of nodes) await node.connect(5, { clientId: `app-${node.name}` })
+    await nodes[1]!.connect(5, { clientId: "meter" })
+    for (const [isDryRun, sessions] of [[true, 3], [false, 3], [true, 0]]) {
+      const { body } = await http.call("DELETE", `/api/v1/sessions?prefix=app-&dry_run=${isDryRun}`)
+      assert.deepInclude(body, { dry_run: isDryRun, sessions, missing: [] })
+    }
+    assert.isDefined(nodes[1]!.broker.sessions.get("meter"))
+  })
+
   it("gives other nodes the principal's role, and passes on no requests of publishers", async () => {
     const refused = await http.call("DELETE", "/api/v1/clients/x?node=b", { role: "viewer" })
     assert.deepInclude(refused, { status: 403 })

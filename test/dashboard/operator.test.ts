@@ -70,6 +70,19 @@ topics = [{ filter = "up/#" }]`)
     await ui.sees("disconnected by the administrator", ui.details)
   })
 
+  it("counts offline sessions, and deletes them", async () => {
+    const kept = { clean: false, properties: { sessionExpiryInterval: 3_600 } }
+    for (const id of ["app-1", "app-2"]) await (await broker.connect(id, kept)).endAsync()
+    await ui.page.getByRole("searchbox").fill("app-")
+    await ui.press("Offline", ui.region("Clients"))
+    await ui.sees("app-2")
+    await ui.press("Delete offline sessions")
+    await ui.fill(ui.page.getByRole("dialog"), { "Offline for at least (days)": "0" }, "Count")
+    await ui.sees("Delete 2 sessions?")
+    await ui.confirm("Delete")
+    await ui.sees("No client matches.")
+  })
+
   it("opens a topic, and shows its value and what changes", async () => {
     await ui.open("Topics")
     const boiler = await broker.connect("boiler")
