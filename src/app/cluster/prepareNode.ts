@@ -14,6 +14,7 @@ import { Membership } from "../../cluster/membership/Membership.ts"
 import { PeerClocks } from "../../cluster/PeerClocks.ts"
 import { ownSecret, readClusterFiles, readSecrets } from "../../cluster/readClusterFiles.ts"
 import { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
+import { Timestamps } from "../../cluster/replicas/Timestamps.ts"
 import { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
@@ -40,7 +41,7 @@ import { type ClusterRoutesNeeds, makeClusterRoutes } from "./makeClusterRoutes.
 import { makeClusterTransport } from "./makeClusterTransport.ts"
 import { nextEpoch } from "./nextEpoch.ts"
 import { readOwnData } from "./readOwnData.ts"
-import type { ReplicatedParts } from "./startReplication.ts"
+import { hasPermanentTombstone, type ReplicatedParts } from "./startReplication.ts"
 
 /** The node does not listen or connect yet, so parts can still be added to `cluster`. */
 export const prepareNode = Effect.fnUntraced(function* (
@@ -51,7 +52,8 @@ export const prepareNode = Effect.fnUntraced(function* (
 ): Effect.fn.Return<PreparedNode, ClusterFailed | StoreFailure> {
   const { settings } = foundation
   const { engine, journal } = store
-  const data = yield* readOwnData(settings, store, replicated)
+  const recordTimestamps = new Timestamps(hasPermanentTombstone)
+  const data = yield* readOwnData(settings, store, replicated, recordTimestamps)
   // A restored or adopted store may come from a machine whose clock was ahead. With a lower epoch, new messages would
   // count as old. The epoch of a lease is higher already, and the next holder replaces only that one.
   const lease = leaseOf(engine)
@@ -62,14 +64,14 @@ export const prepareNode = Effect.fnUntraced(function* (
   yield* restoreClusterTime(node.time, store)
   const { key, kind, value } = storedMemberRecord(node.links.self)
   journal.putRecord(kind, key, value)
-  return node
+  return { ...node, recordTimestamps }
 })
 
 const makeParts = Effect.fnUntraced(function* (
   needs: ClusterRoutesNeeds & { readonly epoch: number },
   lease: HeldLease | undefined,
   data: OwnData | undefined
-): Effect.fn.Return<PreparedNode, ClusterFailed> {
+): Effect.fn.Return<Omit<PreparedNode, "recordTimestamps">, ClusterFailed> {
   const { core, counters, journal, log, scheduler, settings } = needs
   const secrets = yield* readSecrets(settings.cluster)
   const transport = yield* makeClusterTransport(settings.cluster, log, counters, () => scheduler.now)
@@ -100,7 +102,11 @@ const makeParts = Effect.fnUntraced(function* (
     onPortClosed: (name) => cluster.post(() => membership.refused(name))
   })
   const cluster = new Cluster(scheduler, links)
-  const guard = data && new JoinGuard(links, journal, () => scheduler.now, data)
+  const members = (): ReadonlySet<string> => {
+    const known = [...membership.table.members.keys()].filter((name) => membership.status(name) !== undefined)
+    return new Set([...links.peers.keys(), ...routes.others(), ...known].filter((name) => name !== membership.self))
+  }
+  const guard = data && new JoinGuard(links, members, () => scheduler.now, data)
   // The first part sends the first frame on a link.
   if (guard !== undefined) cluster.add(guard)
   const lifecycle: Lifecycle = { state: "member", isStopping: false, recoveries: new Set() }

@@ -1,12 +1,8 @@
-// Finds out at a start where the settings, users, access rules and API keys of this node come from. A node without a
-// cluster records nothing. So data without a provenance is from before the cluster, or from an earlier release.
+// Finds out at a start where the replicated records of this node come from. A node without a cluster records nothing.
+// So data without a provenance is from before the cluster, or from an earlier release.
 import { Effect } from "effect"
 import { createHash } from "node:crypto"
 import { join } from "node:path"
-import { accountKind } from "../../access/accounts/Account.ts"
-import { keyKind } from "../../access/keys/ApiKeys.ts"
-import { ruleKind } from "../../access/rules/RuleDatabase.ts"
-import { userKind } from "../../access/users/User.ts"
 import type { OwnData } from "../../cluster/membership/JoinGuard.ts"
 import {
   noProvenance,
@@ -15,30 +11,45 @@ import {
   provenanceRecord,
   wasMember
 } from "../../cluster/membership/Provenance.ts"
-import { recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
-import { timestampOf } from "../../cluster/replicas/Timestamps.ts"
+import { capabilitiesCodec, capabilitiesKind } from "../../cluster/membership/Restrictions.ts"
+import { recordTimeKind, splitKey } from "../../cluster/replicas/RecordReplica.ts"
+import { timestampOf, type Timestamps } from "../../cluster/replicas/Timestamps.ts"
 import { memberKind } from "../../cluster/routes/ClusterRoutes.ts"
 import { nodeDefaults } from "../../config/sections/node.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { readRevisions, revisionKind } from "../../manage/config/stored/Revisions.ts"
+import { readRevisions } from "../../manage/config/stored/Revisions.ts"
+import { recordKinds } from "../../manage/recordKinds.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
-import type { Engine, StoreFailure } from "../../store/Engine.ts"
-import { recordState } from "../../store/StoredState.ts"
+import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
+import { loader, recordState } from "../../store/StoredState.ts"
 import { provenanceKind, readStoredMember } from "../../store/workers/storedMember.ts"
 import type { DurableStore } from "../store/openStore.ts"
+import { DeclaredRestrictions } from "./declaredRestrictions.ts"
 import type { ReplicatedParts } from "./startReplication.ts"
 
 type Reader = Pick<Engine, "readRecords">
 
 const emptyStore: Reader = { readRecords: () => Effect.succeed([]) }
-const accessKinds = [userKind, ruleKind, keyKind, accountKind].map(({ name }) => name)
+const kindNames = recordKinds.map(({ name }) => name)
+/** Release 0.3.0 makes the origin from these kinds, in this order. Other kinds count only in a store without these. */
+const originKinds = ["user", "rule", "api_key", "account"]
+
+const needsConsent = (kind: string, key: string): boolean =>
+  recordKinds.find(({ name }) => name === kind)?.join.needsConsent(key) === true
+
+/** A tombstone counts too, because it would delete the cluster's record with that key. */
+const isOwnData = ({ key, kind, value }: RecordRow): boolean =>
+  kind === recordTimeKind
+    ? timestampOf(value)?.deleted === true && needsConsent(...splitKey(key))
+    : needsConsent(kind, key)
 
 /** Returns undefined if the cluster consists of the workers of one node. */
 export const readOwnData = Effect.fnUntraced(function* (
   settings: Settings,
   store: DurableStore,
-  { accounts, keys, revisions, rules, users }: ReplicatedParts
+  { records, settings: inForce }: ReplicatedParts,
+  timestamps: Timestamps
 ): Effect.fn.Return<OwnData | undefined, StoreFailure> {
   const { engine = emptyStore, journal } = store
   const { name, worker } = settings.node
@@ -50,12 +61,17 @@ export const readOwnData = Effect.fnUntraced(function* (
     return undefined
   }
   const provenance = yield* provenanceAtStart(engine, settings)
+  const stored: Array<readonly [string, ReadonlyArray<string>]> = []
+  const restore = loader(capabilitiesCodec.decode, (members) => stored.push(...members))
+  yield* recordState(store, { [capabilitiesKind]: restore }).restore
   return {
     provenance: provenance ?? noProvenance,
     belongs: provenance === undefined ? worker <= 1 : provenance.accepts !== undefined,
     // While the number of workers changes, they run in one process under their former names.
     family: worker === 0 ? [] : [nodeOf(name), `${process.pid} ${performance.timeOrigin}`],
-    hasData: () => users.size + keys.size + accounts.size > 0 || revisions.all.length + rules.list.length > 0
+    hasData: () => timestamps.some((key) => needsConsent(...splitKey(key))),
+    hasSeen: ({ node, time }) => timestamps.some((_, one) => one.node === node && one.time >= time),
+    restrictions: { declared: yield* DeclaredRestrictions, settings: inForce, records, journal, stored }
   }
 })
 
@@ -64,13 +80,21 @@ export const provenanceAtStart = Effect.fnUntraced(function* (
   reader: Reader,
   settings: Settings
 ): Effect.fn.Return<Provenance | undefined, StoreFailure> {
+  if (!(yield* hasOwnData(reader))) return undefined
   const stored = yield* readProvenance(reader, settings)
-  const rows = yield* Effect.forEach([revisionKind.name, ...accessKinds], (kind) => reader.readRecords(kind, "", 1))
-  const isKnown = wasMember(stored) || stored.origin !== "" || stored.accepts !== undefined
-  if (isKnown && rows.flat().length > 0) return stored
-  if (wasMember(stored) || settings.node.worker > 1) return undefined
-  const origin = yield* originOf(reader)
-  return origin === undefined ? undefined : { origin, marks: [] }
+  if (wasMember(stored) || stored.origin !== "" || stored.accepts !== undefined) return stored
+  return settings.node.worker > 1 ? undefined : { origin: yield* originOf(reader), marks: [] }
+})
+
+const hasOwnData = Effect.fnUntraced(function* (reader: Reader) {
+  for (const kind of [...kindNames, recordTimeKind]) {
+    for (let after: string | undefined = ""; after !== undefined;) {
+      const page: ReadonlyArray<RecordRow> = yield* reader.readRecords(kind, after, after === "" ? 1 : 1_000)
+      if (page.some(isOwnData)) return true
+      after = page.at(-1)?.key
+    }
+  }
+  return false
 })
 
 const readProvenance = Effect.fnUntraced(function* (
@@ -107,11 +131,11 @@ const originOf = Effect.fnUntraced(function* (reader: Reader) {
   const oldest = (yield* readRevisions(reader)).at(-1)
   if (oldest !== undefined) return oldest.id
   const parts: Array<Uint8Array | string> = []
-  for (const kind of accessKinds) yield* eachRecord(reader, kind, ({ key, value }) => parts.push(key, value))
-  // Workers remember a deleted user, and would delete the cluster's user of that name.
-  yield* eachRecord(reader, recordTimeKind, ({ key, value }) => {
-    if (timestampOf(value)?.deleted && accessKinds.some((kind) => key.startsWith(kind))) parts.push(key, value)
-  })
-  if (parts.length === 0) return undefined
+  const add = (row: RecordRow) => isOwnData(row) && parts.push(row.key, row.value)
+  for (const kinds of [originKinds, kindNames]) {
+    for (const kind of kinds) yield* eachRecord(reader, kind, add)
+    yield* eachRecord(reader, recordTimeKind, (row) => kinds.includes(splitKey(row.key)[0]) && add(row))
+    if (parts.length > 0) break
+  }
   return parts.reduce((hash, part) => hash.update(part), createHash("sha256")).digest().toString("hex", 0, 8)
 })

@@ -2,7 +2,7 @@
 // manage/recordKinds.ts. Their timestamps are read from the store before the first link is up. An entry without a
 // timestamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
-import { RecordReplica, recordTimeKind } from "../../cluster/replicas/RecordReplica.ts"
+import { RecordReplica, recordTimeKind, splitKey } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
 import { RetainedReplica, retainedTimeKind } from "../../cluster/replicas/RetainedReplica.ts"
 import { awaitedKind } from "../../cluster/sessions/reconcile/AwaitedMembers.ts"
@@ -20,11 +20,17 @@ import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
 
 const digestMillis = 10_000
+/** Each permanent tombstone takes some 200 bytes of memory. */
+const maxPermanent = 100_000
+
+const permanentKinds = new Set(recordKinds.flatMap(({ deletion, name }) => deletion === "permanent" ? name : []))
+
+export const hasPermanentTombstone = (key: string): boolean => permanentKinds.has(splitKey(key)[0])
 
 export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 
 export const makeReplicas = (
-  { cluster, links, tokens }: PreparedNode,
+  { cluster, guard, links, recordTimestamps, tokens }: PreparedNode,
   { cluster: services, journal, retainer, scheduler, settings, topics }: ConnectionServices,
   replicated: ReplicatedParts,
   bridges: BridgeRegister
@@ -47,6 +53,9 @@ export const makeReplicas = (
   })
   const records: RecordReplica = new RecordReplica({
     ...shared,
+    timestamps: recordTimestamps,
+    guard,
+    maxPermanent,
     kept: new Map([...replicated.records.all, replicated.revisions, bridges].map((one) => [one.kind.name, one])),
     wake: () => cluster.post(() => records.flush())
   })

@@ -1,5 +1,4 @@
-// `emqttd store prepare-join`: archives the settings, users, access rules and API keys of a node that does not run, so
-// that a cluster accepts it.
+// `emqttd store prepare-join`: archives the replicated records of a node that does not run, so that a cluster accepts it.
 // Invariants: the archive is on disk before anything is deleted. The first worker's store changes last, so the node
 // stays foreign if the command is interrupted.
 import { Clock, Effect } from "effect"
@@ -44,7 +43,7 @@ export const prepareJoin = Effect.fnUntraced(function* (
     const lists = yield* Effect.forEach(stores, ({ reader }) => contentOf(reader, asMerge))
     return { content: [...new Set(lists.flat())].map(plain), workers: stores.map(({ worker }) => worker) }
   }))
-  const report = content.length === 0 ? ["This node has no settings, users, access rules or API keys."] : [
+  const report = content.length === 0 ? ["This node has no settings, users, bans or other records."] : [
     merge ? "The cluster gets these, unless it has its own of the same name:" : "This node gives these up:",
     ...content.map((line) => `  ${line}`)
   ]

@@ -1,14 +1,15 @@
-// Keeps foreign nodes out of the cluster (Provenance.ts), and remembers the refusals for the operator. The handshake asks
-// it. A standing can change after that, so it is also the first frame on a link, and is sent again at each change.
+// Keeps nodes out of the cluster that are foreign (Provenance.ts), lack a restriction (Restrictions.ts) or have missed
+// dropped tombstones. It remembers the refusals for the operator. The handshake asks it. A standing can change after
+// that, so it is also the first frame on a link, and is sent again at each change.
 // Invariant: a peer and the own store get a new provenance before the data that belongs to it. So neither a crash nor
 // a chain of empty nodes mixes two origins.
 import { isDeepStrictEqual } from "node:util"
 import { BoundedMap } from "../../std/BoundedMap.ts"
-import type { Journal } from "../../store/Journal.ts"
 import { type BusPart, FrameKind, type Peer } from "../Bus.ts"
 import { Refusal } from "../links/handshake.ts"
 import type { LinkGuard, Objection } from "../links/Link.ts"
 import type { Links } from "../links/Links.ts"
+import type { Timestamp } from "../replicas/Timestamps.ts"
 import {
   areForeign,
   isEmpty,
@@ -21,6 +22,7 @@ import {
   wasMember,
   withMarks
 } from "./Provenance.ts"
+import { type Restriction, Restrictions, type RestrictionsOptions } from "./Restrictions.ts"
 
 export interface OwnData {
   readonly provenance: Provenance
@@ -28,6 +30,9 @@ export interface OwnData {
   readonly belongs: boolean
   readonly family: Standing["family"]
   readonly hasData: () => boolean
+  /** True if the node has this change, or a later one of the same node. */
+  readonly hasSeen: (change: Timestamp) => boolean
+  readonly restrictions: Omit<RestrictionsOptions, "members">
 }
 
 export interface JoinRefusal {
@@ -41,20 +46,33 @@ export interface JoinRefusal {
 const maxRefusals = 32
 /** A refusal is shown for this time after its last repetition, in ms. */
 const shownMillis = 300_000
+/** A restriction can arrive from a peer, so linked nodes that lack one are checked at this interval, in ms. */
+const recheckMillis = 1_000
+
+/** The name of the capability to keep permanent tombstones, and to check the horizon of a peer. */
+export const horizonCapability = "tombstone horizon"
 
 export class JoinGuard implements BusPart, LinkGuard {
   readonly kinds = [FrameKind.Standing]
+  readonly restrictions: Restrictions
   private readonly links: Links
-  private readonly journal: Pick<Journal, "putRecord">
   private readonly now: () => number
   private readonly data: OwnData
   private provenance: Provenance
+  private recheckAt = 0
+  private readonly horizonRule: Restriction = {
+    name: horizonCapability,
+    title: "deletions whose tombstones have been dropped",
+    since: "0.4.0",
+    isOn: () => this.horizon !== undefined
+  }
   private readonly peers = new Map<string, Standing>()
   private readonly refusedNodes = new BoundedMap<string, JoinRefusal>(maxRefusals)
 
-  constructor(links: Links, journal: JoinGuard["journal"], now: () => number, data: OwnData) {
+  constructor(links: Links, members: RestrictionsOptions["members"], now: () => number, data: OwnData) {
     this.links = links
-    this.journal = journal
+    const declared = [this.horizonRule, ...data.restrictions.declared]
+    this.restrictions = new Restrictions({ ...data.restrictions, declared, members })
     this.now = now
     this.data = data
     this.provenance = data.provenance
@@ -72,6 +90,21 @@ export class JoinGuard implements BusPart, LinkGuard {
 
   get refusals(): ReadonlyArray<JoinRefusal> {
     return [...this.refusedNodes.values()].filter(({ lastAt }) => this.now() - lastAt < shownMillis)
+  }
+
+  get horizon(): Timestamp | undefined {
+    return this.provenance.horizon
+  }
+
+  keepsPermanent(peer: string): boolean {
+    return this.restrictions.has(peer, this.horizonRule)
+  }
+
+  /** Call this before tombstones are dropped. Returns false while a member of an earlier release needs them. */
+  raiseHorizon({ node, time }: Timestamp): boolean {
+    if (this.restrictions.obstacleTo(this.horizonRule) !== undefined) return false
+    if (time > (this.horizon?.time ?? 0)) this.keep({ ...this.provenance, horizon: { time, node } })
+    return true
   }
 
   /** Declares the data of this node to be that of its cluster. A refused node cannot get in by this. */
@@ -95,7 +128,10 @@ export class JoinGuard implements BusPart, LinkGuard {
     // An empty node is about to get the data of its peers.
     const sides = new Map([[this.links.self.name, own], ...isEmpty(own) ? this.peers : []])
     const conflict = [...sides].find(([other, ours]) => other !== name && areForeign(ours, theirs))
-    return conflict && this.advice([conflict, [name, theirs]])
+    if (conflict !== undefined) return this.advice([conflict, [name, theirs]])
+    if (!this.hasMissed(theirs.horizon)) return this.restrictions.whyTooOld(name, theirs.capabilities)
+    return `${this.links.self.name} was away for so long that it could bring back deleted credentials. Stop it, and run ` +
+      "`emqttd store prepare-join` there. It then gets the records of the cluster"
   }
 
   refused(node: string, reason: string): void {
@@ -105,8 +141,10 @@ export class JoinGuard implements BusPart, LinkGuard {
 
   linkUp({ name }: Peer): void {
     const standing = this.links.links.get(name)?.theirs?.standing ?? ""
-    this.peers.set(name, standingOf(standing))
-    if (standing === "") this.accept(name, standingOf(standing))
+    const theirs = standingOf(standing)
+    this.peers.set(name, theirs)
+    this.restrictions.learn(name, theirs.capabilities)
+    if (standing === "") this.accept(name, theirs)
     else this.tell(name)
   }
 
@@ -120,8 +158,24 @@ export class JoinGuard implements BusPart, LinkGuard {
     else this.links.links.get(name)?.refuse(objection.code, this.now(), objection.detail)
   }
 
+  tick(now: number): void {
+    if (now < this.recheckAt) return
+    this.recheckAt = now + recheckMillis
+    for (const [name, { capabilities }] of this.peers) {
+      const reason = this.restrictions.whyTooOld(name, capabilities)
+      if (reason !== undefined) this.links.links.get(name)?.refuse(Refusal.Foreign, now, reason)
+    }
+  }
+
   private get own(): Standing {
-    return { ...this.provenance, hasData: this.data.hasData(), family: this.data.family }
+    const { family, hasData } = this.data
+    return { ...this.provenance, hasData: hasData(), family, capabilities: this.restrictions.names }
+  }
+
+  /** A merge brings old records on purpose. */
+  private hasMissed(horizon: Timestamp | undefined): boolean {
+    if (horizon === undefined || horizon.time <= (this.horizon?.time ?? 0)) return false
+    return this.provenance.accepts !== "all" && this.data.hasData() && !this.data.hasSeen(horizon)
   }
 
   private get currentMarks(): ReadonlyArray<string> {
@@ -145,10 +199,12 @@ export class JoinGuard implements BusPart, LinkGuard {
     // Neither the workers of a foreign node nor copies of its store make each other members.
     const joins = !isSibling && (wasMember(own) || wasMember(theirs))
     const { accepts } = isUndecided(own) ? theirs : own
+    const { horizon } = (theirs.horizon?.time ?? 0) > (own.horizon?.time ?? 0) ? theirs : own
     const next = {
       origin: own.origin || theirs.origin,
       marks: withMarks(own.marks, theirs.marks, joins ? this.currentMarks : []),
-      ...(isSibling && accepts !== undefined && { accepts })
+      ...(isSibling && accepts !== undefined && { accepts }),
+      ...(horizon !== undefined && { horizon })
     }
     if (!isDeepStrictEqual(next, this.provenance)) this.keep(next)
   }
@@ -156,7 +212,7 @@ export class JoinGuard implements BusPart, LinkGuard {
   private keep(provenance: Provenance): void {
     this.provenance = provenance
     const { key, kind, value } = provenanceRecord(provenance)
-    this.journal.putRecord(kind, key, value)
+    this.data.restrictions.journal.putRecord(kind, key, value)
     for (const name of this.peers.keys()) this.tell(name)
   }
 
@@ -169,7 +225,7 @@ export class JoinGuard implements BusPart, LinkGuard {
   /** Both nodes get the same text. */
   private advice(nodes: ReadonlyArray<readonly [string, Standing]>): string {
     const [stranger, another] = nodes.filter(([, standing]) => this.isFromOutside(standing))
-    const data = "settings, users, access rules or API keys"
+    const data = "settings, users, bans or other records"
     const problem = stranger !== undefined && another === undefined
       ? `${stranger[0]} has ${data} from outside this cluster. Stop it`
       : `${nodes.map(([name]) => name).sort().join(" and ")} each have their own ${data}. Stop the one that joins`

@@ -1,5 +1,5 @@
-// Says where the settings, users, access rules and API keys of a node come from, and decides whether two nodes may
-// share them. A node keeps its provenance in its store and shows it in each handshake. Pure.
+// Says where the replicated records of a node come from, and decides whether two nodes may share them. A node keeps its
+// provenance in its store and shows it in each handshake. Pure.
 import { Option, Schema } from "effect"
 import { createHmac } from "node:crypto"
 import { readJson } from "../../platform/json/readJson.ts"
@@ -15,17 +15,21 @@ const fields = {
    * Holds until the next link to another node. "members": an earlier release was in some cluster with this store.
    * "all": the operator has asked for a merge.
    */
-  accepts: Schema.optionalKey(Schema.Literals(["members", "all"]))
+  accepts: Schema.optionalKey(Schema.Literals(["members", "all"])),
+  /** The newest permanent tombstone that the cluster has dropped (replicas/RecordReplica.ts). */
+  horizon: Schema.optionalKey(Schema.Struct({ time: Schema.Finite, node: Schema.String }))
 }
 const Provenance = Schema.Struct(fields)
 export type Provenance = typeof Provenance.Type
 
 export const Standing = Schema.Struct({
   ...fields,
-  /** True if the node has settings, users, access rules or API keys. */
+  /** True if the node has records, or tombstones of records, that a cluster takes only with consent. */
   hasData: Schema.Boolean,
   /** The workers of one node have one of these texts in common. */
-  family: Schema.Array(Schema.String)
+  family: Schema.Array(Schema.String),
+  /** The restrictions that the node enforces (Restrictions.ts). Releases before 0.4.0 send none. */
+  capabilities: Schema.optionalKey(Schema.Array(Schema.String))
 })
 /** The provenance as a running node shows it to others. */
 export type Standing = typeof Standing.Type

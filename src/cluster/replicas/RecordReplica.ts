@@ -1,20 +1,36 @@
-// Keeps records equal on all nodes: users, access rules and bans. It is a Replica with the kind and key of a record as
-// its key. The values stay in memory, because the parts that own the records do not keep the bytes.
+// Keeps records equal on all nodes, such as users, access rules and bans. It is a Replica with the kind and key of a
+// record as its key. The values stay in memory, because the parts that own the records do not keep the bytes.
 // A change from another node does not count as a change of this one.
+// Invariant: a record with a permanent tombstone never comes back. Above `maxPermanent` the oldest of these tombstones
+// are dropped. The newest dropped one is the horizon, and the guard refuses a node that has not seen it.
 import type { RecordRow } from "../../store/Engine.ts"
 import type { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { FrameKind } from "../Bus.ts"
+import { millisOf } from "../HybridClock.ts"
+import type { JoinGuard } from "../membership/JoinGuard.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
-import { timestampBytes } from "./Timestamps.ts"
+import { type Timestamp, timestampBytes, winsOver } from "./Timestamps.ts"
 
 /** The kind of the stored timestamps. Each record has one. */
 export const recordTimeKind = "cluster_record"
 
 export type RecordReplicaOptions =
   & Omit<ReplicaOptions<Uint8Array>, "codec" | "frames" | "get" | "keepTimestamp" | "timestampKind" | "take">
-  & { readonly kept: ReadonlyMap<string, ReplicatedRecords<unknown>> }
+  & {
+    readonly kept: ReadonlyMap<string, ReplicatedRecords<unknown>>
+    /** Undefined if the cluster consists of the workers of one node. They wait for each other. */
+    readonly guard: Pick<JoinGuard, "horizon" | "keepsPermanent" | "raiseHorizon"> | undefined
+    readonly maxPermanent: number
+  }
 
 const separator = "\u0000"
+const trimMillis = 60_000
+
+/** Splits the key of a timestamp into the kind and the key of its record. */
+export const splitKey = (key: string): readonly [kind: string, key: string] => {
+  const end = key.indexOf(separator)
+  return [key.slice(0, end), key.slice(end + 1)]
+}
 
 /** The record of a timestamp that loses against all others, also those that this function has made before `time`. */
 export const losingTimestampOf = ({ key, kind }: RecordRow, time: number): RecordRow => ({
@@ -26,8 +42,10 @@ export const losingTimestampOf = ({ key, kind }: RecordRow, time: number): Recor
 
 export class RecordReplica extends Replica<Uint8Array> {
   private readonly values: Map<string, Uint8Array>
-  private readonly replicated: ReadonlyMap<string, ReplicatedRecords<unknown>>
+  private readonly own: RecordReplicaOptions
   private taking = false
+  private trimDueAt = 0
+  private trimmedUntil = 0
 
   constructor(options: RecordReplicaOptions) {
     const values = new Map<string, Uint8Array>()
@@ -41,12 +59,20 @@ export class RecordReplica extends Replica<Uint8Array> {
       codec: { write: (to, value) => void to.data(value), read: (from) => from.data() }
     })
     this.values = values
-    this.replicated = options.kept
+    this.own = options
+    this.timestampListeners.add((peer, _, theirs) => this.renewFor(peer, theirs))
+  }
+
+  override tick(now: number): void {
+    super.tick(now)
+    if (now < this.trimDueAt) return
+    this.trimDueAt = now + trimMillis
+    this.trim()
   }
 
   /** Called by the journal for every changed record. Null if the record was deleted. */
   recorded(kind: string, key: string, value: Uint8Array | null): void {
-    if (this.taking || !this.replicated.has(kind)) return
+    if (this.taking || !this.own.kept.has(kind)) return
     this.keep(`${kind}${separator}${key}`, value)
     this.changed(`${kind}${separator}${key}`, value)
   }
@@ -57,17 +83,49 @@ export class RecordReplica extends Replica<Uint8Array> {
     this.adopt(`${kind}${separator}${key}`)
   }
 
+  protected override keepsOld(key: string, time: number): boolean {
+    return this.timestamps.isPermanent(key) && time > this.horizon
+  }
+
+  private get horizon(): number {
+    return this.own.guard?.horizon?.time ?? 0
+  }
+
+  /** An earlier release ignores old tombstones. So a record that it still has is deleted again, with a later time. */
+  private renewFor(peer: string, theirs: ReadonlyMap<string, Timestamp>): void {
+    if (this.own.guard?.keepsPermanent(peer) !== false) return
+    for (const [key, timestamp] of theirs) {
+      const own = this.timestamps.get(key)
+      if (own?.deleted !== true || !this.timestamps.isPermanent(key) || !winsOver(own, timestamp)) continue
+      if (millisOf(own.time) + this.own.rememberMillis < this.own.clock.millis) this.changed(key, null, own.time)
+    }
+  }
+
+  private trim(): void {
+    const { horizon, timestamps } = this
+    const excess = timestamps.tombstones.permanent - this.own.maxPermanent
+    if (excess <= 0 && horizon === this.trimmedUntil) return
+    const dropped = [...timestamps]
+      .filter(([key, { deleted, time }]) => deleted && timestamps.isPermanent(key) && this.isOld(time))
+      .sort(([, one], [, other]) => one.time - other.time)
+      .filter(([, { time }], index) => index < excess || time <= horizon)
+    const [, newest] = dropped.at(-1) ?? []
+    if (newest !== undefined && this.own.guard?.raiseHorizon(newest) === false) return
+    for (const [key] of dropped) this.forget(key)
+    this.trimmedUntil = this.horizon
+  }
+
   private keep(key: string, value: Uint8Array | null): void {
     if (value === null) this.values.delete(key)
     else this.values.set(key, value)
   }
 
   private takeIn(key: string, value: Uint8Array | null): boolean {
-    const end = key.indexOf(separator)
-    const records = this.replicated.get(key.slice(0, end))
+    const [kind, ownKey] = splitKey(key)
+    const records = this.own.kept.get(kind)
     if (records === undefined) return false
     this.taking = true
-    const taken = records.take(key.slice(end + 1), value)
+    const taken = records.take(ownKey, value)
     this.taking = false
     if (taken) this.keep(key, value)
     return taken

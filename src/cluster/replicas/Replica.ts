@@ -13,7 +13,8 @@ import { bucketCount, type Timestamp, timestampOf, Timestamps, winsOver } from "
 export interface ReplicaOptions<A> extends Pick<ClusterContext, "bus" | "clock" | "journal" | "now"> {
   /** Pause between two comparisons of digests, in ms. */
   readonly digestMillis: number
-  /** How long a tombstone is kept. A node must not be offline for longer. */
+  readonly timestamps?: Timestamps
+  /** How long a tombstone is kept, unless it is permanent. A node must not be offline for longer. */
   readonly rememberMillis: number
   /** True while a member that is never forgotten may need older tombstones. */
   readonly keepsTombstones?: () => boolean
@@ -40,7 +41,7 @@ const sweptPerTick = 2_000
 
 export class Replica<A> implements BusPart {
   readonly kinds: ReadonlyArray<FrameKind>
-  readonly timestamps = new Timestamps()
+  readonly timestamps: Timestamps
   /** They get the timestamps of one bucket whenever a peer sends them. */
   readonly timestampListeners = new Set<
     (peer: string, bucket: number, timestamps: ReadonlyMap<string, Timestamp>) => void
@@ -57,6 +58,7 @@ export class Replica<A> implements BusPart {
 
   constructor(options: ReplicaOptions<A>) {
     this.options = options
+    this.timestamps = options.timestamps ?? new Timestamps()
     const { delta, digest, request } = options.frames
     this.kinds = [delta, digest, request]
   }
@@ -102,13 +104,8 @@ export class Replica<A> implements BusPart {
    * pass the loss on as a deletion.
    */
   forgetMissing(): void {
-    const { get, journal, timestampKind } = this.options
-    for (let bucket = 0; bucket < bucketCount; bucket++) {
-      for (const [key, { deleted }] of [...this.timestamps.bucket(bucket)]) {
-        if (deleted || get(key) !== undefined) continue
-        this.timestamps.remove(key)
-        journal.deleteRecord(timestampKind, key)
-      }
+    for (const [key, { deleted }] of this.timestamps) {
+      if (!deleted && this.options.get(key) === undefined) this.forget(key)
     }
   }
 
@@ -256,9 +253,8 @@ export class Replica<A> implements BusPart {
   }
 
   private onChange({ content, key, node, time }: Change<A>): void {
-    const { bus, clock, get, rememberMillis, take } = this.options
-    const forgotten = content === null && time > 0 && millisOf(time) + rememberMillis < clock.millis &&
-      this.options.keepsTombstones?.() !== true
+    const { bus, clock, get, take } = this.options
+    const forgotten = content === null && time > 0 && this.isOld(time) && !this.keepsOld(key, time)
     if (!clock.observe(time) || forgotten || !winsOver({ time, node }, this.timestamps.get(key))) return
     // A crash has taken this change from the node's own store. So it is older than every change of this process.
     if (node === bus.self.name && this.backdatedKeys.has(key)) this.changed(key, get(key) ?? null, time + 1)
@@ -273,17 +269,31 @@ export class Replica<A> implements BusPart {
     if (this.options.journal.enabled) this.options.keepTimestamp(key, value.slice())
   }
 
+  /** True if a tombstone of this time would have expired. */
+  protected isOld(time: number): boolean {
+    const { clock, keepsTombstones, rememberMillis } = this.options
+    return millisOf(time) + rememberMillis < clock.millis && keepsTombstones?.() !== true
+  }
+
+  /** True if this node takes such a tombstone from a peer although it is old. */
+  protected keepsOld(_key: string, _time: number): boolean {
+    return false
+  }
+
+  protected forget(key: string): void {
+    this.timestamps.remove(key)
+    this.backdatedKeys.delete(key)
+    if (this.options.journal.enabled) this.options.journal.deleteRecord(this.options.timestampKind, key)
+  }
+
   private sweep(): void {
+    const { isPermanent, tombstones } = this.timestamps
     if (this.options.keepsTombstones?.() === true) return
-    const before = this.options.clock.millis - this.options.rememberMillis
     let looked = 0
-    for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && this.timestamps.tombstones > 0; buckets++) {
-      for (const [key, { deleted, time }] of [...this.timestamps.bucket(this.sweepBucket)]) {
+    for (let buckets = 0; buckets < bucketCount && looked < sweptPerTick && tombstones.expiring > 0; buckets++) {
+      for (const [key, { deleted, time }] of this.timestamps.bucket(this.sweepBucket)) {
         looked++
-        if (!deleted || millisOf(time) >= before) continue
-        this.timestamps.remove(key)
-        this.backdatedKeys.delete(key)
-        if (this.options.journal.enabled) this.options.journal.deleteRecord(this.options.timestampKind, key)
+        if (deleted && !isPermanent(key) && this.isOld(time)) this.forget(key)
       }
       this.sweepBucket = (this.sweepBucket + 1) % bucketCount
     }

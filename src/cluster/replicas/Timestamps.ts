@@ -23,7 +23,13 @@ export class Timestamps {
   private readonly byKey: ReadonlyArray<Map<string, Held>> = Array.from({ length: bucketCount }, () => new Map())
   /** Two numbers for each bucket. */
   readonly digest = new Uint32Array(bucketCount * 2)
-  tombstones = 0
+  /** True for the keys whose tombstones do not expire. */
+  readonly isPermanent: (key: string) => boolean
+  readonly tombstones = { expiring: 0, permanent: 0 }
+
+  constructor(isPermanent: Timestamps["isPermanent"] = () => false) {
+    this.isPermanent = isPermanent
+  }
 
   get(key: string): Held | undefined {
     return this.byKey[bucketOf(key)]?.get(key)
@@ -34,7 +40,7 @@ export class Timestamps {
     const bucket = bucketOf(key)
     this.byKey[bucket]?.set(key, { time: timestamp.time, node: timestamp.node, deleted })
     this.count(bucket, key, timestamp)
-    if (deleted) this.tombstones++
+    if (deleted) this.tombstones[this.isPermanent(key) ? "permanent" : "expiring"]++
   }
 
   /** Removes a key, such as an old tombstone that all nodes know. */
@@ -45,11 +51,20 @@ export class Timestamps {
     this.byKey[bucket]?.delete(key)
     // The checksum uses exclusive or, so adding the same value again removes it.
     this.count(bucket, key, held)
-    if (held.deleted) this.tombstones--
+    if (held.deleted) this.tombstones[this.isPermanent(key) ? "permanent" : "expiring"]--
   }
 
   bucket(bucket: number): IterableIterator<[string, Held]> {
     return (this.byKey[bucket] ?? new Map<string, Held>()).entries()
+  }
+
+  *[Symbol.iterator](): Iterator<[string, Held]> {
+    for (const bucket of this.byKey) yield* bucket
+  }
+
+  some(matches: (key: string, held: Held) => boolean): boolean {
+    for (const [key, held] of this) if (matches(key, held)) return true
+    return false
   }
 
   private count(bucket: number, key: string, { node, time }: Timestamp): void {

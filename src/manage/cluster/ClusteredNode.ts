@@ -14,6 +14,7 @@ import type { PeerClocks } from "../../cluster/PeerClocks.ts"
 import type { ClusterTime } from "../../cluster/replicas/ClusterTime.ts"
 import type { RecordReplica } from "../../cluster/replicas/RecordReplica.ts"
 import type { RetainedReplica } from "../../cluster/replicas/RetainedReplica.ts"
+import type { Timestamps } from "../../cluster/replicas/Timestamps.ts"
 import type { ApiRequests } from "../../cluster/requests/ApiRequests.ts"
 import type { PeerRequests } from "../../cluster/requests/PeerRequests.ts"
 import type { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
@@ -90,6 +91,8 @@ export interface PreparedNode {
   readonly links: Links
   /** Undefined if the cluster consists of the workers of one node. */
   readonly guard: JoinGuard | undefined
+  /** The guard reads them, and `records` changes them. */
+  readonly recordTimestamps: Timestamps
   readonly membership: Membership
   readonly transport: ClusterTransport
   /** The router asks this for subscriptions on other nodes. */

@@ -18,6 +18,7 @@ import {
 import { FrameCutter, FrameTooLong } from "../../../cluster/links/FrameCutter.ts"
 import { idOfKey, keyOfToken, presentToken } from "../../../cluster/links/invitation.ts"
 import { longestRecord, type Writer } from "../../../cluster/links/Seal.ts"
+import { horizonCapability } from "../../../cluster/membership/JoinGuard.ts"
 import { noProvenance, type Standing } from "../../../cluster/membership/Provenance.ts"
 import { readTls, readToken } from "../../../cluster/readClusterFiles.ts"
 import {
@@ -37,6 +38,7 @@ import { hostPort } from "../../../platform/Tcp.ts"
 import { errorMessage } from "../../../std/errors.ts"
 import { memberStore } from "../../../store/workers/WorkerStore.ts"
 import { keepsNothing, openReader } from "../../../store/workers/workerStores.ts"
+import { DeclaredRestrictions } from "../declaredRestrictions.ts"
 import { provenanceAtStart } from "../readOwnData.ts"
 
 const refused = (message: string) => new ClusterFailed({ message, exitCode: 78 })
@@ -170,5 +172,6 @@ const standingOnDisk = Effect.fnUntraced(function* (settings: Settings): Effect.
     Effect.scoped,
     Effect.catchTag("StoreFailure", () => Effect.undefined)
   )
-  return { ...provenance ?? noProvenance, hasData: provenance !== undefined, family: [] }
+  const capabilities = [horizonCapability, ...(yield* DeclaredRestrictions).map(({ name }) => name)]
+  return { ...provenance ?? noProvenance, hasData: provenance !== undefined, family: [], capabilities }
 })

@@ -138,7 +138,9 @@ export class NodeSettings {
       const former = this.attempt
       const isOver = former.revision.id === latest.id && (former.errors.length === 0 || former.wasUndone)
       if (this.mode !== "on" || this.host.isClosing || isOver) return
-      const applied = yield* Effect.result(this.apply(latest))
+      const applied = yield* Effect.result(
+        this.apply(latest, checkedSettings(this.inForce.base, latest.values, this.errorsOf))
+      )
       if (Result.isSuccess(applied)) return yield* this.noteApplied
       const errors = applied.failure.errors.map(errorLine)
       this.attempt = { revision: latest, foreseen: nothingForeseen, errors, wasUndone: applied.failure.wasUndone }
@@ -158,16 +160,21 @@ export class NodeSettings {
     return this.exclusively(Effect.gen({ self: this }, function* () {
       yield* this.merge
       if (revision.parent !== this.revisions.latest.id) return undefined
-      if (this.mode === "on") yield* Effect.mapError(this.apply(revision), ({ errors }) => errors)
+      if (this.mode === "on") {
+        yield* Effect.mapError(this.apply(revision, this.check(revision.values)), ({ errors }) => errors)
+      }
       const batch = this.revisions.add(revision)
       yield* this.noteApplied
       return batch
     }))
   }
 
-  /** Fails with the reasons why this node could not apply the values. */
+  /** Fails with the reasons why this node could not make a revision with these values. */
   check(values: StoredValues): Effect.Effect<LoadedSettings, ReadonlyArray<KeyError>> {
-    return checkedSettings(this.inForce.base, values, this.errorsOf)
+    return Effect.tap(checkedSettings(this.inForce.base, values, this.errorsOf), ({ settings }) => {
+      const errors = this.obstaclesIn(settings).map((message) => ({ key: "", message }))
+      return errors.length > 0 ? Effect.fail(errors) : Effect.void
+    })
   }
 
   /** Says what the values would do to this node. */
@@ -195,7 +202,10 @@ export class NodeSettings {
   /** Takes the file, the environment and the flags as they were read again. The stored settings stay beneath them. */
   reload(base: LoadedSettings): Effect.Effect<Reloaded, SettingsInvalid> {
     return this.exclusively(Effect.gen({ self: this }, function* () {
-      this.inForce = yield* this.rebased(base)
+      const next = yield* this.rebased(base)
+      const errors = this.obstaclesIn(next.loaded.settings)
+      if (errors.length > 0) return yield* new SettingsInvalid({ errors })
+      this.inForce = next
       const reloaded = yield* this.host.reload(this.inForce.loaded.settings)
       this.attempt = { ...this.attempt, wasUndone: false }
       this.wake()
@@ -207,7 +217,7 @@ export class NodeSettings {
   previewReload(base: LoadedSettings): Effect.Effect<ReloadPreview, SettingsInvalid> {
     return Effect.gen({ self: this }, function* () {
       const { loaded } = yield* this.rebased(base)
-      const errors = (yield* this.errorsOf(loaded.settings)).map(errorLine)
+      const errors = [...(yield* this.errorsOf(loaded.settings)).map(errorLine), ...this.obstaclesIn(loaded.settings)]
       return { ...yield* this.foresee(loaded, this.inForce.revision.values), faults: errors }
     })
   }
@@ -228,6 +238,11 @@ export class NodeSettings {
     }
   })
 
+  /** Only changes on this node are held back. A restriction that a peer has switched on applies in any case. */
+  private obstaclesIn(next: LoadedSettings["settings"]): ReadonlyArray<string> {
+    return this.host.clusteredNode?.guard?.restrictions.obstaclesIn(next) ?? []
+  }
+
   private rebased(base: LoadedSettings): Effect.Effect<SettingsInForce, SettingsInvalid> {
     const { leftOut, revision } = this.inForce
     if (leftOut.length > 0) return usableSettings(base, [this.revisions.latest], this.errorsOf)
@@ -238,19 +253,22 @@ export class NodeSettings {
     })
   }
 
-  private readonly apply = Effect.fnUntraced({ self: this }, function* (this: NodeSettings, revision: Revision) {
-    const former = this.inForce
-    const loaded = yield* Effect.mapError(this.check(revision.values), (errors) => ({ errors, wasUndone: false }))
-    const foreseen = yield* this.foresee(loaded, revision.values)
-    const refusals = yield* this.give(loaded)
-    if (refusals.length > 0) {
-      yield* this.give(former.loaded)
-      return yield* Effect.fail({ errors: refusals.map((message) => ({ key: "", message })), wasUndone: true })
+  private readonly apply = Effect.fnUntraced(
+    { self: this },
+    function* (this: NodeSettings, revision: Revision, checked: ReturnType<NodeSettings["check"]>) {
+      const former = this.inForce
+      const loaded = yield* Effect.mapError(checked, (errors) => ({ errors, wasUndone: false }))
+      const foreseen = yield* this.foresee(loaded, revision.values)
+      const refusals = yield* this.give(loaded)
+      if (refusals.length > 0) {
+        yield* this.give(former.loaded)
+        return yield* Effect.fail({ errors: refusals.map((message) => ({ key: "", message })), wasUndone: true })
+      }
+      this.inForce = { base: former.base, loaded, revision, leftOut: [] }
+      this.attempt = { revision, foreseen, errors: [], wasUndone: false }
+      this.host.services.log.always("info", "stored settings applied", { revision: revision.number })
     }
-    this.inForce = { base: former.base, loaded, revision, leftOut: [] }
-    this.attempt = { revision, foreseen, errors: [], wasUndone: false }
-    this.host.services.log.always("info", "stored settings applied", { revision: revision.number })
-  })
+  )
 
   /** Returns the errors of the parts that have refused the settings. */
   private give({ settings }: LoadedSettings): Effect.Effect<ReadonlyArray<string>> {

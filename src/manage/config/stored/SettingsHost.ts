@@ -9,6 +9,7 @@ import type { MessageRules } from "../../../messageRules/MessageRules.ts"
 import type { Sessions } from "../../../session/Sessions.ts"
 import type { Engine } from "../../../store/Engine.ts"
 import type { Reloaded } from "../../node/api.ts"
+import type { ClusteredNode } from "../../cluster/ClusteredNode.ts"
 
 export interface SettingsHost {
   readonly services: ConnectionServices
@@ -16,6 +17,7 @@ export interface SettingsHost {
   readonly messageRules: LazyExtension<MessageRules>
   readonly listeners: Listeners
   readonly builtIn: { readonly uploads: Uploads }
+  readonly clusteredNode: Pick<ClusteredNode, "guard"> | undefined
   readonly engine: Engine | undefined
   readonly currentSettings: Settings
   readonly httpAddresses: ReadonlyArray<{ readonly port: number }>
