@@ -6,6 +6,7 @@ import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Refusal } from "../../src/cluster/links/handshake.ts"
 import { Broker } from "../../src/app/Broker.ts"
+import { DeclaredRestrictions } from "../../src/app/cluster/declaredRestrictions.ts"
 import { ClusterRoutes } from "../../src/cluster/routes/ClusterRoutes.ts"
 import type { LoadedSettings } from "../../src/config/loadSettings.ts"
 import { defaultSettings, type Settings } from "../../src/config/Settings.ts"
@@ -68,7 +69,7 @@ export class BrokerCluster {
     return started
   }
 
-  async startOne(name: string): Promise<ClusteredBroker> {
+  async startOne(name: string, restrictions = DeclaredRestrictions.defaultValue()): Promise<ClusteredBroker> {
     const folder = this.folders.get(name) ?? this.newFolder()
     this.folders.set(name, folder)
     const scope = Scope.makeUnsafe()
@@ -91,7 +92,11 @@ export class BrokerCluster {
       }
     })
     const broker = await Effect.runPromise(
-      Broker.start(settings).pipe(Effect.provideService(Scope.Scope, scope), Effect.provide(Logger.layer([])))
+      Broker.start(settings).pipe(
+        Effect.provideService(Scope.Scope, scope),
+        Effect.provideService(DeclaredRestrictions, restrictions),
+        Effect.provide(Logger.layer([]))
+      )
     )
     const node = new ClusteredBroker(name, broker, folder, scope)
     this.nodes.set(name, node)

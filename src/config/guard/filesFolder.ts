@@ -14,9 +14,6 @@ export const filesFolder = (dataDir: string): string => path.resolve(dataDir, fi
 export const uploadsFolder = ({ dataDir, worker }: { readonly dataDir: string; readonly worker: number }): string =>
   filesFolder(worker > 1 ? path.dirname(dataDir) : dataDir)
 
-/** The kind of the records of uploads in the store. */
-export const uploadKind = "upload"
-
 /** The name of an upload ends with a digest of its content. */
 export const isUploadName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,63}-[0-9a-f]{12}\.pem$/.test(name)
 

@@ -7,9 +7,6 @@ import { isDeepStrictEqual } from "node:util"
 import { readJson } from "../../platform/json/readJson.ts"
 import { ascending } from "../../std/collections.ts"
 
-/** The kind of the records. The key is the id of the revision. */
-export const revisionKind = "settings_revision"
-
 /** Values as in the file, by keys such as "listeners.tls.port". They contain the secrets. */
 export type StoredValues = ReadonlyMap<string, Schema.Json>
 

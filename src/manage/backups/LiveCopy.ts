@@ -1,5 +1,5 @@
 // One member's part in the backup of a cluster: a snapshot of its SQLite store (sqlite/snapshots.ts), and a copy of
-// that snapshot from which the caller reads. A thread does the work (copierThread.ts). manage/backups/ takes the steps.
+// that snapshot from which the caller reads. A thread does the work (copierThread.ts). handlers.ts takes the steps.
 // The copy has no name once it is complete, so it vanishes with `end` or with the process.
 import { Deferred, Effect } from "effect"
 import * as fs from "node:fs"
@@ -7,10 +7,10 @@ import * as path from "node:path"
 import type { Worker } from "node:worker_threads"
 import { threads } from "../../platform/threads.ts"
 import { errorMessage } from "../../std/errors.ts"
-import { type StoreFailure, storeFailure } from "../Engine.ts"
-import { attempt, failureOf } from "../sqlite/openReader.ts"
-import { pieceBytes, removeDatabase } from "./backupFile.ts"
-import { CopyRoom } from "./CopyRoom.ts"
+import { type StoreFailure, storeFailure } from "../../store/Engine.ts"
+import { attempt, failureOf } from "../../store/sqlite/openReader.ts"
+import { pieceBytes, removeDatabase } from "../../store/backup/backupFile.ts"
+import { CopyRoom } from "../../store/backup/CopyRoom.ts"
 
 export interface CopyJob {
   readonly file: string

@@ -1,31 +1,28 @@
 // Removes the stored secrets and the uploaded private keys from the copy of a store, before it leaves over the network.
-// A secret becomes ********, which no node applies. So a restored node names the missing secrets, and does not run with
-// other settings in silence.
+// Each kind of record declares what it leaves out.
 import { Effect } from "effect"
-import { uploadKind } from "../../config/guard/filesFolder.ts"
-import { recordOf, revisionKind, revisionOf } from "../../config/stored/Revision.ts"
-import { withoutSecrets } from "../../config/stored/shownValues.ts"
-import { hasPrivateKey } from "../../platform/pem.ts"
 import { newDatabase } from "../../platform/sqlite.ts"
-import { eachRecord } from "../eachRecord.ts"
-import { type Changes, noChanges } from "../Engine.ts"
-import { defaultLimits } from "../log/limits.ts"
-import { packBatch } from "../log/packBatch.ts"
-import { openSqliteReader } from "../sqlite/openReader.ts"
-import { StoreFile } from "../sqlite/StoreFile.ts"
+import { eachRecord } from "../../store/eachRecord.ts"
+import { type Changes, noChanges } from "../../store/Engine.ts"
+import { defaultLimits } from "../../store/log/limits.ts"
+import { packBatch } from "../../store/log/packBatch.ts"
+import { openSqliteReader } from "../../store/sqlite/openReader.ts"
+import { StoreFile } from "../../store/sqlite/StoreFile.ts"
+import { recordKinds } from "../recordKinds.ts"
 
 type Records = Changes["records"]
 
 const replacementsIn = Effect.fnUntraced(function* (file: string) {
   const reader = yield* openSqliteReader(file)
   const records: Array<Records[number]> = []
-  yield* eachRecord(reader, revisionKind, ({ key, kind, value }) => {
-    const read = revisionOf(key, value)
-    records.push({ kind, key, value: read ? recordOf({ ...read, values: withoutSecrets(read.values) }) : null })
-  })
-  yield* eachRecord(reader, uploadKind, ({ key, kind, value }) => {
-    records.push({ kind, key, value: hasPrivateKey(Buffer.from(value).toString()) ? null : value })
-  })
+  for (const { backup, codec, name } of recordKinds) {
+    if (backup === "whole") continue
+    yield* eachRecord(reader, name, ({ key, kind, value }) => {
+      const entry = codec.decode(key, value)
+      const kept = entry === undefined ? null : backup.withoutSecrets(entry)
+      records.push({ kind, key, value: kept === null ? null : codec.encode(kept) })
+    })
+  }
   // A damaged or hidden record would keep its secret.
   const [damage] = [...reader.damaged, ...yield* reader.errors]
   if (damage !== undefined) return yield* Effect.die(new Error(`the store is damaged (${damage})`))
