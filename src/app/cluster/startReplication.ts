@@ -20,8 +20,6 @@ import type { StoreFailure } from "../../store/Engine.ts"
 import { type RecordSource, recordState } from "../../store/StoredState.ts"
 
 const digestMillis = 10_000
-/** Each permanent tombstone takes some 200 bytes of memory. */
-const maxPermanent = 100_000
 
 const permanentKinds = new Set(recordKinds.flatMap(({ deletion, name }) => deletion === "permanent" ? name : []))
 
@@ -55,7 +53,6 @@ export const makeReplicas = (
     ...shared,
     timestamps: recordTimestamps,
     guard,
-    maxPermanent,
     kept: new Map([...replicated.records.all, replicated.revisions, bridges].map((one) => [one.kind.name, one])),
     wake: () => cluster.post(() => records.flush())
   })

@@ -7,7 +7,7 @@ import { inSlices } from "../../otp/inSlices.ts"
 import type { Scheduler } from "../../otp/Scheduler.ts"
 import { until } from "../../otp/until.ts"
 import { delayedKind } from "../../publish/delayed/DelayedMessage.ts"
-import { bridgeRecords } from "../../session/bridges/BridgeRegister.ts"
+import { bridgeKind } from "../../session/bridges/BridgeRegister.ts"
 import { groupOfRow } from "../../session/groups/Line.ts"
 import { takenKind } from "../../session/move/TakenDeliveries.ts"
 import { applyPersistentExpiry } from "../../session/persistentExpiry.ts"
@@ -112,7 +112,7 @@ const stateOf = (recovery: Recovery, { messageRules }: Extensions): Pick<NodeSta
     bridge_queues: {
       ...queueState(scheduler, () => queuesOfSessions(sessions, "bridge")),
       restore: ifStored((engine) =>
-        eachRecord(engine, bridgeRecords, ({ key, value }) => sessions.bridges.load(key, value))
+        eachRecord(engine, bridgeKind.name, ({ key, value }) => sessions.bridges.load(key, value))
       )
     },
     rule_queues: {

@@ -20,7 +20,6 @@ export type RecordReplicaOptions =
     readonly kept: ReadonlyMap<string, ReplicatedRecords<unknown>>
     /** Undefined if the cluster consists of the workers of one node. They wait for each other. */
     readonly guard: Pick<JoinGuard, "horizon" | "keepsPermanent" | "raiseHorizon"> | undefined
-    readonly maxPermanent: number
   }
 
 const separator = "\u0000"
@@ -41,6 +40,8 @@ export const losingTimestampOf = ({ key, kind }: RecordRow, time: number): Recor
 })
 
 export class RecordReplica extends Replica<Uint8Array> {
+  /** Tombstones that are younger than `cluster.forget_after` may exceed this. */
+  maxPermanent = 100_000
   private readonly values: Map<string, Uint8Array>
   private readonly own: RecordReplicaOptions
   private taking = false
@@ -103,7 +104,7 @@ export class RecordReplica extends Replica<Uint8Array> {
 
   private trim(): void {
     const { horizon, timestamps } = this
-    const excess = timestamps.tombstones.permanent - this.own.maxPermanent
+    const excess = timestamps.tombstones.permanent - this.maxPermanent
     if (excess <= 0 && horizon === this.trimmedUntil) return
     const dropped = [...timestamps]
       .filter(([key, { deleted, time }]) => deleted && timestamps.isPermanent(key) && this.isOld(time))

@@ -9,9 +9,6 @@ import type { RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { BridgeSpread } from "./BridgeSpread.ts"
 
-/** The kind of these records in the store. */
-export const bridgeRecords = "bridge"
-
 /** An operator has started or stopped the bridge. */
 export type BridgeOrder = "started" | "stopped"
 
