@@ -12,6 +12,7 @@ import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Timed, TimerWheel } from "../otp/TimerWheel.ts"
 import { evictOldest } from "../std/BoundedMap.ts"
+import { SetOnce } from "../std/hooks.ts"
 import type { Journal } from "../store/Journal.ts"
 import { retainedMemory, retainedSize, RetainedTallies } from "./RetainedTallies.ts"
 import { nothingRetained, type RetainedNode, type RetainedReading, RetainedTree } from "./RetainedTree.ts"
@@ -64,7 +65,7 @@ const maxWithControl = 100
 
 export class Retainer extends MailboxActor<Message> {
   /** Null if there are no other nodes. Set before the broker listens. */
-  replicas: RetainedReplicas | null = null
+  readonly replicas = new SetOnce<RetainedReplicas>()
   /** New limits apply to the next message. The size of the mailbox stays. */
   settings: RetainLimits
   /** Delayed messages that will be retained when they are due. DelayedMessages counts them here. */
@@ -237,7 +238,7 @@ export class Retainer extends MailboxActor<Message> {
     // Recorded in the publisher's turn, so that the acknowledgement can wait for the right batch.
     if (message.qos === 0) journal?.retainLazily(message.topic, kept, this.tree)
     else journal?.retain(message.topic, kept)
-    this.replicas?.taken(message)
+    this.replicas.value?.taken(message)
     // A later SUBSCRIBE must find this message, so the retainer runs before the queued actors.
     this.wakeNext()
     return true
@@ -289,7 +290,7 @@ export class Retainer extends MailboxActor<Message> {
     this.changing = true
     const ended = this.tree.sweep(sweepSteps, (message) => {
       this.options.journal?.retain(message.topic, null)
-      this.replicas?.expired(message.topic)
+      this.replicas.value?.expired(message.topic)
     })
     this.changing = false
     if (this.tree.expiring > 0) this.scheduleSweep(ended ? sweepRestMillis : sweepPauseMillis)

@@ -94,8 +94,9 @@ export const makeClusterRoutes = (
   const parts = [routes.routes, routes.forwarder, routes.filler, routes.gaps, routes.holders, routes.absent]
   for (const part of [...parts, routes.loads]) membership.listen(part)
   const { machines } = membership
-  const remember = machines.onHost = (name) =>
+  const remember = (name: string) =>
     void journal.putRecordLazily(memberKind, name, Buffer.from(`\0${machines.hostOf(name)}`))
+  machines.onHost.listen(remember)
   membership.listen({
     memberChanged: (name, status) => {
       if (status === "left" || status === "forgotten") journal.deleteRecordLazily(memberKind, name)

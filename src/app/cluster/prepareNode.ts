@@ -288,13 +288,14 @@ const followLeaseHolders = (
   const epochs = new Map<string, number>()
   const isReplaced = (name: string, epoch: number) => epoch < (epochs.get(name) ?? 0)
 
-  lease.onRoster = () => {
+  const followRoster = () => {
     for (const name of epochs.keys()) if (membership.table.get(name) === undefined) epochs.delete(name)
     for (const { epoch, name } of lease.watch.members) epochs.set(name, epoch)
     for (const { epoch, name } of links.peers.values()) {
       if (isReplaced(name, epoch)) cluster.post(() => links.drop(name, "another process has the lease of this member"))
     }
   }
-  lease.onRoster()
+  lease.onRoster.listen(followRoster)
+  followRoster()
   return isReplaced
 }

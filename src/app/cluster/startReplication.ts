@@ -84,6 +84,6 @@ export const startReplication = Effect.fnUntraced(function* (
   for (const topic of retainer.topics()) retained.adopt(topic)
   cluster.add(retained, records)
   requests.serve(recordsBarrier, () => true)
-  retainer.replicas = retained
+  retainer.replicas.set(retained)
   journal.onRecord((kind, key, value) => records.recorded(kind, key, value))
 })

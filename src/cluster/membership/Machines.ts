@@ -2,12 +2,13 @@
 // together, and have one vote. Every release sends what this needs: the name and the address of a member.
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
+import { Signal } from "../../std/hooks.ts"
 
 export class Machines {
   /** The other workers of this node, from its settings. They are never forgotten, because their stores are here. */
   readonly workers: ReadonlySet<string>
   /** Called when the address of another member has changed its `hostOf`. */
-  onHost: (name: string) => void = () => {}
+  readonly onHost = new Signal<[name: string]>()
   private readonly self: string
   /** Only for members with the name of a worker. */
   private readonly hosts = new Map<string, string>()
@@ -38,7 +39,7 @@ export class Machines {
     const host = nodeAddressOf(address)?.host ?? ""
     const before = this.hostOf(name)
     this.setHost(name, host.startsWith("unix:") ? "unix:" : host)
-    if (name !== this.self && this.hostOf(name) !== before) this.onHost(name)
+    if (name !== this.self && this.hostOf(name) !== before) this.onHost.emit(name)
   }
 
   setHost(name: string, host: string): void {

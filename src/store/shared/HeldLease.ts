@@ -3,6 +3,7 @@
 // own lease sees no other lease as lost.
 import { Deferred, Effect } from "effect"
 import type { LogSink } from "../../metrics/EventLog.ts"
+import { Signal } from "../../std/hooks.ts"
 import { type Engine, type StoreFailure, storeFailure } from "../Engine.ts"
 import { allowedSilence, leaseMillis, LeaseWatch, renewMillis } from "./LeaseWatch.ts"
 import { Stage } from "./OwnerTable.ts"
@@ -23,7 +24,7 @@ export class HeldLease {
   readonly epoch: number
   readonly watch = new LeaseWatch()
   /** Runs after each roster that the watch has got. */
-  onRoster: () => void = () => {}
+  readonly onRoster = new Signal()
   private renewedAt: number
   private hasReportedLapse = false
   private readonly loss = Deferred.makeUnsafe<never, StoreFailure>()
@@ -78,7 +79,7 @@ export class HeldLease {
     this.hasReportedLapse = false
     this.renewedAt = began
     this.watch.see(roster, now())
-    this.onRoster()
+    this.onRoster.emit()
   })
 
   readonly keep: Effect.Effect<never> = Effect.sleep(renewMillis).pipe(
