@@ -9,7 +9,7 @@ import { choice, integer, type ValueShape } from "../src/config/settingCodecs.ts
 import { sections } from "../src/config/Settings.ts"
 import { paragraphsOf, type Section, type Setting, setting } from "../src/config/table.ts"
 import { openApi } from "../src/web/openApi.ts"
-import { declarationsFile } from "./declarations.ts"
+import { declarationFiles } from "./declarations.ts"
 import { apiPage } from "./reference/apiPage.ts"
 import { commandsPage } from "./reference/commandsPage.ts"
 import { type Lines, withGenerated } from "./reference/markdown.ts"
@@ -117,7 +117,7 @@ const referencePage = (name: string, lines: Lines): readonly [string, string] =>
 
 /** The text of each file, by its path in the repository. */
 export const generatedFiles: ReadonlyMap<string, string> = new Map([
-  declarationsFile,
+  ...declarationFiles,
   ["etc/emqttd.toml", `${settingsFile().join("\n")}\n`],
   referencePage("settings.md", settingsPage(sorted)),
   referencePage("commands.md", commandsPage(await Effect.runPromise(helpDocs))),

@@ -10,10 +10,10 @@ import { backup } from "./sections/backup.ts"
 import { bridges } from "./sections/bridges.ts"
 import { cluster } from "./sections/cluster.ts"
 import { connection } from "./sections/connection.ts"
-import { delayed } from "./sections/delayed.ts"
+import { resourceTables } from "./sections/declarations.ts"
 import { history } from "./sections/history.ts"
 import { http, httpListeners } from "./sections/http.ts"
-import { bans, limits, overload } from "./sections/limits.ts"
+import { limits, overload } from "./sections/limits.ts"
 import { listeners } from "./sections/listener.ts"
 import { log } from "./sections/log.ts"
 import { messageRules } from "./sections/messageRules.ts"
@@ -32,7 +32,7 @@ import { store } from "./sections/store.ts"
 import { streams } from "./sections/streams.ts"
 import { sys } from "./sections/sys.ts"
 import { zones } from "./sections/zone.ts"
-import type { Section } from "./table.ts"
+import { type Category, inCategory, type Section } from "./table.ts"
 
 export type {
   AccessSettings,
@@ -43,7 +43,7 @@ export type {
 export type { AuthSqlSettings, BackendSettings } from "./sections/authenticatorType.ts"
 export type { AuthorizationSettings, RuleSource, RuleSourceType } from "./sections/authorization.ts"
 export type { ClusterSettings } from "./sections/cluster.ts"
-export type { BansSettings, LimitsSettings } from "./sections/limits.ts"
+export type { LimitsSettings } from "./sections/limits.ts"
 export type { MessageRuleSettings } from "./sections/messageRules.ts"
 export type { SinkSettings, SinkType } from "./sections/sinks.ts"
 export type { PluginPolicy, PluginSettings, PluginsSettings } from "./sections/plugins.ts"
@@ -61,58 +61,62 @@ export { defaultListener, defaultWebSocketListener } from "./sections/listener.t
 export { logFormats, logLevels } from "./sections/log.ts"
 
 const { auth_certificate, auth_http, auth_jwt, auth_users, ...otherAuthenticators } = authenticatorTables
+const { bans, delayed, ...otherResources } = resourceTables
 
 /** The tables of the file, in the order of `emqttd config dump`. */
 const declared = {
-  node,
-  admin,
-  http,
-  http_listeners: httpListeners,
-  log,
-  history,
-  listeners,
-  acme,
-  zones,
-  streams,
-  message_rules: messageRules,
-  sinks,
-  plugins,
-  plugin_settings: pluginSettings,
-  bridges,
-  outbound,
-  access,
-  overload,
-  authentication,
+  node: inCategory("Operation", node),
+  admin: inCategory("Operation", admin),
+  http: inCategory("Network", http),
+  http_listeners: inCategory("Network", httpListeners),
+  log: inCategory("Operation", log),
+  history: inCategory("Operation", history),
+  listeners: inCategory("Network", listeners),
+  acme: inCategory("Network", acme),
+  zones: inCategory("Clients and sessions", zones),
+  streams: inCategory("Data flow", streams),
+  message_rules: inCategory("Data flow", messageRules),
+  sinks: inCategory("Data flow", sinks),
+  plugins: inCategory("Data flow", plugins),
+  plugin_settings: inCategory("Data flow", pluginSettings),
+  bridges: inCategory("Data flow", bridges),
+  outbound: inCategory("Network", outbound),
+  access: inCategory("Access rules", access),
+  overload: inCategory("Limits", overload),
+  authentication: inCategory("Authentication", authentication),
   auth_jwt,
   auth_http,
   auth_certificate,
   auth_users,
-  auth_scram: authScram,
+  auth_scram: inCategory("Authentication", authScram),
   ...otherAuthenticators,
-  authorization,
-  limits,
-  quotas,
+  authorization: inCategory("Access rules", authorization),
+  limits: inCategory("Limits", limits),
+  quotas: inCategory("Limits", quotas),
   bans,
-  connection,
-  session,
-  queue,
-  shared,
-  router,
-  retain,
-  will,
+  connection: inCategory("Clients and sessions", connection),
+  session: inCategory("Clients and sessions", session),
+  queue: inCategory("Messages", queue),
+  shared: inCategory("Messages", shared),
+  router: inCategory("Messages", router),
+  retain: inCategory("Messages", retain),
+  will: inCategory("Clients and sessions", will),
   delayed,
-  rewrite,
-  auto_subscribe: autoSubscribe,
-  sparkplug,
-  store,
-  backup,
-  cluster,
-  sys
+  rewrite: inCategory("Messages", rewrite),
+  auto_subscribe: inCategory("Clients and sessions", autoSubscribe),
+  sparkplug: inCategory("Messages", sparkplug),
+  ...otherResources,
+  store: inCategory("Operation", store),
+  backup: inCategory("Operation", backup),
+  cluster: inCategory("Operation", cluster),
+  sys: inCategory("Operation", sys)
 }
 
 export type Settings = { readonly [Name in keyof typeof declared]: typeof declared[Name]["defaults"] }
+export type BansSettings = Settings["bans"]
+export type DelayedSettings = Settings["delayed"]
 
-export const sections: { readonly [Name in keyof Settings]: Section } = declared
+export const sections: { readonly [Name in keyof Settings]: Section & { readonly category: Category } } = declared
 
 /** Makes settings from a value for each table. Each value must have the type of its table. */
 export const settingsBy = (valueOf: (section: Section, name: keyof Settings) => unknown) =>

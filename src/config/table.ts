@@ -121,6 +121,19 @@ export const section = <F extends Fields>(table: Table<F>): Omit<Section<ValuesO
   return { ...table, defaults, schema: tableSchema(table.fields, defaults) }
 }
 
+/** The dashboard groups the tables by task. */
+export type Category =
+  | "Clients and sessions"
+  | "Messages"
+  | "Network"
+  | "Authentication"
+  | "Access rules"
+  | "Limits"
+  | "Data flow"
+  | "Operation"
+
+export const inCategory = <S extends Section>(category: Category, section: S) => ({ ...section, category })
+
 export type Named<A> = { readonly name: string } & A
 
 /** Declares tables such as `[sinks.NAME]`. In `Settings` they are a list. `one` is the schema of one table. */

@@ -12,7 +12,7 @@ import {
   text,
   trueOrFalse
 } from "../settingCodecs.ts"
-import { type Fields, section, setting, type ValuesOf } from "../table.ts"
+import { type Fields, inCategory, section, setting, type ValuesOf } from "../table.ts"
 
 interface Declaration<F extends Fields, HasRules extends boolean> {
   readonly explanation: string
@@ -25,7 +25,7 @@ interface Declaration<F extends Fields, HasRules extends boolean> {
 
 export const authenticatorType = <F extends Fields, HasRules extends boolean = false>(
   declaration: Declaration<F, HasRules>
-) => ({ ...declaration, ...section({ isLive: true, ...declaration }) })
+) => ({ ...declaration, ...inCategory("Authentication", section({ isLive: true, ...declaration })) })
 
 /** The codec of `url`, which each database declares with its own explanation. */
 export const address = (schemes: ReadonlyArray<string>, example: string) =>

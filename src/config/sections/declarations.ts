@@ -16,6 +16,8 @@ import { declaration as influxSink } from "../../messageRules/sinks/influx/decla
 import { declaration as redisSink } from "../../messageRules/sinks/redis/declaration.ts"
 import { declaration as httpSink } from "../../messageRules/sinks/http/declaration.ts"
 import { declaration as fileSink } from "../../messageRules/sinks/file/declaration.ts"
+import { tables as delayedTables } from "../../manage/delayed/settings.ts"
+import { tables as bansTables } from "../../manage/bans/settings.ts"
 
 export const authenticatorDeclarations = {
   client_id_file: clientIdFileAuthenticator,
@@ -38,4 +40,9 @@ export const sinkDeclarations = {
   redis: redisSink,
   http: httpSink,
   file: fileSink
+}
+
+export const resourceTables = {
+  ...delayedTables,
+  ...bansTables
 }

@@ -1,7 +1,6 @@
 // Shows, describes, exports and changes the stored settings.
 import { Effect, Record, Result, Schema } from "effect"
 import { HttpServerResponse } from "effect/http"
-import { categories } from "../../config/categories.ts"
 import { listSettings } from "../../config/listSettings.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { settingsTree, treeToToml } from "../../config/renderSettings.ts"
@@ -101,7 +100,7 @@ const describeSetting = (section: Section, setting: Setting): SettingDeclaration
 export const describeSettings = (names: ReadonlyArray<string> | undefined): ReadonlyArray<TableDeclaration> =>
   Record.toEntries(sections).filter(([name]) => names?.includes(name) ?? true).map(([name, section]) => ({
     name,
-    category: categories[name],
+    category: section.category,
     named: section.example !== undefined,
     example: section.example,
     explanation: section.explanation === undefined ? [] : paragraphsOf(section.explanation),

@@ -6,7 +6,7 @@
 import { Cause, Effect } from "effect"
 import { randomInt } from "node:crypto"
 import { nobodyKnown } from "../../access/rules/Rule.ts"
-import type { DelayedSettings } from "../../config/sections/delayed.ts"
+import type { DelayedSettings } from "../../config/Settings.ts"
 import { shownId } from "../../config/sessionIds.ts"
 import type { Ledger } from "../../ledger/Ledger.ts"
 import { reserveOf, Tally } from "../../ledger/Tally.ts"

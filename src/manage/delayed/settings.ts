@@ -1,8 +1,8 @@
 // `[delayed]`: messages to `$delayed/SECONDS/TOPIC`.
-import { integer, size, trueOrFalse } from "../settingCodecs.ts"
-import { section, setting } from "../table.ts"
+import { integer, size, trueOrFalse } from "../../config/settingCodecs.ts"
+import { inCategory, section, setting } from "../../config/table.ts"
 
-export const delayed = section({
+const delayed = section({
   isLive: true,
   explanation: `
     The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time
@@ -35,4 +35,4 @@ export const delayed = section({
   }
 })
 
-export type DelayedSettings = typeof delayed.defaults
+export const tables = { delayed: inCategory("Messages", delayed) }
