@@ -6,6 +6,7 @@ import { Deferred, Effect, type Scope } from "effect"
 import type { Broker } from "../app/Broker.ts"
 import { AwaitWorkers } from "../app/cluster/meetWorkers.ts"
 import { serviceEnvironment } from "../config/environment.ts"
+import { isWebSocketType } from "../config/listenerTypes.ts"
 import type { LoadedSettings, SettingsInvalid } from "../config/loadSettings.ts"
 import { hasSecret, nodeNameOf } from "../config/nodeAddresses.ts"
 import { isClustered } from "../config/sections/cluster.ts"
@@ -170,7 +171,7 @@ const logStart = Effect.fnUntraced(function* (broker: RunningBroker, directory: 
     }
   }
   for (const { address, name, port, type } of broker.addresses) {
-    const isWebSocket = type === "ws" || type === "wss"
+    const isWebSocket = isWebSocketType(type)
     const [path = ""] = isWebSocket ? [settings.listeners.find((one) => one.name === name)?.path ?? ""].flat() : []
     yield* Effect.logInfo(
       `listening: ${

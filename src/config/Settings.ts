@@ -50,7 +50,7 @@ export type { PluginPolicy, PluginSettings, PluginsSettings } from "./sections/p
 export type { BridgeSettings, BridgeTopic } from "./sections/bridges.ts"
 export type { ConnectionSettings } from "./sections/connection.ts"
 export type { HttpListenerSettings, HttpSettings, NamedHttpListener } from "./sections/http.ts"
-export type { ListenerSettings, ListenerType } from "./sections/listener.ts"
+export type { ListenerSettings } from "./sections/listener.ts"
 export type { LogFormat, LogLevel, LogSettings } from "./sections/log.ts"
 export type { RetainSettings } from "./sections/retain.ts"
 export type { SharedStrategy } from "./sections/router.ts"

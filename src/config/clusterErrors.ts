@@ -1,7 +1,8 @@
 // Checks of `[cluster]` that need several settings. Pure; used only by decodeSettings.
 import { isIP } from "node:net"
+import { isLoopback } from "../platform/addresses.ts"
 import type { CrossError } from "./listenerErrors.ts"
-import { clusterListensOn, hasSecret, hasToken, isLoopback } from "./nodeAddresses.ts"
+import { clusterListensOn, hasSecret, hasToken } from "./nodeAddresses.ts"
 import { isClustered, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
 

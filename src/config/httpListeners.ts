@@ -1,5 +1,5 @@
 // The HTTP listeners of the settings, `[http]` and `[http_listeners]`, in the forms in which others need them. Pure.
-import { isTlsType } from "./sections/listener.ts"
+import { isTlsType } from "./listenerTypes.ts"
 import {
   defaultListener,
   type HttpListenerSettings,

@@ -10,9 +10,6 @@ export const hasSecret = ({ secret, secretFile }: ClusterSettings): boolean => s
 
 export const hasToken = ({ token, tokenFile }: ClusterSettings): boolean => token !== "" || tokenFile !== ""
 
-export const isLoopback = (host: string): boolean =>
-  host.startsWith("unix:") || /^(?:::ffff:)?127\./i.test(host) || host === "::1" || host === "localhost"
-
 /** True for the settings of a worker whose only peers are the other workers of its node. */
 export const hasOnlyWorkers = ({ cluster, node }: Pick<Settings, "cluster" | "node">): boolean =>
   node.worker > 0 && cluster.listen.startsWith("unix:") && cluster.advertise === "" && cluster.discovery === "" &&

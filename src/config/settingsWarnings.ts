@@ -1,12 +1,13 @@
 // The warnings that follow from the values of the settings, wherever these come from.
 import { hostname, networkInterfaces } from "node:os"
+import { isLoopback } from "../platform/addresses.ts"
 import { dialAddress } from "../platform/outbound/dialAddress.ts"
 import { InputError } from "../std/InputError.ts"
 import { azureTopics } from "./bridgePresets.ts"
 import { clusterWarnings } from "./clusterErrors.ts"
 import { databaseWarnings } from "./database/databasesIn.ts"
+import { isTlsType } from "./listenerTypes.ts"
 import { backup } from "./sections/backup.ts"
-import { isTlsType } from "./sections/listener.ts"
 import type { BridgeSettings, Settings } from "./Settings.ts"
 import { firstPlaceholder } from "./TopicTemplate.ts"
 
@@ -56,8 +57,6 @@ const placeholderWarnings = ({ access, bridges, connection, rewrite, streams }: 
 /** The broker gives this advice to a bridge that has reached it from the same broker or cluster. */
 export const ownBridgeAdvice =
   `with MQTT 5 a broker drops its own messages as duplicates; write protocol = "3.1.1", or use a message rule`
-
-const isLoopback = (host: string): boolean => /^(?:localhost|127\.[\d.]+|::1)$/i.test(host)
 
 const isThisMachine = (host: string): boolean =>
   isLoopback(host) || host.toLowerCase() === hostname().toLowerCase() ||

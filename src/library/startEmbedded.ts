@@ -12,9 +12,10 @@ import { checkDataDirectory } from "../cli/dataDirectory.ts"
 import { formatterOf, levels, recordOf } from "../cli/logRecords.ts"
 import { fitStores } from "../cli/workers/fitStoresToWorkers.ts"
 import { enabledHttpListeners } from "../config/httpListeners.ts"
+import { isWebSocketType, type ListenerType } from "../config/listenerTypes.ts"
 import { isJoining } from "../config/loadSettings.ts"
 import { isClustered } from "../config/sections/cluster.ts"
-import type { ListenerType, LogLevel as LevelSetting, Settings } from "../config/Settings.ts"
+import type { LogLevel as LevelSetting, Settings } from "../config/Settings.ts"
 import { LogTail } from "../manage/support/LogTail.ts"
 import { fieldsText, type LogRecord } from "../metrics/logLines.ts"
 import { hostPort, unixPath } from "../platform/hostPort.ts"
@@ -209,7 +210,7 @@ const listenerUrls = (node: Node): Pick<Broker, "httpUrl" | "port" | "url" | "ur
   const open = node.currentSettings.listeners.flatMap(({ name, path, type }) => {
     const bound = node.addresses.find((one) => one.name === name)
     if (bound === undefined || name === handleListener) return []
-    const [first = ""] = type === "ws" || type === "wss" ? [path].flat() : []
+    const [first = ""] = isWebSocketType(type) ? [path].flat() : []
     return [{ name, port: bound.port, url: urlOf(schemes[type], bound, first) }]
   })
   const [http] = node.httpAddresses

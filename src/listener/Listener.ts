@@ -2,7 +2,7 @@
 // Invariant: there are never more connections than `maxConnections`. Further clients get the reason as a response to
 // their CONNECT.
 import { Effect } from "effect"
-import { isTlsType } from "../config/sections/listener.ts"
+import { isTlsType } from "../config/listenerTypes.ts"
 import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
 import { Connection } from "../connection/Connection.ts"
 import type { ConnectionServices, ListenerHandle } from "../connection/ConnectionServices.ts"

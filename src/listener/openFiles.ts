@@ -2,7 +2,7 @@
 // runtime uses all its CPU time or accepts no more connections, so the sockets must stay below the system's limit.
 // A listener may use all slots that the others leave free. Only TLS handshakes and refusals have fixed shares, because
 // they do not count as connections.
-import { isTlsType } from "../config/sections/listener.ts"
+import { isTlsType } from "../config/listenerTypes.ts"
 import type { ListenerSettings } from "../config/Settings.ts"
 import { sumOf } from "../std/collections.ts"
 

@@ -5,6 +5,7 @@
  */
 import { GrowingBytes } from "../std/GrowingBytes.ts"
 import { InputError } from "../std/InputError.ts"
+import { isLoopback } from "./addresses.ts"
 import { isHttpCheck } from "./httpHead.ts"
 import {
   type NamedClient,
@@ -36,8 +37,6 @@ class NamedSocket extends WrappedSocket {
     return this.client.port
   }
 }
-
-const isLoopback = (address: string): boolean => /^(?:::1$|(?:::ffff:)?127\.)/i.test(address)
 
 /**
  * Returns the client address to use, or undefined to use the address of the socket. A loopback address must only stand

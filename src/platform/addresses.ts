@@ -1,8 +1,10 @@
 // Says whether an address is on this machine or in a local network, and which client network it belongs to. Plain
 // functions.
 
-export const isLoopback = (address: string): boolean =>
-  address === "::1" || address.startsWith("127.") || address.startsWith("::ffff:127.")
+const loopback = /^(?:(?:::ffff:)?127(?:\.\d+){1,3}|::1|\[::1\]|localhost|unix:.*)$/is
+
+/** Takes an IP address, a host name, the host of a URL, or `unix:` and a path. */
+export const isLoopback = (host: string): boolean => loopback.test(host)
 
 /**
  * Returns true if the host of a URL is on this machine or in a local network. Such a server is reached without the

@@ -3,6 +3,7 @@
 // written, 78 if the settings have errors.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
+import { keyTypes } from "../../config/sections/acme.ts"
 import { type ExitWith, failIfInterrupted } from "../../terminal/Exit.ts"
 import { choiceFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import type { SharedFlags } from "./newFiles.ts"
@@ -30,7 +31,7 @@ export const initCommand = <R>(shared: Effect.Effect<SharedFlags, ExitWith, R>) 
     acceptTerms: switchFlag("accept-terms", "Accept the terms of the CA for --acme (default: ask in a terminal)"),
     keyType: choiceFlag(
       "key-type",
-      ["ecdsa", "rsa"],
+      keyTypes,
       "Choose the keys of the certificate and its CA. Some older devices need RSA (default: ecdsa)"
     ),
     noTls: switchFlag("no-tls", "Make no certificate and no TLS listener")

@@ -6,7 +6,7 @@ import type { ClusterSettings } from "../../config/Settings.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import type { Scheduler, Task } from "../../otp/Scheduler.ts"
-import { networkKey } from "../../platform/addresses.ts"
+import { isLoopback, networkKey } from "../../platform/addresses.ts"
 import { type ClientTls, connect } from "../../platform/outbound/connect.ts"
 import { hostPort, type TcpHandlers, type TcpSocket } from "../../platform/Tcp.ts"
 import { invariant } from "../../std/invariant.ts"
@@ -139,7 +139,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   }
 
   identify(role: Role, { remoteAddress, remotePort }: TcpSocket): Identity {
-    const isNamed = role === "acceptor" && this.secrets.length === 0 && isOfThisMachine(remoteAddress)
+    const isNamed = role === "acceptor" && this.secrets.length === 0 && isLoopback(remoteAddress)
     return {
       ...this.identity,
       nonce: randomBytes(nonceBytes),
@@ -330,7 +330,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
 
   authorize(link: Link, theirs: Identity): Refusal | undefined {
     if (this.isWithdrawn) return Refusal.Leaving
-    if (this.secrets.length === 0 && !isOfThisMachine(link.socket.remoteAddress)) return Refusal.Secret
+    if (this.secrets.length === 0 && !isLoopback(link.socket.remoteAddress)) return Refusal.Secret
     if (theirs.database === "" && this.options.requiresLease?.()) return Refusal.Ownership
     const { database } = this.identity
     if (database !== "" && theirs.database !== "" && theirs.database !== database) return Refusal.Database
@@ -501,5 +501,3 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
 
 const addressOf = (socket: TcpSocket): string =>
   socket.remotePort === 0 ? "a Unix socket" : hostPort(socket.remoteAddress, socket.remotePort)
-
-const isOfThisMachine = (address: string): boolean => /^(?:::ffff:)?127\.|^::1$/i.test(address)

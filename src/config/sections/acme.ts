@@ -14,6 +14,10 @@ import {
 import { onlyIf, section, setting } from "../table.ts"
 import { listenAddress } from "./listener.ts"
 
+/** Of all certificates that the broker orders or issues. */
+export const keyTypes = ["ecdsa", "rsa"] as const
+export type KeyType = (typeof keyTypes)[number]
+
 const knownDirectories: ReadonlyMap<string, string> = new Map([
   ["letsencrypt", "https://acme-v02.api.letsencrypt.org/directory"],
   ["staging", "https://acme-staging-v02.api.letsencrypt.org/directory"]
@@ -43,7 +47,7 @@ const fields = {
   directory: setting("directory", "ACME server", directory, "letsencrypt")`
     The URL of the directory of the ACME server. "letsencrypt" is Let's Encrypt. "staging" is its test server, whose
     certificates no client trusts. The limits of [outbound] apply to it, also in this file.`,
-  keyType: setting("key_type", "Key type", choice(["ecdsa", "rsa"]), "ecdsa")`
+  keyType: setting("key_type", "Key type", choice(keyTypes), "ecdsa")`
     The type of the key in the certificate: "ecdsa" (P-256) or "rsa" (2048 bits), which some old devices need.`,
   challenge: setting("challenge", "Challenge", choice(["http-01", "dns-01"]), "http-01")`
     How the broker proves that the domains are yours: with "http-01" the CA connects to port 80 of each domain. With

@@ -1,4 +1,5 @@
 // `[listeners.<name>]`: an address on which clients are accepted, its protocol, and which clients may connect.
+import { listenerTypes, tlsTypes, usualPorts } from "../listenerTypes.ts"
 import {
   choice,
   choiceList,
@@ -16,14 +17,6 @@ import {
 } from "../settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, onlyIf, setting, tableSchema, type ValuesOf } from "../table.ts"
 import { authenticatorTypes } from "./authentication.ts"
-
-export const listenerTypes = ["tcp", "tls", "ws", "wss"] as const
-export type ListenerType = (typeof listenerTypes)[number]
-
-export const isTlsType = (type: string): boolean => type === "tls" || type === "wss"
-
-/** The default port of each type, as in the original. */
-export const usualPorts: { readonly [Type in ListenerType]: number } = { tcp: 1883, tls: 8883, ws: 8083, wss: 8084 }
 
 export const certificateNames = ["none", "user_name_cn", "user_name_dn", "client_id_cn", "client_id_dn"] as const
 
@@ -256,10 +249,10 @@ export const listeners = namedSection({
     action.`,
   conditions: [
     onlyIf(fields.type, ["ws", "wss"], ...Object.values(webSocketFields)),
-    onlyIf(fields.type, ["tls", "wss"], fields.certificate, fields.key, fields.sniCertificates, fields.ca, fields.crl),
-    onlyIf(fields.type, ["tls", "wss"], fields.clientCertificate, fields.certificateAs),
-    onlyIf(fields.type, ["tls", "wss"], fields.tlsVersions, fields.ciphers, fields.handshakeTimeoutMillis),
-    onlyIf(fields.type, ["tls", "wss"], fields.maxRecordSize)
+    onlyIf(fields.type, tlsTypes, fields.certificate, fields.key, fields.sniCertificates, fields.ca, fields.crl),
+    onlyIf(fields.type, tlsTypes, fields.clientCertificate, fields.certificateAs),
+    onlyIf(fields.type, tlsTypes, fields.tlsVersions, fields.ciphers, fields.handshakeTimeoutMillis),
+    onlyIf(fields.type, tlsTypes, fields.maxRecordSize)
   ],
   fields
 }, tableSchema(fields, defaultsOf(fields)))

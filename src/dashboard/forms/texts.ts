@@ -1,4 +1,5 @@
 // The texts of the forms for settings, and of the parts that have such forms. Explanations come from the broker.
+import type { KeyType } from "../../config/sections/acme.ts"
 import { counted } from "../format/numbers.ts"
 
 const keepsQueue = "The broker keeps its waiting messages for some days, in case it comes back."
@@ -87,7 +88,7 @@ export const formTexts = {
     ownCa: "the broker's CA, which signs its certificates",
     clientCa: "the broker's CA for client certificates",
     keyType: "Key type",
-    keyTypes: { ecdsa: "ECDSA", rsa: "RSA, for older devices" },
+    keyTypes: { ecdsa: "ECDSA", rsa: "RSA, for older devices" } satisfies Record<KeyType, string>,
     usedBy: "Used by",
     remove: { verb: "Delete", title: "Delete this file?", effect: "You cannot undo this." },
     hosts: "Host names",

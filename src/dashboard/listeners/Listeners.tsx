@@ -1,5 +1,6 @@
 // The addresses on which clients connect, the certificates for them, and the form for a listener.
 import { useState } from "preact/hooks"
+import { isTlsType, isWebSocketType, usualPorts } from "../../config/listenerTypes.ts"
 import type { CertificateMade, Certificates } from "../../manage/certificates/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import { type OpenDraft, useBasis, useDraft } from "../forms/basis.tsx"
@@ -72,10 +73,10 @@ const List = () => {
   )
 }
 
-const usualPorts = new Map([["tcp", 1883], ["tls", 8883], ["ws", 8083], ["wss", 8084]])
+const portOfType = new Map(Object.entries(usualPorts))
 
 const freePort = ({ inForce }: Basis, type: string): number => {
-  let port = usualPorts.get(type) ?? 0
+  let port = portOfType.get(type) ?? 0
   while (inForce.some(({ key, value }) => /^listeners\..*\.port$/.test(key) && value === port)) port++
   return port
 }
@@ -89,8 +90,8 @@ const ListenerForm = ({ name }: FormProps) => {
     return { name: type, entries: { type, port: String(freePort(basis, type)) } }
   })
   const type = listener.text("type")
-  const usual = [...type.startsWith("ws") ? ["path"] : [], ...listener.isNew ? [] : ["enabled"]]
-  const forTls = type === "tls" || type === "wss" ? ["certificate", "key"] : []
+  const usual = [...isWebSocketType(type) ? ["path"] : [], ...listener.isNew ? [] : ["enabled"]]
+  const forTls = isTlsType(type) ? ["certificate", "key"] : []
   const isFixed = basis.config.fixed.some(({ key }) => forTls.some((one) => key === `${pathOf(listener)}.${one}`))
   const acme = useDraft("acme", "")
   const [source, setSource] = useState(hasDomains(acme) && listener.text("certificate") === "" ? "acme" : "own")
@@ -115,7 +116,7 @@ const ListenerForm = ({ name }: FormProps) => {
       <SettingField
         of={listener}
         name="port"
-        control={(props) => <Control {...props} fallback={usualPorts.get(type) ?? props.fallback} />}
+        control={(props) => <Control {...props} fallback={portOfType.get(type) ?? props.fallback} />}
       />
       <Fields of={listener} names={usual} />
       {mayChoose && (

@@ -1,7 +1,9 @@
 // Finds the simplest way for a client into the broker, for the commands that the page shows.
+import { isTlsType, isWebSocketType } from "../../config/listenerTypes.ts"
 import type { Certificates } from "../../manage/certificates/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import type { JointStatus } from "../../manage/node/api.ts"
+import { isLoopback } from "../../platform/addresses.ts"
 import { login } from "../state/api.ts"
 import { useLive } from "../state/live.ts"
 
@@ -22,18 +24,16 @@ export interface Entrance {
 /** The simplest type comes first. */
 const schemes = new Map([["tcp", "mqtt"], ["tls", "mqtts"], ["ws", "ws"], ["wss", "wss"]])
 
-export const isLoopback = (host: string): boolean => /^(?:127\.|::1$|localhost$)/.test(host)
-
 /** `domain` is a name in the certificate, if that is from ACME. */
 const entranceOf = ({ address, name, port, type }: ListenerStatus, domain: string | undefined): Entrance => {
   const isOnAll = address === "0.0.0.0" || address === "::"
   const host = domain ?? (isOnAll ? location.hostname.replace(/^\[|]$/g, "") : address)
   const { anonymous, paths } = login.value ?? {}
   const needsUser = anonymous !== "anywhere" && !(anonymous === "loopback" && isLoopback(host))
-  const isWebSocket = type.startsWith("ws")
+  const isWebSocket = isWebSocketType(type)
   const endpoint = `${host.includes(":") ? `[${host}]` : host}:${port}${isWebSocket ? paths?.[name] ?? "" : ""}`
   const url = `${schemes.get(type)}://${needsUser ? "USER:PASSWORD@" : ""}${endpoint}`
-  const mayNeedCa = (type === "tls" || type === "wss") && domain === undefined
+  const mayNeedCa = isTlsType(type) && domain === undefined
   const trust = mayNeedCa ? ["--cafile", "emqttd-ca.crt"] : ["--capath", "/etc/ssl/certs"]
   const flags = [
     "-h",

@@ -1,5 +1,6 @@
 // The first page: the load, what needs attention, and what is set up.
 import type { ComponentChildren } from "preact"
+import { isTlsType } from "../../config/listenerTypes.ts"
 import type { BridgesList } from "../../manage/bridges/api.ts"
 import type { ListenerStatus } from "../../manage/listeners/api.ts"
 import type { MessageRulesList } from "../../manage/messageRules/api.ts"
@@ -54,7 +55,7 @@ const SetUp = () => {
   const bridges = useLive<BridgesList>("bridges").value?.bridges
   const rules = useLive<MessageRulesList>("message-rules").value?.rules
   const streams = useLive<StreamsList>("streams").value?.streams
-  const lacksTls = listeners?.every(({ type }) => type === "tcp" || type === "ws")
+  const lacksTls = listeners?.every(({ type }) => !isTlsType(type))
   const ports = listeners?.map(({ address, port, type }) => `${type} ${port || address}`).join(", ")
   if (!lacksTls && ![users, bridges?.length, rules?.length, streams?.length].includes(0)) return null
   return (

@@ -4,6 +4,7 @@
 // type has its own CA, because a device that needs RSA may be unable to verify an ECDSA signature.
 import { Effect, Result } from "effect"
 import { X509Certificate } from "node:crypto"
+import type { KeyType } from "../../config/sections/acme.ts"
 import { buildDate } from "../../otp/SteadyClock.ts"
 import { pemBlocks, privateKeyIn } from "../../platform/pem.ts"
 import { caNames, readUpload, type Upload } from "../../access/uploads/Upload.ts"
@@ -12,7 +13,6 @@ import {
   type CertifiedKey,
   type ClientRequest,
   isOwnCa,
-  type KeyType,
   keyTypeOf,
   makeCa,
   makeCertificate,

@@ -14,6 +14,7 @@ import {
   X509Certificate
 } from "node:crypto"
 import { isIP } from "node:net"
+import type { KeyType } from "../../config/sections/acme.ts"
 import { buildDate } from "../../otp/SteadyClock.ts"
 import { type Element, elementsIn, signedFields } from "../../platform/der.ts"
 import { derOf, pemBlocks } from "../../platform/pem.ts"
@@ -24,9 +25,6 @@ export interface CertifiedKey {
   readonly certificate: string
   readonly key: string
 }
-
-export const keyTypes = ["ecdsa", "rsa"] as const
-export type KeyType = (typeof keyTypes)[number]
 
 /** Servers and clients have separate CAs, so a certificate of one side is worth nothing on the other. */
 export type Side = "server" | "client"

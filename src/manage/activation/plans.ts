@@ -1,6 +1,7 @@
 // Finds the change of settings that makes the broker use the users or the access rules of its store, and says who gets
 // in after it. Pure. The page, `emqttd ctl` and `emqttd init` show these sentences.
 // A plan removes no authenticator and no source of access rules.
+import { isTlsType } from "../../config/listenerTypes.ts"
 import { isLoopback } from "../../platform/addresses.ts"
 import { checksUserNames } from "../../access/authentication/makeAuthenticators.ts"
 import { readSources, writeSource } from "../../config/sections/authorization.ts"
@@ -21,9 +22,6 @@ const listed = (names: Iterable<string>): string => new Intl.ListFormat("en-GB")
 
 const listenersNamed = (listeners: ReadonlyArray<ListenerSettings>): string =>
   `the ${listeners.length === 1 ? "listener" : "listeners"} ${listed(listeners.map(({ name }) => name))}`
-
-const isLocal = ({ address }: ListenerSettings): boolean =>
-  address === "localhost" || address.startsWith("unix:") || isLoopback(address)
 
 const withoutName: { readonly [Access in AnonymousAccess]: string } = {
   loopback: "Clients without a user name get in only from the broker's own machine.",
@@ -63,8 +61,8 @@ export const planForUsers = (settings: Settings, users: StoredUsers): Plan => {
   const inUse = [...chains.map(([, chain]) => chain), ...open.map((listener) => chainOf(settings, listener))]
   if (inUse.flat().includes("users")) return nothingToDo
 
-  const remote = changed.filter((listener) => !isLocal(listener))
-  const unencrypted = remote.filter(({ type }) => type === "tcp" || type === "ws")
+  const remote = changed.filter(({ address }) => !isLoopback(address))
+  const unencrypted = remote.filter(({ type }) => !isTlsType(type))
   const unchanged = open.filter((listener) => !changed.includes(listener))
   const former = new Set(chains.flatMap(([, chain]) => chain))
   const hadAnonymous = former.delete("anonymous")

@@ -3,6 +3,7 @@
 // The only private key in a response is that of a new client certificate.
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
+import { keyTypes } from "../../config/sections/acme.ts"
 import { alone, merged, Missing, missing } from "../combining.ts"
 import { endpoint, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
@@ -11,7 +12,7 @@ import { pageFields, pageQuery, paging } from "../pages.ts"
 /** Host names and IP addresses. A name may begin with "*.". */
 const Hosts = Schema.Array(Schema.String)
 
-const KeyType = Schema.Literals(["ecdsa", "rsa"])
+const KeyType = Schema.Literals(keyTypes)
 
 const ListenerCa = Schema.Struct({ name: Schema.String, authority: Schema.String })
 

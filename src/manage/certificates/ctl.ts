@@ -1,6 +1,7 @@
 // `emqttd ctl certificates`: certificates for TLS listeners and clients from the broker's own CAs.
 import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
+import { keyTypes } from "../../config/sections/acme.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import {
   choiceFlag,
@@ -19,7 +20,7 @@ import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificat
 const keyTypeFlag = (byDefault: string) =>
   choiceFlag(
     "key-type",
-    ["ecdsa", "rsa"],
+    keyTypes,
     `Choose the type of the key. Some older devices need RSA (default: ${byDefault})`
   )
 

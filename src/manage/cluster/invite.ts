@@ -13,18 +13,13 @@ import {
 import { newToken } from "../../cluster/links/invitation.ts"
 import { readClusterFiles } from "../../cluster/readClusterFiles.ts"
 import { withMembership } from "../../config/loadSettings.ts"
-import {
-  clusterListensOn,
-  isEverywhere,
-  isLoopback,
-  nodeNameOf,
-  reachableAddresses
-} from "../../config/nodeAddresses.ts"
+import { clusterListensOn, isEverywhere, nodeNameOf, reachableAddresses } from "../../config/nodeAddresses.ts"
 import { formatDuration } from "../../config/Quantity.ts"
 import { nodeAddressOf } from "../../config/sections/cluster.ts"
 import { errorLine, withStored } from "../../config/stored/withStored.ts"
 import { otherWorkers, workersError } from "../../config/workerSettings.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
+import { isLoopback } from "../../platform/addresses.ts"
 import { hostPort, unixPath } from "../../platform/Tcp.ts"
 import { refuse } from "../errors.ts"
 import { auditChange } from "../server/Handlers.ts"

@@ -258,7 +258,7 @@ const remoteKeys = Effect.fnUntraced(function* (settings: AuthJwtSettings, { cou
   const { jwksUrl } = settings
   if (!URL.canParse(jwksUrl)) return yield* Effect.fail("auth_jwt.jwks_url: no address")
   const { hostname, protocol } = new URL(jwksUrl)
-  if (protocol === "http:" && hostname !== "localhost" && !isLoopback(hostname.replace(/^\[|\]$/g, ""))) {
+  if (protocol === "http:" && !isLoopback(hostname)) {
     log.warning("auth_jwt.jwks_url is not https: an attacker who changes the response can let any client in", {
       host: hostname
     })

@@ -1,6 +1,6 @@
 // Converts the listeners of the original emqttd, EMQ and EMQX. Plain code without I/O. A listener with an unknown key
 // or value is closed.
-import { isTlsType, type ListenerType, usualPorts } from "../../../config/sections/listener.ts"
+import { isTlsType, type ListenerType, usualPorts } from "../../../config/listenerTypes.ts"
 import { TopicTemplate } from "../../../config/TopicTemplate.ts"
 import { isLoopback } from "../../../platform/addresses.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"

@@ -3,6 +3,7 @@
 // TLS.
 import { validateTopicFilter } from "../../../mqtt/Topic.ts"
 import { overlaps } from "../../../mqtt/topicRelations.ts"
+import { isLoopback } from "../../../platform/addresses.ts"
 import type { Conversion, ForeignLine } from "../Conversion.ts"
 import { masked } from "./keys.ts"
 import { type MosquittoLine, type Options, wordOf, wordsOf } from "./Options.ts"
@@ -67,8 +68,7 @@ const convertAddresses = (bridge: Target, { hostName, ports }: BridgeContext): b
     bridge.set("addresses", urls, first)
   }
   convertTls(bridge)
-  const isThisMachine = (host: string) =>
-    host === hostName || /^(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1\])$/.test(host)
+  const isThisMachine = (host: string) => host === hostName || host === "0.0.0.0" || isLoopback(host)
   return addresses.some(({ host, port }) => isThisMachine(host) && ports.includes(Number(port)))
 }
 
