@@ -107,11 +107,11 @@ groups:
           description: The process needs more CPU time. Use more workers, or move clients to another node.
 
       - alert: EmqttdMessagesDropped
-        expr: increase(emqttd_deliveries_dropped_total{reason=~"queue_full|mailbox_full|congested"}[10m]) > 0
+        expr: increase(emqttd_deliveries_dropped_total{reason=~"queue_full|store_full|mailbox_full|congested"}[10m]) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has dropped {{ $value | humanize }} messages: {{ $labels.reason }}"
-          description: Subscribers read more slowly than others publish.
+          description: Subscribers read more slowly than others publish, or the store is short of space.
 
       - alert: EmqttdAuthenticatorFailing
         expr: increase(emqttd_authentication_failures_total[5m]) > 0

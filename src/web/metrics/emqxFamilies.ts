@@ -73,7 +73,7 @@ const counters: ReadonlyArray<readonly [name: string, sources: ReadonlyArray<Sou
   ["delivery_dropped_no_local", []],
   ["delivery_dropped_too_large", [dropped("too_large")]],
   ["delivery_dropped_qos0_msg", [dropped("congested"), dropped("offline_qos0")]],
-  ["delivery_dropped_queue_full", [dropped("queue_full"), dropped("mailbox_full")]],
+  ["delivery_dropped_queue_full", [dropped("queue_full"), dropped("store_full"), dropped("mailbox_full")]],
   ["delivery_dropped_expired", [dropped("expired")]],
   ["client_connect", [packet("connect", received)]],
   ["client_connack", [packet("connack", sent)]],
