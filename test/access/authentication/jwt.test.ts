@@ -164,8 +164,11 @@ describe("claims of a JWT", () => {
           [null, "expected lists of topics by action, or a list of rules"],
           [{ publsh: ["a"] }, `unknown key "publsh"; expected publish, pub, subscribe, sub, all, pubsub`],
           [{ pub: "a" }, "pub: expected a list of topic filters"],
-          [{ pub: ["a/#/b"] }, `pub: expected a topic filter, got "a/#/b"`],
-          [{ pub: ["a/x%c"] }, `pub: expected a topic filter, got "a/x%c"`],
+          [{ pub: ["a/#/b"] }, `pub: "a/#/b" is not a topic filter`],
+          [
+            { pub: ["a/x%c"] },
+            'pub: %u and %c stand for a whole level, got "a/x%c"; ${username} and ${clientid} may be a part of one'
+          ],
           [{ pub: Array.from({ length: 1_001 }, () => "a") }, "more than 1000 topics"],
           [[{ topics: ["a"] }], `rule 1: effect: expected "allow" or "deny", got nothing`],
           [[{ effect: "allow", topic: "a", quality: 1 }], "rule 1: quality: unknown key"]
