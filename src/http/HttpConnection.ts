@@ -2,7 +2,6 @@
 // each socket.
 // Invariant: the next request is not read before the response to the present one is written. So a client that does not
 // read its responses fills only the kernel's buffers (backpressure).
-import { STATUS_CODES } from "node:http"
 import { endOfHead } from "../platform/httpHead.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import { GrowingBytes } from "../std/GrowingBytes.ts"
@@ -489,7 +488,11 @@ type BodyLength = number | "chunked" | "until closed" | "none"
 /** These headers belong to the connection, not to the handler. */
 const ownHeaders: ReadonlySet<string> = new Set(["connection", "content-length", "date", "transfer-encoding"])
 
-const lineOf = (status: number): string => `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ""}\r\n`
+/** `node:http` takes a megabyte. A broker that only passes health checks does not load it. */
+const reasonOf = (status: number): string =>
+  status === 200 ? "OK" : process.getBuiltinModule("node:http").STATUS_CODES[status] ?? ""
+
+const lineOf = (status: number): string => `HTTP/1.1 ${status} ${reasonOf(status)}\r\n`
 
 const responseHead = (response: Response, length: BodyLength, isKept: boolean): Buffer => {
   let head = lineOf(response.status)

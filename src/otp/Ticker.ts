@@ -2,6 +2,7 @@
 // its period. A quiet node sleeps until its next deadline, but at most until the next quiet beat. All times are in ms.
 // Invariant: a deadline fires on the same beat, whether the node is busy or quiet.
 import { Effect } from "effect"
+import * as realTimers from "node:timers"
 import { nextBeat, quietMillis, untilBeat, untilNextRound } from "./beats.ts"
 import type { Scheduler } from "./Scheduler.ts"
 import { type Timed, TimerWheel } from "./TimerWheel.ts"
@@ -12,6 +13,9 @@ export interface Checks {
   /** True while a check follows something that can change without any work of the node. */
   readonly needsEachTick: () => boolean
 }
+
+/** Not the global ones, which the tests of a host program may have replaced. */
+type Timers = Pick<typeof realTimers, "clearTimeout" | "setTimeout">
 
 const wheelSlots = 4096
 
@@ -40,7 +44,8 @@ export class Ticker {
   readonly wheel: TimerWheel<Timed>
   private readonly scheduler: Scheduler
   private readonly period: number
-  private timer: ReturnType<typeof setTimeout> | undefined
+  private readonly timers: Timers
+  private timer: ReturnType<typeof realTimers.setTimeout> | undefined
   /** Ends the present sleep. */
   private wake = (): void => {}
   /** True during a sleep that may be longer than one period. */
@@ -52,7 +57,8 @@ export class Ticker {
   private busyUntil = 0
 
   /** The clock must be set by now. Deadlines are rounded up to `resolution`, and `period` is a multiple of it. */
-  constructor(scheduler: Scheduler, resolution: number, period: number) {
+  constructor(scheduler: Scheduler, resolution: number, period: number, timers: Timers = realTimers) {
+    this.timers = timers
     this.scheduler = scheduler
     this.period = period
     this.tickedAt = scheduler.refresh()
@@ -86,7 +92,7 @@ export class Ticker {
     })
     return Effect.suspend(() => {
       this.busyUntil = scheduler.refresh() + busyMillis
-      return Effect.forever(round)
+      return Effect.forever(round, { disableYield: true })
     })
   }
 
@@ -129,13 +135,13 @@ export class Ticker {
   }
 
   private set(now: number, millis: number): void {
-    clearTimeout(this.timer)
+    this.timers.clearTimeout(this.timer)
     this.wakesAt = now + millis
-    this.timer = setTimeout(this.wake, millis)
+    this.timer = this.timers.setTimeout(this.wake, millis)
   }
 
   private stop(): void {
-    clearTimeout(this.timer)
+    this.timers.clearTimeout(this.timer)
     this.isQuiet = false
   }
 }

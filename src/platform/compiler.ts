@@ -9,6 +9,41 @@ export const deferCompiler = (): void => setPolicy(50)
 
 export const resumeCompiler = (): void => setPolicy(1)
 
+/** On a quiet node a function has to run this many times as often. Its compiled code would take 10 MiB. */
+const quietScale = 300
+/** The shortest time over which the load is measured, in ms. */
+export const loadWindowMillis = 250
+/** The shares of one core at which the process becomes busy, and quiet again. */
+const [busyShare, quietShare] = [0.1, 0.03]
+
+const cpuMillis = (): number => {
+  const { system, user } = process.cpuUsage()
+  return (system + user) / 1000
+}
+
+/** Defers the compiler of this thread while the process uses little CPU time. Code that is compiled stays so. */
+export class CompilerPacer {
+  private lookedAt = performance.now()
+  private used = cpuMillis()
+  private isBusy = false
+
+  constructor() {
+    setPolicy(quietScale)
+  }
+
+  /** Call this regularly while the thread works. */
+  look(): void {
+    const now = performance.now()
+    if (now - this.lookedAt < loadWindowMillis) return
+    const used = cpuMillis()
+    const isBusy = used - this.used > (now - this.lookedAt) * (this.isBusy ? quietShare : busyShare)
+    if (isBusy !== this.isBusy) setPolicy(isBusy ? 1 : quietScale)
+    this.isBusy = isBusy
+    this.lookedAt = now
+    this.used = used
+  }
+}
+
 /** Bun's default for how much a function has to run before the most expensive compiler optimises it. */
 const usualThreshold = 64_000
 const maxFactor = 10

@@ -1,6 +1,6 @@
 // Data lost to damage. An engine reports each loss, and stores it as a record in the transaction that removes the
 // damaged row. So a loss survives restarts, backups and exports, until an operator accepts it.
-import { randomBytes } from "node:crypto"
+import { Buffer } from "node:buffer"
 
 export const lossKind = "store_loss"
 
@@ -26,7 +26,7 @@ interface LossRecord {
 }
 
 export const newLoss = (table: string, key: Loss["key"]): Loss => ({
-  id: randomBytes(8).toString("hex"),
+  id: Buffer.from(crypto.getRandomValues(new Uint8Array(8))).toString("hex"),
   table,
   key,
   foundAt: Date.now()

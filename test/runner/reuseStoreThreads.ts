@@ -6,7 +6,7 @@ import { threads } from "../../src/platform/threads.ts"
 
 const mostIdle = 4
 const idle: Array<Worker> = []
-const { start } = threads
+const { startLean: start } = threads
 
 const lend = (thread: Worker): Worker => {
   const { postMessage, terminate } = Object.getPrototypeOf(thread)
@@ -29,5 +29,5 @@ const lend = (thread: Worker): Worker => {
   return thread
 }
 
-threads.start = (startedBy, file, workerData) =>
+threads.startLean = (startedBy, file, workerData) =>
   file === "./writer.ts" ? lend(idle.pop() ?? start(startedBy, file)) : start(startedBy, file, workerData)

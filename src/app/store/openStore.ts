@@ -2,7 +2,7 @@
 // nothing has to survive a restart, there is no engine, the journal records nothing, and nothing waits for it.
 import { Effect, Latch, type Scope } from "effect"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
-import { nextRound } from "../../otp/beats.ts"
+import { nextRound, quietMillis } from "../../otp/beats.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import { aliveAt, markingAlive } from "../../store/aliveFile.ts"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
@@ -136,10 +136,13 @@ export const startStoreWorkers = (
   })
   const every = (millis: number, work: () => void) =>
     Effect.forever(Effect.andThen(nextRound(scheduler, millis), Effect.sync(work)))
+  const nextSpaceCheck = Effect.suspend(() => nextRound(scheduler, budget.concern === undefined ? quietMillis : 1_000))
   const timers = [
     Effect.forever(Effect.andThen(whenDue, Effect.sync(tick))),
     markingAlive(settings.node.dataDir, journal, Effect.andThen(isFailing.await, nextRound(scheduler, 1_000))),
-    engine.space === undefined ? Effect.never : every(1_000, () => budget.check(journal.committed)),
+    engine.space === undefined
+      ? Effect.never
+      : Effect.forever(Effect.andThen(nextSpaceCheck, Effect.sync(() => budget.check(journal.committed)))),
     settings.store.engine === "postgres"
       ? every(serverBeatMillis / 5, () => clock.beatAfter(serverBeatMillis * 4 / 5))
       : every(beatCheckMillis, () => hasDeadlines() && clock.beatAfter(maxSilenceMillis - 2 * beatCheckMillis))

@@ -1,6 +1,7 @@
 // Starts the watchdog. The event loop counts beats in shared memory, and a thread ends the process when they stop. Then
 // systemd, the container's runtime or the parent of the workers starts the broker again.
 import { Effect, type Scope } from "effect"
+import { clearTimeout, setTimeout } from "node:timers"
 import { quietMillis, untilBeat } from "../../otp/beats.ts"
 import { threads } from "../../platform/threads.ts"
 import type { Foundation } from "../makeFoundation.ts"
@@ -8,6 +9,8 @@ import type { Foundation } from "../makeFoundation.ts"
 /** The data of the thread. */
 export interface Watch {
   readonly beats: Int32Array
+  /** 1 ends the thread. */
+  readonly isOver: Int32Array
   /** The memory of `RunningTask`. */
   readonly runningTask: Uint8Array
   readonly checkMillis: number
@@ -24,12 +27,13 @@ export const startWatchdog = Effect.fnUntraced(function* (
   if (limitMillis === Infinity) return
   const watch: Watch = {
     beats: new Int32Array(new SharedArrayBuffer(4)),
+    isOver: new Int32Array(new SharedArrayBuffer(4)),
     runningTask: scheduler.runningTask.memory,
     checkMillis: limitMillis / checksPerLimit,
     limitMillis,
     isJson: settings.log.format === "json"
   }
-  const thread = threads.start(import.meta.url, "./watchdogThread.ts", watch)
+  const thread = threads.startLean(import.meta.url, "./watchdogThread.ts", watch)
   thread.unref()
   thread.on("error", (error) => log.error("the watchdog has failed", { reason: String(error) }))
   // On a quiet beat the event loop is awake anyway.
@@ -42,6 +46,8 @@ export const startWatchdog = Effect.fnUntraced(function* (
   yield* Effect.addFinalizer(() =>
     Effect.sync(() => {
       clearTimeout(timer)
+      Atomics.store(watch.isOver, 0, 1)
+      Atomics.notify(watch.isOver, 0)
       void thread.terminate()
     })
   )

@@ -1,13 +1,12 @@
 // The thread of the watchdog. If the event loop stops beating, it writes one log line and kills the process.
 // It counts its own checks and reads no clock. So a pause of the whole process, such as a snapshot of its
 // machine, is not a hang.
-import { write } from "node:fs"
 import { workerData } from "node:worker_threads"
 import { formatJson, formatLogfmt } from "../../metrics/logLines.ts"
 import { runningTaskIn } from "../../otp/RunningTask.ts"
 import type { Watch } from "./startWatchdog.ts"
 
-const { beats, checkMillis, isJson, limitMillis, runningTask }: Watch = workerData
+const { beats, checkMillis, isJson, isOver, limitMillis, runningTask }: Watch = workerData
 
 // The handlers of other signals would need the event loop.
 const kill = () => process.kill(process.pid, "SIGKILL")
@@ -24,16 +23,15 @@ const report = (): void => {
   })
   // The hang may come from a log that nobody reads. So the process is killed even if this write never finishes.
   setTimeout(kill, 2_000)
-  write(2, `${line}\n`, kill)
+  process.getBuiltinModule("node:fs").write(2, `${line}\n`, kill)
 }
 
 let lastBeat = 0
 let silentMillis = 0
-const timer = setInterval(() => {
+// A blocking wait, because each round of an event loop would also wake the runtime's collector and allocator.
+while (silentMillis < limitMillis && Atomics.wait(isOver, 0, 0, checkMillis) === "timed-out") {
   const beat = Atomics.load(beats, 0)
   silentMillis = beat === lastBeat ? silentMillis + checkMillis : 0
   lastBeat = beat
-  if (silentMillis < limitMillis) return
-  clearInterval(timer)
-  report()
-}, checkMillis)
+}
+if (silentMillis >= limitMillis) report()

@@ -2,7 +2,7 @@
 // MurmurHash3, and CRC-32 for long parts. It needs no key, because a client can only confuse its own messages.
 // The result never changes, because the store and other nodes have it.
 import type { Buffer } from "node:buffer"
-import { crc32 } from "node:zlib"
+import { crc32 } from "../../platform/crc32.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { Property } from "../../mqtt/Properties.ts"
 import { propertiesStart } from "../../mqtt/publishLayout.ts"

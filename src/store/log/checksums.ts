@@ -1,6 +1,5 @@
-// Gives records their CRC-32 checksums, and checks them. With SQLite only its thread loads this, because `node:zlib`
-// would slow down the start of the broker.
-import { crc32 } from "node:zlib"
+// Gives records their CRC-32 checksums, and checks them.
+import { crc32 } from "../../platform/crc32.ts"
 import { RecordReader } from "../records/RecordReader.ts"
 import { checksumSize, endOf, LogRecord } from "./LogRecord.ts"
 

@@ -4,10 +4,9 @@
 import { Effect, Latch } from "effect"
 import { statfsSync } from "node:fs"
 import * as path from "node:path"
-import type { Worker } from "node:worker_threads"
 import type { LogSink } from "../../metrics/EventLog.ts"
 import { missingSqlite } from "../../platform/sqlite.ts"
-import { threads } from "../../platform/threads.ts"
+import { type LeanThread, threads } from "../../platform/threads.ts"
 import { errorMessage, tryOr } from "../../std/errors.ts"
 import { invariant } from "../../std/invariant.ts"
 import {
@@ -49,7 +48,7 @@ class Writer {
   space: Space | undefined
   private readonly options: OpenOptions
   private readonly log: LogSink
-  private thread: Worker | undefined
+  private thread: LeanThread<FromWriter> | undefined
   private readonly waiting = new Map<number, Resume>()
   private lastId = 0
   /** Requests to a new thread that has not responded yet. Null once it has responded. */
@@ -102,8 +101,8 @@ class Writer {
     return true
   }
 
-  private start(): Worker {
-    const thread = threads.start(import.meta.url, "./writer.ts")
+  private start(): LeanThread<FromWriter> {
+    const thread = threads.startLean<FromWriter>(import.meta.url, "./writer.ts")
     thread.on("message", (message: FromWriter) => this.hear(message))
     thread.on("error", (error) => this.died(thread, errorMessage(error)))
     thread.on("exit", (code) => this.died(thread, `exit code ${code}`))
@@ -127,7 +126,7 @@ class Writer {
     else resume?.(Effect.fail(storeFailure(message.kind, message.message)))
   }
 
-  private died(thread: Worker, reason: string): void {
+  private died(thread: LeanThread<FromWriter>, reason: string): void {
     if (this.thread !== thread || this.startedAgain()) return
     this.thread = undefined
     const asked = [...this.waiting.values()]
