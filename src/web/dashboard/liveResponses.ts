@@ -1,6 +1,7 @@
 // The one event stream of a dashboard. The page names the GET requests whose responses it shows. The stream repeats
 // them with the rights of the principal, and sends each response that has changed.
-// A request is repeated only after the page has read its response. Expensive ones are repeated less often.
+// A request is repeated only after the page has read its response. Expensive ones are repeated less often, and
+// so are those whose responses no longer change.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
 import { admitsPrincipal } from "../../http/principalLimits.ts"
@@ -8,6 +9,7 @@ import { Tally } from "../../ledger/Tally.ts"
 import { streamResponse } from "../../manage/messages/eventStream.ts"
 import type { Principal } from "../../manage/Principal.ts"
 import { readJsonBody } from "../../manage/server/readJsonBody.ts"
+import { untilNextRound } from "../../otp/beats.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 
@@ -26,6 +28,11 @@ const longestResponse = 2 * 1024 * 1024
 const pauseFactor = 100
 const shortestPause = 1_000
 const longestPause = 5_000
+/** The pause is also this share of the time for which the response has not changed, up to a limit. */
+const restShare = 0.1
+const longestRest = 10_000
+/** These figures change all the time. So their pause grows with the age of the stream, which each action renews. */
+const figures = /^(?:status|load)\b/
 /** The requests of a page begin one after the other, so that clients get their turn in between. */
 const staggerMillis = 3
 
@@ -65,7 +72,8 @@ export const liveResponses = ({ api, counters, log, settings }: SiteServices) =>
       const ask = () => api(new Request(`http://localhost/api/v1/${path}`), principal)
       const send: Send = (status, json) =>
         writer.write(Buffer.from(`data: {"question":${index},"status":${status},"body":${json}}\n\n`))
-      void sleep(index * staggerMillis).then(() => repeat(ask, send, signal)).catch((error) => writer.abort(error))
+      const question = { ask, send, isFigure: figures.test(path), offset: index * staggerMillis }
+      void repeat(question, signal).catch((error) => writer.abort(error))
     }
     return streamResponse(readable, "text/event-stream")
   }
@@ -75,7 +83,17 @@ const tooLong = JSON.stringify({ message: "The names in this list are too long f
 
 type Send = (status: number, json: string) => Promise<void>
 
-const repeat = async (ask: () => Promise<Response>, send: Send, signal: AbortSignal): Promise<void> => {
+interface Question {
+  readonly ask: () => Promise<Response>
+  readonly send: Send
+  readonly isFigure: boolean
+  /** Its distance from the beats, on which all requests of a page are repeated. */
+  readonly offset: number
+}
+
+const repeat = async ({ ask, isFigure, offset, send }: Question, signal: AbortSignal): Promise<void> => {
+  await sleep(offset)
+  let changedAt = performance.now()
   // One slow response says little: the code may be new to the compiler, or the machine busy.
   for (let sent = "", tookBefore = 0; !signal.aborted;) {
     const begun = performance.now()
@@ -86,10 +104,12 @@ const repeat = async (ask: () => Promise<Response>, send: Send, signal: AbortSig
     const took = performance.now() - begun
     if (!type.includes("json")) return send(406, JSON.stringify({ message: "This response is not JSON." }))
     const [status, json] = text.length > longestResponse ? [406, tooLong] : [response.status, text]
+    if (json !== sent && !isFigure) changedAt = begun
     if (json !== sent) await send(status, sent = json)
-    const pause = Math.min(longestPause, Math.max(shortestPause, Math.min(took, tookBefore) * pauseFactor))
+    const rest = Math.min(isFigure ? longestPause : longestRest, (begun - changedAt) * restShare)
+    const pause = Math.max(shortestPause, rest, Math.min(longestPause, Math.min(took, tookBefore) * pauseFactor))
     tookBefore = took
-    await sleep(pause, undefined, { ref: false })
+    await sleep(untilNextRound(performance.now(), pause - pause % shortestPause) + offset, undefined, { ref: false })
   }
 }
 
