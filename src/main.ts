@@ -1,5 +1,5 @@
-// The program's entry point. `emqttd pub`, `sub` and `bench` do not load the rest of the program, so that they start
-// quickly. Everything else runs the command line of cli/Emqttd.ts and exits with its exit code.
+// The program's entry point. `emqttd pub`, `sub`, `bench` and the health check of a container do not load the rest of
+// the program, so that they start quickly. Everything else runs the command line of cli/Emqttd.ts.
 import { isClientCommand } from "./cli/client/options.ts"
 import { printError } from "./cli/client/StandardOutput.ts"
 import { exactArguments } from "./cli/exactArguments.ts"
@@ -29,7 +29,11 @@ const withoutAlias = (given: ReadonlyArray<string>): ReadonlyArray<string> => {
 const [name = "", ...words] = withoutAlias(exactArguments(process.argv.slice(2)))
 // The parser of the command line reads `process.argv` itself.
 process.argv = [...process.argv.slice(0, 2), ...withoutAlias(process.argv.slice(2))]
-if (isClientCommand(name)) {
+const status = name === "ctl" && words.length === 1 && words[0] === "status"
+  ? await (await import("./cli/ctl/quickStatus.ts")).quickStatus()
+  : undefined
+if (status !== undefined) console.log(status)
+else if (isClientCommand(name)) {
   const { runClient } = await import("./cli/client/runClient.ts")
   process.exit(await runClient(name, words))
 } else if (words.every((word) => word.isWellFormed())) await runEmqttd(name)

@@ -70,6 +70,15 @@ describe("the compiled broker in an empty folder with an empty environment", () 
     const running = status()
     assert.strictEqual(running.status, 0, running.stderr)
     assert.match(running.stdout, /^health +ok$/m)
+    // The fast path reads no settings, so it does not warn of this file. It prints the lines of the full command.
+    fs.writeFileSync(path.join(folder, "emqttd.toml"), "wrong = 1\n")
+    const [quick, full] = [[], ["--log-level", "info"]].map((flags) =>
+      spawnSync(binary, ["ctl", "status", ...flags], { cwd: folder, env: environment, encoding: "utf8" })
+    )
+    assert.strictEqual(quick.stderr, "")
+    assert.include(full.stderr, "the settings have errors")
+    const withoutFigures = (text: string) => text.replace(/^(up|memory|event loop) .*/gm, "$1")
+    assert.strictEqual(withoutFigures(quick.stdout), withoutFigures(full.stdout))
     const closed = new Promise((resolve) => child?.once("close", resolve))
     child?.kill("SIGTERM")
     await closed

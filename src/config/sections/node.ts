@@ -1,6 +1,7 @@
 // `[node]`: the name of this node, its data directory and its resources. `[admin]`: its management API.
 import { choice, decimal, duration, filePath, integer, text } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
+import { defaultAdminSocket } from "../socketOfEnvironment.ts"
 
 const nodeName = text(
   `a name like "emqttd@10.0.0.1", at most 255 characters`,
@@ -47,7 +48,12 @@ export const nodeDefaults = node.defaults
 export const admin = section({
   isFileOnly: true,
   fields: {
-    socket: setting("socket", "Control socket", filePath(`the path of a socket file, or "" for none`), "emqttd.sock")`
+    socket: setting(
+      "socket",
+      "Control socket",
+      filePath(`the path of a socket file, or "" for none`),
+      defaultAdminSocket
+    )`
       The socket file through which emqttd ctl reaches this node. A relative path starts in data_dir. Only root and
       the user of the broker can open it. A second broker with the same data_dir does not start (exit 74), because
       this file is in use. "" = none: then there is no ctl, and nothing prevents a second broker. On Windows the file

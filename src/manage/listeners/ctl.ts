@@ -1,24 +1,11 @@
 // `emqttd ctl listeners`. `emqttd ctl status` prints the listeners too.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { hostPort } from "../../platform/hostPort.ts"
 import { namedArgument } from "../../terminal/flags.ts"
-import { aligned } from "../../terminal/render.ts"
+import { listenerLines } from "../ctl/statusLines.ts"
 import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
-import type { ListenerStatus } from "./api.ts"
 
 const name = namedArgument("name", "The listener's name, as in [listeners.<name>]")
-
-export const listenerLines = (listeners: ReadonlyArray<ListenerStatus>): ReadonlyArray<string> =>
-  aligned([
-    ["NAME", "ADDRESS", "STATE", "CONNECTIONS"],
-    ...listeners.map(({ address, connections, max_connections, name, port, state, type }) => [
-      name,
-      address.startsWith("unix:") ? `${type} ${address}` : `${type}://${hostPort(address, port)}`,
-      state,
-      `${connections} of ${max_connections}`
-    ])
-  ])
 
 const list = Command.make("list", {}, () => askAndPrint((api) => api.listeners.list(), listenerLines)).pipe(
   Command.withDescription("List the listeners with address, state and number of clients")

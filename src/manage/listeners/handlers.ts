@@ -1,9 +1,9 @@
 // Lists, opens and closes the MQTT listeners.
 import { Effect } from "effect"
 import { asRefused, refuse } from "../errors.ts"
+import { listListeners } from "../node/nodeStatus.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
-import type { ManagedNode } from "../server/ManagedNode.ts"
-import type { ListenersApi, ListenerStatus } from "./api.ts"
+import type { ListenersApi } from "./api.ts"
 
 export const handlers: Handlers<typeof ListenersApi> = (node) => {
   const change = Effect.fnUntraced(function* (name: string, action: "start" | "stop") {
@@ -23,10 +23,3 @@ const words = {
   start: { done: "started", unchanged: "is running already" },
   stop: { done: "stopped", unchanged: "is not running" }
 }
-
-export const listListeners = ({ listeners }: ManagedNode): ReadonlyArray<ListenerStatus> =>
-  listeners.list().map(({ maxConnections, status, ...rest }) => ({
-    ...rest,
-    state: status,
-    max_connections: maxConnections
-  }))

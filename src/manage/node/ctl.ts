@@ -5,34 +5,9 @@ import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { numberFlag, switchFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText } from "../../terminal/render.ts"
 import type { MissingWorker } from "../ctl/askWorkers.ts"
+import { statusLines } from "../ctl/statusLines.ts"
 import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
-import { listenerLines } from "../listeners/ctl.ts"
 import type { Counts, ReloadPreviews, Status, TreePart } from "./api.ts"
-
-const statusLines = (status: Status): ReadonlyArray<string> => {
-  const { memory, overload, retained, store } = status
-  return [
-    ...aligned([
-      ["node", `${status.node}, emqttd ${status.version} on ${status.runtime}, process ${status.process}`],
-      ["health", status.health.ok ? "ok" : `not ok: ${status.health.reasons.join("; ")}`],
-      ["up", spanText(status.uptime_seconds)],
-      ["connections", `${status.connections} connected, ${status.handshakes} connecting`],
-      ["sessions", String(status.sessions)],
-      ["subscriptions", String(status.subscriptions)],
-      ["retained", `${retained.messages} messages, ${bytesText(retained.bytes)}`],
-      ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
-      ["event loop", `${status.event_loop_lag_ms} ms late`],
-      ["store", store.failure === "" ? (store.full === true ? "full" : "ok") : `cannot write: ${store.failure}`],
-      ["overload", overload.length === 0 ? "none" : "the node refuses new clients:"],
-      ...overload.map(({ refused, setting, since }) => [
-        "",
-        `${setting} reached since ${new Date(since).toISOString()}, ${refused} clients refused`
-      ])
-    ]),
-    "",
-    ...listenerLines(status.listeners)
-  ]
-}
 
 const figureHeadings = ["UP", "CONNECTIONS", "SESSIONS", "MEMORY"]
 

@@ -61,11 +61,16 @@ const asOwner = (node: ManagedNode) => {
     const { withOtherNodes } = await import("./allNodes.ts")
     return withOtherNodes(own, node, nodes)(request, principal)
   }
-  // A member gets all stored secrets. So only this socket has a route to invitations.
-  const respond = (request: Request) =>
-    request.method === "POST" && new URL(request.url).pathname === "/invite"
-      ? import("../cluster/invite.ts").then(({ respondToInvite }) => respondToInvite(node, request))
-      : api(request, ctlPrincipal)
+  const respond = async (request: Request): Promise<Response> => {
+    const route = `${request.method} ${new URL(request.url).pathname}`
+    // A member gets all stored secrets. So only this socket has a route to invitations.
+    if (route === "POST /invite") return (await import("../cluster/invite.ts")).respondToInvite(node, request)
+    // For cli/ctl/quickStatus.ts. A worker knows only a part of the status.
+    if (route === "GET /quick-status" && node.services.settings.node.worker === 0) {
+      return Response.json((await import("../node/nodeStatus.ts")).nodeStatus(node))
+    }
+    return api(request, ctlPrincipal)
+  }
   return (request: Request) =>
     respond(request).catch((defect: unknown) =>
       Response.json({ _tag: "Failed", message: `the node failed to respond: ${String(defect)}` }, { status: 500 })

@@ -8,7 +8,7 @@ import { isChoice } from "../../config/settingCodecs.ts"
 import { memoryLimit } from "../../platform/memoryLimit.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { clusterStatus } from "../cluster/handlers.ts"
-import { nodeStatus } from "../node/handlers.ts"
+import { nodeStatus } from "../node/nodeStatus.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { Diagnostics, ListedSetting } from "./api.ts"
 

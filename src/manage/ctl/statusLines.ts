@@ -1,0 +1,41 @@
+// The text of `emqttd ctl status`. Plain code, so that a health check can print it without loading Effect.
+import { hostPort } from "../../platform/hostPort.ts"
+import { aligned, bytesText, spanText } from "../../terminal/render.ts"
+import type { ListenerStatus } from "../listeners/api.ts"
+import type { Status } from "../node/api.ts"
+
+export const listenerLines = (listeners: ReadonlyArray<ListenerStatus>): ReadonlyArray<string> =>
+  aligned([
+    ["NAME", "ADDRESS", "STATE", "CONNECTIONS"],
+    ...listeners.map(({ address, connections, max_connections, name, port, state, type }) => [
+      name,
+      address.startsWith("unix:") ? `${type} ${address}` : `${type}://${hostPort(address, port)}`,
+      state,
+      `${connections} of ${max_connections}`
+    ])
+  ])
+
+export const statusLines = (status: Status): ReadonlyArray<string> => {
+  const { memory, overload, retained, store } = status
+  return [
+    ...aligned([
+      ["node", `${status.node}, emqttd ${status.version} on ${status.runtime}, process ${status.process}`],
+      ["health", status.health.ok ? "ok" : `not ok: ${status.health.reasons.join("; ")}`],
+      ["up", spanText(status.uptime_seconds)],
+      ["connections", `${status.connections} connected, ${status.handshakes} connecting`],
+      ["sessions", String(status.sessions)],
+      ["subscriptions", String(status.subscriptions)],
+      ["retained", `${retained.messages} messages, ${bytesText(retained.bytes)}`],
+      ["memory", `${bytesText(memory.resident_bytes)} of ${bytesText(memory.limit_bytes)}`],
+      ["event loop", `${status.event_loop_lag_ms} ms late`],
+      ["store", store.failure === "" ? (store.full === true ? "full" : "ok") : `cannot write: ${store.failure}`],
+      ["overload", overload.length === 0 ? "none" : "the node refuses new clients:"],
+      ...overload.map(({ refused, setting, since }) => [
+        "",
+        `${setting} reached since ${new Date(since).toISOString()}, ${refused} clients refused`
+      ])
+    ]),
+    "",
+    ...listenerLines(status.listeners)
+  ]
+}

@@ -1,0 +1,63 @@
+// Collects the status of the node. It needs no part of the API, so a health check does not make the broker load that.
+import packageJson from "../../../package.json" with { type: "json" }
+import { memoryLimit } from "../../platform/memoryLimit.ts"
+import { runtimeName } from "../../platform/runtimeName.ts"
+import { lockReason } from "../../store/Losses.ts"
+import type { ListenerStatus } from "../listeners/api.ts"
+import type { ManagedNode } from "../server/ManagedNode.ts"
+import { recordersOf } from "../server/recorders.ts"
+import type { Status } from "./api.ts"
+
+export const listListeners = ({ listeners }: ManagedNode): ReadonlyArray<ListenerStatus> =>
+  listeners.list().map(({ maxConnections, status, ...rest }) => ({
+    ...rest,
+    state: status,
+    max_connections: maxConnections
+  }))
+
+export const nodeStatus = (node: ManagedNode): Status => {
+  const { journal, retainer, router, scheduler, settings } = node.services
+  const { startedAt } = recordersOf(node)
+  const reasons = healthProblems(node)
+  return {
+    version: packageJson.version,
+    node: settings.node.name,
+    runtime: runtimeName,
+    process: process.pid,
+    uptime_seconds: Math.max(0, Math.floor((scheduler.refresh() - startedAt) / 1000)),
+    health: { ok: reasons.length === 0, reasons },
+    connections: node.listeners.connections,
+    sessions: node.sessions.clientCount,
+    subscriptions: router.clientSubscriptionCount,
+    retained: { messages: retainer.count, bytes: retainer.payloadBytes },
+    memory: { resident_bytes: process.memoryUsage.rss(), limit_bytes: memoryLimit() },
+    handshakes: node.overload.handshakes.size,
+    event_loop_lag_ms: Math.round(node.overload.eventLoopLagMillis),
+    overload: node.overload.reachedLimits.map((mark) => ({
+      ...mark,
+      since: scheduler.clock.toSystemTime(mark.since)
+    })),
+    store: {
+      failure: journal.failing?.message ?? "",
+      full: journal.isOverQuota,
+      pending_bytes: journal.pendingBytes
+    },
+    listeners: listListeners(node)
+  }
+}
+
+const storeProblems = ({ services: { budget: { refusal }, journal } }: ManagedNode): ReadonlyArray<string> => {
+  if (journal.failing !== null) return ["the store cannot write"]
+  return refusal === undefined ? [] : [`the store refuses new messages, because ${refusal}`]
+}
+
+/** Returns the reasons why this node does not do all its work. */
+const healthProblems = (node: ManagedNode): ReadonlyArray<string> => [
+  ...(node.isClosing ? ["the node is shutting down"] : []),
+  ...storeProblems(node),
+  ...(node.losses.isLocked ? [lockReason] : []),
+  ...(node.catchUp.closedBecause === undefined ? [] : [node.catchUp.closedBecause]),
+  ...node.tree(0).children
+    .filter(({ restart, status }) => restart === "permanent" && status !== "running")
+    .map(({ name, status }) => `${name} is ${status}`)
+]
