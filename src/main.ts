@@ -12,8 +12,8 @@ const runEmqttd = async (command: string): Promise<void> => {
     import("./cli/Emqttd.ts"),
     import("./terminal/Exit.ts")
   ])
-  // Most runs of `ctl` end before compiled code would pay off.
-  if (command !== "ctl") resumeCompiler()
+  // Most runs of `ctl` end before compiled code would pay off. The broker decides by its load (app/paceCompiler.ts).
+  if (command !== "ctl" && command !== "" && !command.startsWith("-")) resumeCompiler()
   NodeRuntime.runMain(main, { teardown: chooseExitCode })
 }
 
@@ -32,6 +32,7 @@ process.argv = [...process.argv.slice(0, 2), ...withoutAlias(process.argv.slice(
 const status = name === "ctl" && words.length === 1 && words[0] === "status"
   ? await (await import("./cli/ctl/quickStatus.ts")).quickStatus()
   : undefined
+// oxlint-disable-next-line no-console -- `process.stdout` would load the streams of Node.js.
 if (status !== undefined) console.log(status)
 else if (isClientCommand(name)) {
   const { runClient } = await import("./cli/client/runClient.ts")

@@ -61,8 +61,9 @@ const runUntilRestart = Effect.fnUntraced(
     }
     const { start } = yield* Effect.promise(() => import("./start.ts"))
     const { startNode } = yield* Effect.promise(() => import("../app/startNode.ts"))
-    const { withPacedCompiler } = yield* Effect.promise(() => import("../app/withPacedCompiler.ts"))
-    const startPaced: typeof startNode = (...given) => withPacedCompiler(startNode(...given))
+    const { paceCompiler } = yield* Effect.promise(() => import("../app/paceCompiler.ts"))
+    const startPaced: typeof startNode = (...given) =>
+      Effect.tap(startNode(...given), (broker) => Effect.sync(() => paceCompiler(broker)))
     const again = Effect.map(load(loaded), ofWorker)
     return yield* start(startPaced, { loaded: ofWorker(loaded), again, hangUp, onReady, version })
   }

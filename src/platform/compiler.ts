@@ -13,8 +13,9 @@ export const resumeCompiler = (): void => setPolicy(1)
 const quietScale = 300
 /** The shortest time over which the load is measured, in ms. */
 export const loadWindowMillis = 250
-/** The shares of one core at which the process becomes busy, and quiet again. */
-const [busyShare, quietShare] = [0.1, 0.03]
+/** A quiet process uses at most this share of one core, and this much CPU time more in a burst, in ms. */
+const quietShare = 0.05
+const burstMillis = 200
 
 const cpuMillis = (): number => {
   const { system, user } = process.cpuUsage()
@@ -25,6 +26,8 @@ const cpuMillis = (): number => {
 export class CompilerPacer {
   private lookedAt = performance.now()
   private used = cpuMillis()
+  /** A leaky bucket of CPU time. */
+  private excess = 0
   private isBusy = false
 
   constructor() {
@@ -36,7 +39,9 @@ export class CompilerPacer {
     const now = performance.now()
     if (now - this.lookedAt < loadWindowMillis) return
     const used = cpuMillis()
-    const isBusy = used - this.used > (now - this.lookedAt) * (this.isBusy ? quietShare : busyShare)
+    const excess = this.excess + used - this.used - (now - this.lookedAt) * quietShare
+    this.excess = Math.max(0, Math.min(burstMillis, excess))
+    const isBusy = this.isBusy ? excess > 0 : excess >= burstMillis
     if (isBusy !== this.isBusy) setPolicy(isBusy ? 1 : quietScale)
     this.isBusy = isBusy
     this.lookedAt = now
