@@ -223,7 +223,11 @@ describe("a node that returns after cluster.forget_after", () => {
     await until("c has them", () => areEqual(a, c))
     await age(a)
     await age(c)
-    for (const node of [a, c]) Object.assign(replicaOf(node), { maxPermanent: 10 }).tick(Infinity)
+    const trim = (node: ClusteredBroker) => Object.assign(replicaOf(node), { maxPermanent: 10 }).tick(Infinity)
+    trim(a)
+    // c may still count b as a member, and does not know its release.
+    await until("c has the horizon", () => c.broker.clusteredNode?.guard?.horizon !== undefined)
+    trim(c)
     assert.deepStrictEqual([a, c].map((node) => replicaOf(node).timestamps.tombstones.permanent), [10, 10])
     await stop("c")
     a = await start("a")
