@@ -22,7 +22,7 @@ type Intervals = Readonly<Record<LazyChange, number>>
 
 const longestInterval = 10_000
 const autoIntervals: Intervals = { record: 0, receipt: longestInterval, topic: 2_000, deferred: 1_000 }
-const autoGatherMillis = 60_000
+const autoGatherMillis = 5 * 60_000
 /** With "auto", this many commits need not wait. So a rare change is written at once, and only frequent ones gather. */
 const spareCommits = 10
 

@@ -326,7 +326,7 @@ export class Journal implements Task {
 
   /** A full store needs the space that the ends of deliveries free. */
   private receiptOf(deferral: Deferral | null): LazyChange {
-    if (deferral !== null && deferral.waiter !== null) return "deferred"
+    if (deferral !== null && this.deferrals !== null) return "deferred"
     return this.isOverQuota ? "record" : "receipt"
   }
 

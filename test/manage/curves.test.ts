@@ -9,7 +9,7 @@ import { sumOf } from "../../src/std/collections.ts"
 
 const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
 
-const setUp = (messagesPerStep = 1) => {
+const setUp = (messagesPerStep = 10) => {
   const records = new Map<string, Uint8Array>()
   const written = { bytes: 0, times: new Set<number>() }
   const warnings: Array<string> = []
@@ -87,8 +87,9 @@ it("the store gets a small write every five minutes, and its records stop growin
   assert.strictEqual(shape("week"), "336×1")
   assert.strictEqual(written.times.size, 8 * 288)
   assert.isBelow(written.bytes / written.times.size, 3_500)
-  assert.strictEqual(records.size, 86)
-  assert.isBelow(sumOf([...records.values()], ({ length }) => length), 50_000)
+  // Up to six hours of old chunks wait for their deletion.
+  assert.isAtMost(records.size, 86 + 187)
+  assert.isBelow(sumOf([...records.values()], ({ length }) => length), 150_000)
 })
 
 it("without messages, the store gets four writes a day", () => {

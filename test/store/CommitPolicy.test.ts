@@ -50,7 +50,7 @@ describe("CommitPolicy", () => {
     expect(policy.take(35_000)).toBe(true)
   })
 
-  it('with "auto", rare values are written at once, and frequent ones once a minute', () => {
+  it('with "auto", rare values are written at once, and frequent ones every five minutes', () => {
     const commitsInAnHour = (everyMillis: number) => {
       const policy = new CommitPolicy("auto", 0)
       let commits = 0
@@ -63,7 +63,7 @@ describe("CommitPolicy", () => {
       }
       return commits
     }
-    expect([commitsInAnHour(120_000), commitsInAnHour(250)]).toEqual([30, 10 + 59])
+    expect([commitsInAnHour(360_000), commitsInAnHour(250)]).toEqual([10, 10 + 11])
   })
 
   it("a receipt that goes with an awaited change uses no spare commit", () => {

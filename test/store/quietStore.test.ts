@@ -63,10 +63,10 @@ it("while a deadline depends on the time, an idle store commits as rarely as the
   expect(commits.length).toBeLessThan(30)
 })
 
-it("a home commits once for each acknowledged message, and once a minute for all the rest", async () => {
+it("a home commits once for each acknowledged message, and every five minutes for all the rest", async () => {
   const { journal, seen } = await start(true)
   const known = new Map<string, Message>()
-  const minutes = 10
+  const minutes = 11
   for (let sent = 0; sent < minutes * 180; sent++) {
     const [topic, qos] = [`home/${sent % 60}`, sent % 10 === 0 ? 1 : 0] as const
     const payload = Buffer.from(String(sent))
@@ -84,8 +84,8 @@ it("a home commits once for each acknowledged message, and once a minute for all
     if (sent === 179) seen.commits.length = 0
   }
   expect(seen.commits.length).toBeGreaterThanOrEqual((minutes - 1) * 18)
-  expect(seen.commits.length).toBeLessThanOrEqual((minutes - 1) * 19 + 1)
-  await vi.advanceTimersByTimeAsync(minute + 1_000)
+  expect(seen.commits.length).toBeLessThanOrEqual((minutes - 1) * 18 + 3)
+  await vi.advanceTimersByTimeAsync(5 * minute + 1_000)
   let isIdle = false
   journal.whenIdle(() => isIdle = true)
   expect(isIdle).toBe(true)

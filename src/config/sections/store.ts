@@ -34,7 +34,7 @@ export const store = section({
     gatherMillis: setting("gather", "Time to gather writes", durationOrAuto("0s", "10m"), "auto")`
       The time for which writes gather, to spare a memory card. A power cut or a crash loses the gathered changes, but
       no acknowledged message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 gather
-      for a minute, and only the last value of each topic is written. A new or deleted topic waits for 2 s at most.
+      for five minutes, and only the last value of each topic is written. A new or deleted topic waits 2 s at most.
       With a time, {range}, all retained messages with QoS 0 gather for that time. Other changes that nobody waits for
       gather too, for 10 s at most. "0s" writes each retained message at once.`,
     maxPendingBytes: setting("max_pending", "Maximum pending changes", size("1MiB", "1GiB"), "8MiB")`

@@ -49,6 +49,8 @@ type CurveJournal = Pick<
 const maxSubjects = 65
 const maxRuns = 32
 const chunkSteps = 12
+/** A deletion makes the store run a checkpoint. So old chunks are deleted together, at most this often, in ms. */
+const pruneMillis = 6 * 60 * 60_000
 const runsKey = "runs"
 const ranges = Record.keys(curveRanges)
 const weekMillis = curveRanges.week.steps * curveRanges.week.stepMillis
@@ -66,6 +68,7 @@ export class Curves {
   private readonly log: Pick<EventLog, "warning">
   private earlierRuns: ReadonlyArray<Run> = []
   private storedKeys = new Set<string>()
+  private prunedAt = -Infinity
   private hasSamples = false
   private isBehind = false
   /** Undefined while nothing is stored. */
@@ -120,6 +123,7 @@ export class Curves {
       }
     }
     other.subjects.clear()
+    other.prunedAt = -Infinity
     this.hasSamples = other.hasSamples = true
   }
 
@@ -175,6 +179,8 @@ export class Curves {
         }
       }
     }
+    if (clock.now() - this.prunedAt >= pruneMillis) this.prunedAt = clock.now()
+    else for (const key of this.storedKeys) keys.add(key)
     for (const key of this.storedKeys) if (!keys.has(key)) journal.deleteRecordLazily(curveKind, key)
     const runs = [...this.earlierRuns, [clock.now(), clock.behind]]
       .filter(([, behind], index, all) => behind !== all[index + 1]?.[1]).slice(-maxRuns)

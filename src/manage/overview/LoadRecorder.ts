@@ -32,6 +32,8 @@ interface Reading {
 const { stepMillis, steps } = curveRanges.hour
 /** Each save is a write to the disk, which may be a memory card. */
 const saveMillis = 5 * 60_000
+/** With fewer messages since the last save, the curves would cost more than the traffic that they show. */
+const idleMessages = 100
 const idleSaveMillis = 6 * 60 * 60_000
 /** The present load is the mean of this time. */
 const presentMillis = 5_000
@@ -120,7 +122,7 @@ export class LoadRecorder {
     for (let age = Math.min(ended, steps); age > 0; age--) {
       this.curves.add(this.stepEnd - (age + 0.5) * stepMillis, samples)
     }
-    const isIdle = reading.received === this.saved.received && reading.sent === this.saved.sent
+    const isIdle = reading.received + reading.sent - this.saved.received - this.saved.sent < idleMessages
     if (reading.at - this.saved.at < (isIdle ? idleSaveMillis : saveMillis)) return
     this.saved = reading
     this.curves.save()

@@ -4,7 +4,7 @@
 import type { PgConnection } from "@effect/sql-pg/PgConnection"
 import type { BackendMessage } from "@effect/sql-pg/PgProtocol"
 import * as PgTypes from "@effect/sql-pg/PgTypes"
-import { Duration, Effect, Exit, Scope, Semaphore } from "effect"
+import { Duration, Effect, Exit, Latch, Scope, Semaphore } from "effect"
 import { ConnectionError, SqlError } from "effect/sql/SqlError"
 import type { Duplex } from "node:stream"
 import { storeDatabaseOf } from "../../config/database/databaseOf.ts"
@@ -209,6 +209,7 @@ class PgSession {
   readonly connection: Driver
   /** How long the running statement has waited, in ms, without pauses of this process. Undefined: none runs. */
   private silentMillis: number | undefined
+  private readonly isRunning = Latch.makeUnsafe()
 
   private constructor(driver: Driver, patienceMillis: number) {
     this.connection = driver
@@ -224,6 +225,7 @@ class PgSession {
     driver.query = (...statement) =>
       Effect.suspend(() => {
         this.silentMillis = 0
+        this.isRunning.openUnsafe()
         return query(...statement)
       }).pipe(Effect.ensuring(Effect.sync(() => this.silentMillis = undefined)))
   }
@@ -261,11 +263,16 @@ class PgSession {
 
   private watch(): Effect.Effect<never> {
     const look = Effect.suspend(() => {
-      if (this.silentMillis === undefined) return Effect.void
+      if (this.silentMillis === undefined) return this.nextStatement()
       this.silentMillis += watchMillis
       return this.silentMillis > this.patienceMillis ? this.giveUp() : Effect.void
     })
     return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), look))
+  }
+
+  private nextStatement(): Effect.Effect<void> {
+    this.isRunning.closeUnsafe()
+    return this.isRunning.await
   }
 
   /** Behind a pooler, only a request to cancel frees a server process that waits for a lock or for its standby. */

@@ -21,6 +21,7 @@ import { finishSalvage, salvage } from "./salvage.ts"
 import { applicationId, isOwnStatement, limitCache, prepareSchema, storeVersion } from "./schema.ts"
 import { addTimeChecksum, logDamage, SqliteTables } from "./SqliteTables.ts"
 import { Statements } from "./Statements.ts"
+import { WalSync } from "./WalSync.ts"
 
 export interface Opened {
   readonly statements: Statements
@@ -39,6 +40,7 @@ export class GuardedDatabase {
   private readonly onLoss: (loss: Loss) => void
   /** Undefined until the file has been read, and again after it was replaced because of damage. */
   private opened: Opened | undefined
+  private walSync: WalSync | undefined
 
   /** The caller holds the lock of the file. */
   constructor(options: OpenOptions, notice: LogSink, onLoss: (loss: Loss) => void) {
@@ -52,11 +54,14 @@ export class GuardedDatabase {
   }
 
   close(): void {
+    this.walSync?.close()
+    this.walSync = undefined
     if (this.database.isOpen) this.database.close()
   }
 
   /** Moves the whole write-ahead log into the database, through the open files. */
   emptyWal(): void {
+    this.walSync?.repair()
     const { busy } = this.database.prepare("PRAGMA wal_checkpoint(TRUNCATE)").get() ?? {}
     if (busy !== 0) throw new StoreError("locked", `store ${this.options.name}: another process reads it`)
   }
@@ -73,21 +78,28 @@ export class GuardedDatabase {
     if (version < storeVersion) migrate(statements, version, options, { notice, losses })
     checkChunkHeads(statements)
     addTimeChecksum(statements)
-    const tables = new SqliteTables(statements, storeVersion, losses.onDamage)
+    if (options.sync) this.walSync ??= WalSync.open(statements, target)
+    const tables = new SqliteTables(statements, storeVersion, losses.onDamage, this.walSync)
     // The former process or the migration may have left a long write-ahead log.
     tables.pagesWritten = 1
     return { statements, tables, store: runNow(LogStore.open(tables, losses, options.limits)) }
   }
 
-  /** Runs `work`. If the file is damaged, saves the readable rows into a new file and runs `work` again. */
+  /** Runs `work`, which may write. */
   use<A>(work: (opened: Opened) => A): A {
+    this.walSync?.repair()
+    return this.read(work)
+  }
+
+  /** Runs `work`. If the file is damaged, saves the readable rows into a new file and runs `work` again. */
+  read<A>(work: (opened: Opened) => A): A {
     try {
       return this.settled(work)
     } catch (error) {
       if (error instanceof StoreError || storeError("", error).kind !== "damaged") throw error
       // A salvage reads the files by their paths.
       if ((this.mainFile.findDisplaced() ?? this.sideFiles.findDisplaced()) !== undefined) throw error
-      this.database.close()
+      this.close()
       this.mainFile = this.sideFiles = new OpenFiles([])
       try {
         this.salvage(error instanceof BrokenStructure ? error.message : "a page")
@@ -109,7 +121,7 @@ export class GuardedDatabase {
     const opened = this.opened ??= this.open()
     const result = work(opened)
     try {
-      if (!opened.store.losses.isSaved) runNow(opened.store.write())
+      if (!opened.store.losses.isSaved && this.walSync?.needsRepair !== true) runNow(opened.store.write())
     } catch (error) {
       // Reads go on while the disk is full. The next checkpoint stores the losses, or reports its failure.
       if (storeError("", error).kind === "damaged") throw error

@@ -104,8 +104,8 @@ export class Reserve {
   }
 
   /** A roomy disk can fill at once. The write-ahead log of a quiet store would then be too short for a checkpoint. */
-  padWal(usedBytes: number): void {
-    if (this.partBytes > 0 || usedBytes < paddedFromBytes) return
+  padWal(fileBytes: number): void {
+    if (this.partBytes > 0 || fileBytes < paddedFromBytes) return
     const missing = paddedWalBytes - walBytes(this.file)
     if (missing > 0) growWal(this.file, missing)
   }

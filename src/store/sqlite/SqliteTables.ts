@@ -25,6 +25,7 @@ import { pageBytes } from "./pages/scanWal.ts"
 import { oldQueueTables, queueTables } from "./queueTables.ts"
 import { storeVersion, timeChecksumTable } from "./schema.ts"
 import { asBytes, bytesIn, type Row, type Statements, wholeText } from "./Statements.ts"
+import type { WalSync } from "./WalSync.ts"
 
 /** Where the topic filter stands in the body of a subscription. */
 const filterAt = 5
@@ -38,9 +39,11 @@ export class SqliteTables implements Tables<never> {
   private readonly statements: Statements
   private readonly version: number
   private readonly onDamage: OnDamage
+  private readonly walSync: WalSync | undefined
 
   /** A store of an earlier `version` can only be read. */
-  constructor(statements: Statements, version: number, onDamage: OnDamage) {
+  constructor(statements: Statements, version: number, onDamage: OnDamage, walSync?: WalSync) {
+    this.walSync = walSync
     this.statements = statements
     this.version = version
     this.onDamage = onDamage
@@ -54,15 +57,20 @@ export class SqliteTables implements Tables<never> {
   }
 
   append(number: number, batch: Uint8Array) {
-    this.pagesWritten += pagesOfACommit + batch.length / pageBytes
-    return ready(this.statements.run("INSERT OR REPLACE INTO log VALUES(?, ?)", number, batch))
+    const insert = () => this.insertLogRow(number, batch)
+    return ready(this.walSync === undefined ? insert() : this.walSync.commit(insert))
   }
 
   appendWith(number: number, batch: Uint8Array, records: ReadonlyArray<LogRecord>) {
-    return this.statements.transaction(() => {
+    return ready(this.statements.transaction(() => {
       this.writeRows(Operation.PutRecord, records)
-      return this.append(number, batch)
-    })
+      this.insertLogRow(number, batch)
+    }))
+  }
+
+  private insertLogRow(number: number, batch: Uint8Array): void {
+    this.pagesWritten += pagesOfACommit + batch.length / pageBytes
+    this.statements.run("INSERT OR REPLACE INTO log VALUES(?, ?)", number, batch)
   }
 
   write(writes: Writes) {

@@ -30,6 +30,8 @@ const walCheckpointPages = 1024
 const firstWalCheckpointPages = 64
 /** Number of free pages that one maintenance step returns to the file system. */
 const vacuumPages = 256
+/** A quiet store doubles its size up to this step, because each growth costs a WAL checkpoint. */
+const maxSpareBytes = 256 * 1024
 /** Steps in each second, if workers share a tight disk. */
 const shrinkSteps = 8
 const minWriteBytes = 64 * 1024
@@ -101,7 +103,7 @@ export class StoreFile {
   }
 
   highest(): StoredHighest {
-    return this.guard.use(({ store }) => store.highest)
+    return this.guard.read(({ store }) => store.highest)
   }
 
   /** Returns the size of the used pages in bytes. Call `afterCommit` when the response has been sent. */
@@ -133,6 +135,11 @@ export class StoreFile {
     })
   }
 
+  /** True while the store waits for space or for its files, which can come back without a commit. */
+  get needsWatching(): boolean {
+    return this.isNearLimit || this.reserve.isLow || this.isExclusive || this.displacement !== undefined
+  }
+
   /** Follows the free space, which other programs change too, and completes the reserve. */
   watchDisk(): void {
     if (!this.isInPlace) return
@@ -155,7 +162,7 @@ export class StoreFile {
   }
 
   read(request: Read): ReadResult {
-    return this.guard.use(({ store }) => runNow(store.read(request)))
+    return this.guard.read(({ store }) => runNow(store.read(request)))
   }
 
   /** Does a checkpoint step, or returns free pages to the file system. Returns true if there is more to do. */
@@ -165,7 +172,8 @@ export class StoreFile {
       const { statements, store } = opened
       const hasWork = store.wantsCheckpoint
       if (hasWork) this.checkpointStep(opened)
-      else this.shrink(opened)
+      else if (this.surplusPages(statements) > 0) this.shrink(opened)
+      else if (this.missingPages(statements) <= 0) return false
       this.checkpointWalNow(opened)
       this.measure(opened)
       // A quiet broker does not need the pages of a checkpoint in its cache.
@@ -181,12 +189,21 @@ export class StoreFile {
   /**
    * Lets the file grow to the size of the database. If another program fills the disk before that, no WAL checkpoint is
    * possible, and so the write-ahead log has no room for connects and acknowledgements.
+   * Returns true if a reader, such as a backup, has held the WAL checkpoint up.
    */
-  claimSpace(): void {
+  claimSpace(): boolean {
+    let isHeldUp = false
     this.maintain((opened) => {
-      if (this.missingPages(opened.statements) > 0) this.checkpointWalNow(opened)
-      this.reserve.padWal(this.usedBytes)
+      const { statements, tables } = opened
+      if (this.missingPages(statements) > 0) {
+        if (statements.pragma("freelist_count") === 0) this.ifDiskIsFull(() => this.addSparePages(opened), () => {})
+        tables.pagesWritten ||= 1
+        this.checkpointWalNow(opened)
+        isHeldUp = this.missingPages(statements) > 0
+      }
+      this.reserve.padWal(statements.pragma("page_count") * statements.pageBytes)
     })
+    return isHeldUp
   }
 
   /** Leaves an empty log, so the next start has nothing to replay. */
@@ -300,6 +317,20 @@ export class StoreFile {
   /** Then each commit is checkpointed at once. So the budget acts on a size without finished messages. */
   private get isNearLimit(): boolean {
     return this.usedBytes >= highWatermarkOf(this.space.limitBytes)
+  }
+
+  /** The pages of a deleted row become free. Other workers on a tight disk could not use them. */
+  private addSparePages(opened: Opened): void {
+    const { statements, tables } = opened
+    this.measure(opened)
+    if (this.reserve.isContended || this.space.limitBytes - this.usedBytes < 16 * maxSpareBytes) return
+    const bytes = Math.min(maxSpareBytes, statements.usedBytes)
+    this.reserve.limitGrowth(statements)
+    statements.transaction(() => {
+      statements.run("INSERT INTO log VALUES(-1, zeroblob(?))", bytes)
+      statements.run("DELETE FROM log WHERE batch = -1")
+    })
+    tables.pagesWritten += bytes / statements.pageBytes
   }
 
   private measure({ statements }: Opened): void {

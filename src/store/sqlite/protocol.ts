@@ -18,7 +18,7 @@ export interface OpenOptions {
   readonly maxBytes: number
   /** The number of stores that share the disk. Undefined: the free space is not watched. */
   readonly storesOnDisk?: number | undefined
-  /** The interval at which the free space is read. */
+  /** The interval at which the free space is read while there are commits. */
   readonly watchMillis?: number | undefined
   /** Lowers the size of the page cache, and of the tail of the log. */
   readonly cacheBytes?: number | undefined

@@ -13,11 +13,15 @@ import {
 } from "./protocol.ts"
 import { StoreFile } from "./StoreFile.ts"
 
+const idleWatchMillis = 60_000
+
 let opened: OpenOptions | undefined
 let store: StoreFile | undefined
 let idle: ReturnType<typeof setTimeout> | undefined
 let quiet: ReturnType<typeof setTimeout> | undefined
-let watching: ReturnType<typeof setInterval> | undefined
+let watching: ReturnType<typeof setTimeout> | undefined
+let watchAt = Infinity
+let committedAt = performance.now()
 let reported: Space | undefined
 let isDisplaced = false
 
@@ -43,12 +47,26 @@ const watchDisk = (): void => {
   store?.watchDisk()
   reportSpace()
   reportDisplacement()
+  watchAt = Infinity
+  watchLater()
+}
+
+/** Plans the next look at the disk, unless one comes earlier. The looks back off while there are no commits. */
+const watchLater = (): void => {
+  if (opened?.storesOnDisk === undefined) return
+  const [now, least] = [performance.now(), opened.watchMillis ?? diskWatchMillis]
+  const backOff = store?.needsWatching === true ? 0 : Math.min(3 * (now - committedAt), idleWatchMillis)
+  const at = now + Math.max(least, backOff)
+  if (at >= watchAt) return
+  clearTimeout(watching)
+  watchAt = at
+  watching = setTimeout(watchDisk, at - now)
 }
 
 const resultOf = (ask: Ask): StoreResult => {
   if (ask._tag === "Open") {
     opened = ask.options
-    if (opened.storesOnDisk !== undefined) watching ??= setInterval(watchDisk, opened.watchMillis ?? diskWatchMillis)
+    watchLater()
     store = open(opened)
     return store.highest()
   }
@@ -57,6 +75,8 @@ const resultOf = (ask: Ask): StoreResult => {
   if (store === undefined) throw new StoreError("failing", "the store is not open")
   switch (ask._tag) {
     case "Commit":
+      committedAt = performance.now()
+      watchLater()
       return store.commit(new Uint8Array(ask.batch, 0, ask.length))
     case "Tidy":
       return store.tidy()
@@ -68,7 +88,8 @@ const resultOf = (ask: Ask): StoreResult => {
     case "Close":
       clearTimeout(idle)
       clearTimeout(quiet)
-      clearInterval(watching)
+      clearTimeout(watching)
+      watchAt = Infinity
       store.close()
       store =
         opened =
@@ -89,9 +110,9 @@ const checkpointWalSoon = (): void => {
   }, 1_000)
 }
 
-const claimSpaceWhenQuiet = (): void => {
+const claimSpaceWhenQuiet = (millis = 100): void => {
   clearTimeout(quiet)
-  quiet = setTimeout(() => store?.claimSpace(), 100)
+  quiet = setTimeout(() => store?.claimSpace() === true && claimSpaceWhenQuiet(1_000), millis)
 }
 
 parentPort?.on("message", ({ ask, id }: ToWriter) => {

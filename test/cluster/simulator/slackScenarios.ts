@@ -82,8 +82,8 @@ const scenariosOn = (home: "a" | "b"): Record<string, (stage: Stage) => Promise<
     await publishRarely(stage, publisher)
     await stage.world.advance(537)
     subscriber.workMillis = 60
-    await publish(stage, publisher)
-    await stage.world.advance(35)
+    // The subscriber acknowledges in order, however early a tick has committed the first message.
+    await stage.world.advance(subscriber.workMillis + 5 - await publish(stage, publisher))
     subscriber.workMillis = 0
     await publish(stage, publisher)
     assert.equal(await lastAfterCrash(stage, [stage[home]], subscriber, stage[home]), publisher.sent.at(-1).payload)

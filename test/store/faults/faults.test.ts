@@ -6,6 +6,7 @@ import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
 import { DatabaseSync } from "node:sqlite"
+import { pageBytes, scanWal } from "../../../src/store/sqlite/pages/scanWal.ts"
 import { skipUnless } from "../../support/applicable.ts"
 import { sourceProgram } from "../../support/brokerCommand.ts"
 import { eventually } from "../../support/eventually.ts"
@@ -102,12 +103,14 @@ const commitAll = Effect.fnUntraced(function* (process: Committer, all: Readonly
   for (const number of all) assert.deepStrictEqual(yield* process.commit(number), { committed: number })
 })
 
-const hasAllPages = (file: string): boolean => {
+const pragmaOf = (file: string, name: string): number => {
   const database = new DatabaseSync(file, { readOnly: true })
-  const pages = Number(database.prepare("PRAGMA page_count").get()?.["page_count"])
+  const value = Number(database.prepare(`PRAGMA ${name}`).get()?.[name])
   database.close()
-  return fs.statSync(file).size >= pages * 4096
+  return value
 }
+
+const hasAllPages = (file: string): boolean => pragmaOf(file, "page_count") * 4096 <= fs.statSync(file).size
 
 /** The batches that a store opened anew has, each proved whole. */
 const groupsIn = Effect.fnUntraced(function* (open: ReturnType<typeof openOf>) {
@@ -131,6 +134,34 @@ const test = (title: string, run: Effect.Effect<void, unknown, import("effect").
   })
 
 describe("the disk", () => {
+  test(
+    "the pages of a failed fdatasync are written again, because Linux counts them as written",
+    Effect.gen(function* () {
+      const folder = yield* sqliteFolder
+      // Only ext4 gets fdatasync.
+      if (fs.statfsSync(folder.directory).type !== 0xef53) return
+      yield* Effect.scoped(Effect.gen(function* () {
+        const process = yield* committer(folder.file)
+        const commit = Effect.fnUntraced(function* (number: number) {
+          const response = yield* process.commit(number)
+          return response?.["level"] === undefined ? response : yield* process.next
+        })
+        assert.deepStrictEqual(yield* process.next, { opened: true })
+        assert.deepStrictEqual(yield* commit(1), { committed: 1 })
+        process.fault("datasync")
+        assert.strictEqual((yield* commit(2))?.["kind"], "failing")
+        const wal = fs.openSync(`${folder.file}-wal`, "r+")
+        const [last] = scanWal(wal, true).frames.slice(-1)
+        fs.writeSync(wal, Buffer.alloc(pageBytes, 1), 0, pageBytes, last.position)
+        fs.closeSync(wal)
+        process.fault("")
+        assert.deepStrictEqual([yield* commit(2), yield* commit(3)], [{ committed: 2 }, { committed: 3 }])
+      }))
+      assert.deepStrictEqual(yield* groupsIn(folder.open()), [1, 2, 3])
+      assert.isEmpty(folder.log)
+    })
+  )
+
   for (
     const [fault, kind] of [["full", "full"], ["quota", "failing"], ["io", "failing"], ["sync", "failing"]] as const
   ) {
@@ -170,6 +201,7 @@ describe("the disk", () => {
     "filled by another program: messages can be acknowledged, and their space comes back",
     Effect.gen(function* () {
       const folder = yield* sqliteFolder
+      let last = 100
       yield* Effect.scoped(Effect.gen(function* () {
         const process = yield* committer(folder.file)
         yield* process.next
@@ -178,14 +210,17 @@ describe("the disk", () => {
           yield* commitAll(process, numbers(10, first))
           yield* Effect.promise(() => eventually("the file has all pages", () => hasAllPages(folder.file)))
         }
+        // The store has grown by spare pages, which would hold the acknowledgements.
+        while (pragmaOf(folder.file, "freelist_count") > 2) yield* commitAll(process, [++last])
+        yield* Effect.promise(() => eventually("the file has all pages", () => hasAllPages(folder.file)))
         yield* commitAll(process, [0])
         const size = fs.statSync(folder.file).size
         process.fault("filled")
         // Acknowledgements are written too, and they must not use up the room.
-        yield* commitAll(process, [...numbers(99).flatMap((number) => [-number, -number, -number]), 0])
+        yield* commitAll(process, [...numbers(last - 1).flatMap((number) => [-number, -number, -number]), 0])
         assert.isBelow(fs.statSync(folder.file).size, size / 2)
       }))
-      assert.deepStrictEqual(yield* groupsIn(folder.open()), [100])
+      assert.deepStrictEqual(yield* groupsIn(folder.open()), [last])
     })
   )
 

@@ -1,5 +1,5 @@
 // Preloaded into a process that has a store: makes writes to its files fail as a disk does. What fails is read from the file that
-// EMQTTD_FAULTS names, anew at each call: "full", "filled", "quota", "io", "sync", "readonly" or "torn", or nothing.
+// EMQTTD_FAULTS names, anew at each call: "full", "filled", "quota", "io", "sync", "datasync", "readonly" or "torn", or nothing.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -55,7 +55,7 @@ ssize_t pwrite(int fd, const void *data, size_t size, off_t at) { return faulty_
 ssize_t pwrite64(int fd, const void *data, size_t size, off64_t at) { return faulty_pwrite("pwrite64", fd, data, size, at); }
 
 static int faulty_sync(const char *name, int fd) {
-  if (is_store(fd) && is_mode("sync")) { errno = EIO; return -1; }
+  if (is_store(fd) && (is_mode("sync") || (is_mode("datasync") && strcmp(name, "fdatasync") == 0))) { errno = EIO; return -1; }
   return ((int (*)(int))dlsym(RTLD_NEXT, name))(fd);
 }
 
