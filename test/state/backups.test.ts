@@ -185,7 +185,7 @@ describe("scheduled backups", { timeout: 120_000 }, () => {
     await eventually("the first backup", () => lastAt(node) !== undefined)
     const restartWith = async (shiftMillis: number) => {
       await node.end()
-      const { backups: [last] } = JSON.parse(fs.readFileSync(catalog, "utf8"))
+      const last = JSON.parse(fs.readFileSync(catalog, "utf8")).backups.at(-1)
       fs.writeFileSync(catalog, JSON.stringify({ backups: [{ ...last, at: last.at + shiftMillis }] }))
       await node.start()
       await eventually("the schedule runs", () => lastAt(node) !== undefined)

@@ -139,6 +139,10 @@ export class BackupSchedule {
       // Gathered changes belong into the backup. A store that takes no commits needs one all the more.
       yield* Effect.ignore(Effect.timeoutOption(awaitBatch(journal, journal.barrier()), flushMillis))
       const stores = (yield* findStores(ofNode)).map(({ file, worker }) => ({ file, worker }))
+      for (let worker = 1; worker <= ofNode.node.workers; worker++) {
+        if (stores.some((store) => store.worker === worker)) continue
+        return yield* Effect.fail(storeFailure("other", `the store of worker ${worker} is missing`))
+      }
       const at = clock.now()
       const to = path.join(directory, this.nameAt(at))
       if (yield* exists(to)) return yield* Effect.fail(storeFailure("other", `${to}: this file exists already`))

@@ -1,8 +1,10 @@
 // Responds to the startup and readiness probes of this node. Broker.start reports here when a phase is over.
 // No check waits, and none fails because another node is down. Otherwise an orchestrator would take healthy
 // nodes out of service.
+import { Effect } from "effect"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
+import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { renewMillis } from "../../store/shared/LeaseWatch.ts"
 import type { HealthCheck, HealthChecks } from "../../web/health.ts"
@@ -56,6 +58,8 @@ export class NodeHealth implements HealthChecks {
     const lease = leaseOf(engine)
     const isOwnWorker = (peer: string) => node?.membership.machines.workers.has(peer)
     this.storeError = () => {
+      // The next probe gets the result.
+      Effect.runFork(noticeDisplacedFiles(engine, journal))
       if (lease !== undefined && lease.age >= Math.max(settings.store.refuseAfterMillis, 4 * renewMillis)) {
         return "the database does not respond"
       }

@@ -10,6 +10,7 @@ import type { Work } from "../../otp/inSlices.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { counted } from "../../std/text.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
+import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { listBridges } from "../bridges/handlers.ts"
 import { clusterStatus } from "../cluster/handlers.ts"
 import { settingsConcerns } from "../config/settingsConcerns.ts"
@@ -48,6 +49,7 @@ const longQueue = 500
  * concerns of each kind.
  */
 const findConcerns = Effect.fnUntraced(function* (node: ManagedNode) {
+  yield* noticeDisplacedFiles(node.engine, node.services.journal)
   const found: ReadonlyArray<FoundConcern> = [
     ...ofLosses(node),
     ...ofNode(node),

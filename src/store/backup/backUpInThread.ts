@@ -22,7 +22,9 @@ export const backUpInThread = Effect.fnUntraced(function* (job: BackupJob) {
         thread.postMessage("cancel", [])
       }).pipe(
         Effect.andThen(Effect.timeoutOption(Effect.interruptible(Effect.ignore(Deferred.await(ended))), cancelMillis)),
-        Effect.andThen(Effect.sync(() => void thread.terminate()))
+        Effect.andThen(
+          Effect.timeoutOption(Effect.interruptible(Effect.promise(() => thread.terminate())), cancelMillis)
+        )
       )
   )
   thread.on("message", end)
