@@ -258,6 +258,8 @@ export interface Engine {
   readonly usedBytes?: number | undefined
   /** Undefined if the engine cannot see its disk. */
   readonly space?: Space | undefined
+  /** Waits until `space` has been measured again. It is for one fiber only. */
+  readonly whenMeasured?: Effect.Effect<void> | undefined
   /** Undefined if the engine cannot be damaged. */
   readonly losses?: LossFeed | undefined
   /** Fails when another broker has taken the store over. Undefined if that cannot happen. */

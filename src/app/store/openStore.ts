@@ -2,7 +2,7 @@
 // nothing has to survive a restart, there is no engine, the journal records nothing, and nothing waits for it.
 import { Effect, Latch, type Scope } from "effect"
 import { slowdownOf, tickMillisAt } from "../../config/crowding.ts"
-import { nextRound, quietMillis } from "../../otp/beats.ts"
+import { nextRound } from "../../otp/beats.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import { aliveAt, markingAlive } from "../../store/aliveFile.ts"
 import type { Engine, OpenEngine, StoreFailure } from "../../store/Engine.ts"
@@ -124,8 +124,9 @@ export const startStoreWorkers = (
     })
   }
   const [hasCommitted, isFailing] = [Latch.makeUnsafe(false), Latch.makeUnsafe(false)]
+  const checkBudget = () => budget.check(journal.committed)
   const tick = () => {
-    budget.check(journal.committed)
+    checkBudget()
     journal.tick()
     if (journal.failing === null) isFailing.closeUnsafe()
     else isFailing.openUnsafe()
@@ -136,13 +137,10 @@ export const startStoreWorkers = (
   })
   const every = (millis: number, work: () => void) =>
     Effect.forever(Effect.andThen(nextRound(scheduler, millis), Effect.sync(work)))
-  const nextSpaceCheck = Effect.suspend(() => nextRound(scheduler, budget.concern === undefined ? quietMillis : 1_000))
   const timers = [
     Effect.forever(Effect.andThen(whenDue, Effect.sync(tick))),
     markingAlive(settings.node.dataDir, journal, Effect.andThen(isFailing.await, nextRound(scheduler, 1_000))),
-    engine.space === undefined
-      ? Effect.never
-      : Effect.forever(Effect.andThen(nextSpaceCheck, Effect.sync(() => budget.check(journal.committed)))),
+    Effect.forever(Effect.andThen(engine.whenMeasured ?? Effect.never, Effect.sync(checkBudget))),
     settings.store.engine === "postgres"
       ? every(serverBeatMillis / 5, () => clock.beatAfter(serverBeatMillis * 4 / 5))
       : every(beatCheckMillis, () => hasDeadlines() && clock.beatAfter(maxSilenceMillis - 2 * beatCheckMillis))

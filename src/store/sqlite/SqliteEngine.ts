@@ -44,6 +44,7 @@ const maxStarts = 3
 class Writer {
   readonly losses = new LossFeed()
   readonly displaced = Latch.makeUnsafe()
+  readonly measured = Latch.makeUnsafe()
   usedBytes: number | undefined
   space: Space | undefined
   private readonly options: OpenOptions
@@ -117,7 +118,7 @@ class Writer {
     if (message._tag === "Space") {
       this.space = message.space
       this.usedBytes = message.usedBytes
-      return
+      return void this.measured.openUnsafe()
     }
     const resume = this.waiting.get(message.id)
     this.waiting.delete(message.id)
@@ -159,6 +160,11 @@ class SqliteEngine extends PageReader implements Engine {
 
   get space() {
     return this.writer.space
+  }
+
+  get whenMeasured(): Effect.Effect<void> {
+    const { measured } = this.writer
+    return Effect.asVoid(Effect.andThen(measured.await, measured.close))
   }
 
   commit(changes: Changes, now: number) {
