@@ -9,7 +9,7 @@ import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { publishBytes } from "../support/packets.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
 import { engineWith } from "../support/engineWith.ts"
-import { nodeStatus } from "../../src/manage/node/handlers.ts"
+import { nodeStatus } from "../../src/manage/node/nodeStatus.ts"
 
 let full = false
 let broker: DurableBroker
