@@ -5,11 +5,14 @@ import { describe, expect, it, onTestFinished } from "vitest"
 import type { Broker } from "../../src/app/Broker.ts"
 import { storedCapacity } from "../../src/config/sections/queue.ts"
 import type { Settings } from "../../src/config/Settings.ts"
+import type { StoredSession } from "../../src/store/Engine.ts"
+import { openMemory } from "../../src/store/MemoryEngine.ts"
 import { BrokerCluster } from "../cluster/BrokerCluster.ts"
 import { publishMany } from "../state/publishMany.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { publishBurst, receiveBurst } from "../support/bursts.ts"
 import { DurableBroker } from "../support/durableBroker.ts"
+import { engineWith } from "../support/engineWith.ts"
 import { eventually } from "../support/eventually.ts"
 import { fromToml } from "../support/fromToml.ts"
 import { isReleaseCheck } from "../support/releaseCheck.ts"
@@ -104,18 +107,22 @@ describe.each(["t", "$share/g/t"])("a subscriber of %s that has been away for a 
     await flood(await node.connect(5), 10_000, 1_000)
     const { budget, counters, log } = node.broker.services
     expect(counters.store_quota_reached_total).toBe(0)
-    const dropped = dropsOf(node).storeFull
-    expect(10_000 - dropped).toBeGreaterThan(2_000)
-    expect(budget.concern).toContain(`have lost ${dropped} messages`)
-    if (filter === "t") {
-      const info = { event: "messages_dropped", reason: "the store is short of space" }
-      expect(log.history.ofClient("reader").at(-1)).toMatchObject({ info, times: dropped })
-    }
+    // The queue may still give way when its client is back.
     const reader = await resume(node, "reader")
-    for (let number = dropped; number < 10_000; number++) {
-      await reader.acknowledge(await reader.receive("publish", { payload: `${number}`.padEnd(1_000) }))
+    const received: Array<number> = []
+    while (received.at(-1) !== 9_999) {
+      const packet = await reader.receive("publish")
+      received.push(Number(String(packet.payload)))
+      await reader.acknowledge(packet)
     }
-    await reader.expectNothing()
+    expect(received).toEqual(received.toSorted((one, other) => one - other))
+    expect(received.at(-1_000)).toBe(9_000)
+    expect(received.length).toBeGreaterThan(2_000)
+    expect(dropsOf(node)).toEqual({ queueFull: 0, storeFull: 10_000 - received.length })
+    expect(budget.concern).toMatch(/have lost \d{4} messages/)
+    if (filter !== "t") return
+    const event = log.history.ofClient("reader").find(({ info }) => info.event === "messages_dropped")
+    expect(event?.info.reason).toBe("the store is short of space")
   })
 
   it("keeps the last million messages", onlyIf(isReleaseCheck), async () => {
@@ -171,6 +178,36 @@ describe("abandoned sessions", options, () => {
     await flood(await node.connect(5), 10_000, 500)
     expect(dropsOf(node).storeFull).toBe(0)
     await (await resume(node, "app")).receive("publish", { payload: "0".padEnd(500) })
+  })
+})
+
+describe("a store that cannot see its disk", options, () => {
+  /** Stores 3,000 messages. After a restart the store reports the `sums` of a larger queue. */
+  const startWith = async (sums: Partial<StoredSession>) => {
+    const engine = await Effect.runPromise(Effect.scoped(openMemory))
+    const readSessions = (after: number, limit: number) =>
+      Effect.map(engine.readSessions(after, limit), (all) => all.map((one) => ({ ...one, ...sums })))
+    const node = await new DurableBroker(undefined, Effect.sync(() => engineWith(engine, { readSessions }))).start()
+    onTestFinished(() => node.stop())
+    await abandon(node, "reader", "t")
+    await publishBurst(await node.connect(4), 1, 3_000)
+    await node.restart()
+    return node
+  }
+
+  it("drops the oldest message of a queue with a million", async () => {
+    const node = await startWith({ owed: storedCapacity - 5 })
+    await publishBurst(await node.connect(4), 1, 15, 3_000)
+    expect(dropsOf(node)).toEqual({ queueFull: 10, storeFull: 0 })
+    await receiveBurst(await resume(node, "reader"), 3_005, 10)
+  })
+
+  it("keeps the queues within a fixed budget", async () => {
+    const node = await startWith({ owedBytes: 2 ** 40 })
+    await (await node.connect(4)).publish("state", "on", { qos: 1, retain: true })
+    await eventually("the queue has given way", () => node.broker.sessions.get("reader")?.owed === 1_000)
+    expect(dropsOf(node)).toEqual({ queueFull: 0, storeFull: 2_000 })
+    await receiveBurst(await resume(node, "reader"), 1_000, 2_000)
   })
 })
 
