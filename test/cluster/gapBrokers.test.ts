@@ -74,6 +74,6 @@ describe("subscribers that move out of the sight of the publisher's node", { tim
       assert.deepStrictEqual(await takeUntil(client, "end"), [...all, "end"])
       assert.deepStrictEqual(await rest(client), [])
     }
-    await until("nothing is left", () => a.remote.gaps.size + b.remote.gaps.size === 0)
+    await until("nothing is left", () => a.remote.parts.gaps.size + b.remote.parts.gaps.size === 0)
   })
 })

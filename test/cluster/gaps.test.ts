@@ -4,7 +4,9 @@ import { assert, describe, it } from "@effect/vitest"
 import { nowhere } from "../../src/cluster/forward/Entry.ts"
 import { outboxKind, positionKind } from "../../src/cluster/forward/outboxRecords.ts"
 import { filledKind, forever, gapKind } from "../../src/cluster/forward/SessionGaps.ts"
-import { ClusterRoutes, type LocalRouter, peerKind } from "../../src/cluster/routes/ClusterRoutes.ts"
+import { ClusterRoutes } from "../../src/cluster/routes/ClusterRoutes.ts"
+import { peerKind } from "../../src/cluster/routes/KnownMembers.ts"
+import { type LocalRouter } from "../../src/cluster/routes/makeRouteParts.ts"
 import { Counters } from "../../src/metrics/Counters.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
@@ -67,13 +69,13 @@ class Node implements LocalRouter {
       }
     })
     const { cluster } = this
-    bus.add(cluster, cluster.routes, cluster.forwarder, cluster.filler, cluster.gaps)
+    bus.add(cluster, cluster.routes, cluster.forwarder, cluster.parts.filler, cluster.parts.gaps)
     const rows = (kind: string) => [...this.rows(kind)].sort(([one], [other]) => one < other ? -1 : 1)
     cluster.forwarder.restoreOutbox(rows(outboxKind).map(([key, value]) => ({ key, value })))
     for (const [key, value] of rows(positionKind)) cluster.forwarder.restorePosition(key, value)
-    for (const [key, value] of rows(gapKind)) cluster.gaps.restore(key, value)
-    for (const [key] of rows(filledKind)) cluster.filler.restore(key)
-    for (const [key] of rows(peerKind)) cluster.expect(key)
+    for (const [key, value] of rows(gapKind)) cluster.parts.gaps.restore(key, value)
+    for (const [key] of rows(filledKind)) cluster.parts.filler.restore(key)
+    for (const [key] of rows(peerKind)) cluster.members.expect(key)
     cluster.use(this)
   }
 
@@ -189,15 +191,15 @@ class Three {
     else known.got.push(...session.got)
     for (const filter of session.filters) to.cluster.changed(filter)
     this.run(40)
-    to.cluster.gaps.cameIn(clientId, known !== undefined, null)
+    to.cluster.parts.gaps.cameIn(clientId, known !== undefined, null)
     const passed = new Set(
       this.nodes.filter(({ name }) => this.network.nodes.get(from.name)?.peers.has(name)).map((one) => one.name)
     )
-    from.cluster.gaps.leaves(clientId, passed, to.name)
+    from.cluster.parts.gaps.leaves(clientId, passed, to.name)
     from.sessions.delete(clientId)
     for (const filter of session.filters) from.cluster.changed(filter)
     this.run(40)
-    from.cluster.gaps.hasLeft(clientId, to.name)
+    from.cluster.parts.gaps.hasLeft(clientId, to.name)
     this.run(40)
   }
 
@@ -212,7 +214,7 @@ class Three {
       }
       assert.strictEqual(node.rows(outboxKind).size, 0, node.name)
       assert.strictEqual(node.rows(gapKind).size, 0, node.name)
-      assert.strictEqual(node.cluster.gaps.size, 0)
+      assert.strictEqual(node.cluster.parts.gaps.size, 0)
     }
   }
 }
@@ -326,7 +328,7 @@ describe("a session that moves out of a node's sight", () => {
     three.move("s", a, b)
     network.connect("p", "b")
     while (three.p.counters.forward_filled_total === 0) three.run(20)
-    assert.strictEqual(b.cluster.gaps.size, 1)
+    assert.strictEqual(b.cluster.parts.gaps.size, 1)
     network.disconnect("p", "b")
     three.run(100)
     if (restart) three.restartP()
@@ -378,7 +380,7 @@ describe("a session that moves out of a node's sight", () => {
       clientId,
       stays: [{ node, after: nowhere, until: nowhere }, here]
     })
-    p.cluster.filler.fill("p", [gapOf("s", "a"), gapOf("v", "b")])
+    p.cluster.parts.filler.fill("p", [gapOf("s", "a"), gapOf("v", "b")])
     three.run()
     assert.deepStrictEqual([...p.sessions.values()].map(({ got }) => got), [["2", "4"], ["1", "3"]])
   })
@@ -436,10 +438,10 @@ describe("a session that moves out of a node's sight", () => {
       const clientId = `s${index}`
       const session = a.sessions.get(clientId)
       if (session !== undefined) b.sessions.set(clientId, session)
-      b.cluster.gaps.cameIn(clientId, false, null)
-      a.cluster.gaps.leaves(clientId, new Set(["b"]), "b")
+      b.cluster.parts.gaps.cameIn(clientId, false, null)
+      a.cluster.parts.gaps.leaves(clientId, new Set(["b"]), "b")
       a.sessions.delete(clientId)
-      a.cluster.gaps.hasLeft(clientId, "b")
+      a.cluster.parts.gaps.hasLeft(clientId, "b")
     }
     for (const node of [a, b]) for (const filter of ["t/#", "u/#"]) node.cluster.changed(filter)
     three.run(200)

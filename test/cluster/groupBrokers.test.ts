@@ -63,7 +63,7 @@ describe("the queue of a shared group in a cluster", { timeout: 60_000 }, () => 
     await cluster.settled()
     await publish(a, range(1, 10))
     expect([...await peek(stuck, 1), ...await take(worker, 9)].toSorted()).toEqual(range(1, 10).toSorted())
-    const isBusy = (node: string) => c.remote.loads.of(node, jobs).isBusy
+    const isBusy = (node: string) => c.remote.parts.loads.of(node, jobs).isBusy
     await until("c knows who is busy", () => isBusy("a") && !isBusy("b"))
     const arrivals = vi.spyOn(a.remote, "deliver")
     await publish(c, range(11, 20))

@@ -88,7 +88,7 @@ it("a member with a full store gets nothing", async () => {
   const [a, b] = await start({ a: {}, b: {} })
   await a.durable("meter")
   vi.spyOn(b.broker.services.journal, "isOverQuota", "get").mockReturnValue(true)
-  await until("a knows it", () => a.remote.stores.full.has("b"))
+  await until("a knows it", () => a.remote.parts.stores.full.has("b"))
   expect(await leave(a)).toContainEqual(leftover("sessions", "b has a full store"))
 })
 

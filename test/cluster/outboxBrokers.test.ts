@@ -70,13 +70,13 @@ describe("messages for a dead node", { timeout: 120_000 }, () => {
     await devices.receive("suback")
     await subscribe(c, "backend", "telemetry")
     await cluster.settled()
-    const isListed = () => a.remote.holders.ofPeers.get("c")?.has("telemetry") === true
+    const isListed = () => a.remote.parts.holders.ofPeers.get("c")?.has("telemetry") === true
     assert.isFalse(isListed())
     for (const publisher = await a.connect(5); !isListed();) await publisher.publish("telemetry")
     await kill("c")
     await subscribe(b, "backend", "telemetry")
     await until("a leaves it out", () => !keepsFor(a, "c", "telemetry"))
-    assert.isAtMost(a.remote.holders.ofPeers.get("c")?.size ?? Infinity, 2_000)
+    assert.isAtMost(a.remote.parts.holders.ofPeers.get("c")?.size ?? Infinity, 2_000)
   })
 
   it("are still kept for a bridge that runs on another node now", async () => {

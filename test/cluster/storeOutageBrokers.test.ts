@@ -166,7 +166,7 @@ describe("while a store of a cluster is down", { timeout: 60_000 }, () => {
     const unlock = await lockStores(b)
     const payloads = ["1", "2", "3", "4"]
     for (const payload of payloads) await publisher.publish("kept", payload, { qos: 1 })
-    await until("the sender knows of the outage", () => a.remote.stores.down.has("b"))
+    await until("the sender knows of the outage", () => a.remote.parts.stores.down.has("b"))
     publisher.send(publishBytes(5, 0x32, "kept", { messageId: 9, payload: "refused" }))
     await publisher.receive("puback", { messageId: 9, reasonCode: 0x97 })
     old.send(publishBytes(4, 0x32, "kept", { messageId: 9, payload: "refused" }))

@@ -9,13 +9,9 @@ import type { Links } from "../../cluster/links/Links.ts"
 import type { Membership } from "../../cluster/membership/Membership.ts"
 import { requestKind } from "../../cluster/requests/RequestKind.ts"
 import { listedKind } from "../../cluster/routes/AbsentSubscribers.ts"
-import {
-  ClusterRoutes,
-  groupKind,
-  memberKind,
-  peerKind,
-  type SessionKnowledge
-} from "../../cluster/routes/ClusterRoutes.ts"
+import { ClusterRoutes } from "../../cluster/routes/ClusterRoutes.ts"
+import { groupKind, memberKind, peerKind } from "../../cluster/routes/KnownMembers.ts"
+import { type SessionKnowledge } from "../../cluster/routes/makeRouteParts.ts"
 import { slowdownOf } from "../../config/crowding.ts"
 import type { PreparedNode } from "../../manage/cluster/ClusteredNode.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
@@ -83,7 +79,7 @@ export const makeClusterRoutes = (
       }),
     onDrop: (stream) => {
       const { byteSize: bytes, peer: node, size: kept } = stream
-      const delivered = routes.redelivery.conclude(stream)
+      const delivered = routes.parts.redelivery.conclude(stream)
       const dropped = Math.max(0, kept - delivered)
       counters.forward_dropped_removed_total += dropped
       const fields = { node, messages: dropped, kept, bytes, delivered }
@@ -91,8 +87,9 @@ export const makeClusterRoutes = (
       else if (kept > 0) log.info("cluster: messages for a node that is gone were delivered", fields)
     }
   })
-  const parts = [routes.routes, routes.forwarder, routes.filler, routes.gaps, routes.holders, routes.absent]
-  for (const part of [...parts, routes.loads]) membership.listen(part)
+  const { absent, backlogs, filler, forwarder, gaps, holders, loads, otherMembers, redelivery, stores } = routes.parts
+  const parts = [routes.routes, forwarder, filler, gaps, holders, absent]
+  for (const part of [...parts, loads]) membership.listen(part)
   const { machines } = membership
   const remember = (name: string) =>
     void journal.putRecordLazily(memberKind, name, Buffer.from(`\0${machines.hostOf(name)}`))
@@ -103,7 +100,7 @@ export const makeClusterRoutes = (
       else if (name !== membership.self) remember(name)
     }
   })
-  cluster.add(routes.stores, routes.otherMembers, routes.loads, routes, ...parts, routes.backlogs, routes.redelivery)
+  cluster.add(stores, otherMembers, loads, routes, ...parts, backlogs, redelivery)
   return routes
 }
 
@@ -136,7 +133,7 @@ export const expectMembers = (
   log: SessionServices["log"]
 ): void => {
   const { cluster, links, requests, routes: { routes } } = node
-  for (const name of members) if (name !== links.self.name) node.routes.expect(name)
+  for (const name of members) if (name !== links.self.name) node.routes.members.expect(name)
   requests.serveAtOnce(sharedGroups, (names, respond) => {
     respond(names.map((name) => routes.table.groupsOf(routes.numberOf(name))))
   })
@@ -160,13 +157,13 @@ export const outboxState = (store: RecordSource, { membership, routes }: Prepare
     ...recordState(store, {
       [outboxKind]: (row) => forwarder.restoreOutbox([row]) === 0,
       [positionKind]: ({ key, value }) => forwarder.restorePosition(key, value),
-      [gapKind]: ({ key, value }) => routes.gaps.restore(key, value),
-      [filledKind]: byKey((key) => routes.filler.restore(key)),
-      [listedKind]: byKey((key) => routes.holders.restore(key)),
-      [peerKind]: byKey((key) => routes.expect(key)),
-      [groupKind]: byKey((key) => routes.expectGroup(key)),
+      [gapKind]: ({ key, value }) => routes.parts.gaps.restore(key, value),
+      [filledKind]: byKey((key) => routes.parts.filler.restore(key)),
+      [listedKind]: byKey((key) => routes.parts.holders.restore(key)),
+      [peerKind]: byKey((key) => routes.members.expect(key)),
+      [groupKind]: byKey((key) => routes.members.expectGroup(key)),
       [memberKind]: ({ key, value }) => {
-        routes.expectMember(key)
+        routes.members.expectMember(key)
         membership.machines.setHost(key, Buffer.from(value.subarray(1)).toString())
         return true
       }

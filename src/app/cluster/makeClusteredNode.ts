@@ -62,7 +62,7 @@ export const makeClusteredNode = Effect.fnUntraced(function* (
   const leaving = new Leaving(node, services, handOvers, started)
   if (lease !== undefined) expectMembers(prepared, Array.from(lease.watch.members, ({ name }) => name), services.log)
   // The record that names a worker with durable sessions may not have reached the disk before a crash.
-  else for (const name of membership.machines.workers) routes.expect(name)
+  else for (const name of membership.machines.workers) routes.members.expect(name)
   serveWorkers(node)
   const outboxes = outboxState(store, prepared)
   yield* outboxes.restore

@@ -14,7 +14,7 @@ import {
 import { capabilitiesCodec, capabilitiesKind } from "../../cluster/membership/Restrictions.ts"
 import { recordTimeKind, splitKey } from "../../cluster/replicas/RecordReplica.ts"
 import { timestampOf, type Timestamps } from "../../cluster/replicas/Timestamps.ts"
-import { memberKind } from "../../cluster/routes/ClusterRoutes.ts"
+import { memberKind } from "../../cluster/routes/KnownMembers.ts"
 import { nodeDefaults } from "../../config/sections/node.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"

@@ -39,7 +39,7 @@ export const startTakeover = Effect.fnUntraced(function* (
     claimMillis: claimTimeoutMillis,
     moveMillis: takeoverTimeoutMillis,
     slowdown: slowdownOf(settings),
-    expectsPeers: () => peers.length > 0 || discovery !== "" || routes.expectsPeers
+    expectsPeers: () => peers.length > 0 || discovery !== "" || routes.members.expectsPeers
   }
   const reconciler = services.cluster.reconciler = new ClusterReconciler({
     ...context,
@@ -69,10 +69,10 @@ export const startTakeover = Effect.fnUntraced(function* (
         routes.routes.flush()
         return routes.routes.ownVersion
       },
-      listAgain: (topicFilters) => routes.holders.merged(topicFilters),
-      knowsRoutes: (peer, version) => routes.absent.confirmsRoutes(peer, version),
-      gaps: routes.gaps,
-      backlogs: routes.backlogs,
+      listAgain: (topicFilters) => routes.parts.holders.merged(topicFilters),
+      knowsRoutes: (peer, version) => routes.parts.absent.confirmsRoutes(peer, version),
+      gaps: routes.parts.gaps,
+      backlogs: routes.parts.backlogs,
       reconciler,
       afterMessages: (peer, run) => routes.forwarder.whenSent(peer, run),
       post: (task) => cluster.post(task),
@@ -88,7 +88,7 @@ export const startTakeover = Effect.fnUntraced(function* (
   const earlyCopies = new EarlyCopies({
     topics: services.topics,
     now,
-    clientsOf: (keys) => routes.gaps.clientsOf(keys),
+    clientsOf: (keys) => routes.parts.gaps.clientsOf(keys),
     renewDedup: (clientId) => sessions.get(clientId)?.move.messages.renewDedup() === true,
     deliver: (message, clientIds, id) => routes.fillGap(message, clientIds, id)
   })

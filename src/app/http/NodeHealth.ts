@@ -64,7 +64,7 @@ export class NodeHealth implements HealthChecks {
         return "the database does not respond"
       }
       if (journal.failing !== null) return "the store takes no changes"
-      const other = [...node?.routes.stores.down ?? []].find(isOwnWorker)
+      const other = [...node?.routes.parts.stores.down ?? []].find(isOwnWorker)
       return other === undefined ? undefined : `the store of the worker ${other} takes no changes`
     }
   }

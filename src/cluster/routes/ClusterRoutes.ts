@@ -6,7 +6,7 @@
 import type { SharedStrategy } from "../../config/Settings.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicName } from "../../mqtt/TopicTable.ts"
-import { hasDurableSubscriber, type Matches } from "../../router/Matches.ts"
+import { hasDurableSubscriber } from "../../router/Matches.ts"
 import { noQueues } from "../../router/Queues.ts"
 import {
   type Forward,
@@ -15,11 +15,10 @@ import {
   type RemoteRoutes,
   RouteLevel
 } from "../../router/RemoteRoutes.ts"
-import type { Router } from "../../router/Router.ts"
-import type { Random, SharedGroup } from "../../router/SharedGroup.ts"
+import type { SharedGroup } from "../../router/SharedGroup.ts"
+import { invariant } from "../../std/invariant.ts"
 import { setMessageId } from "../../store/messageId.ts"
-import type { BusPart, Members } from "../Bus.ts"
-import { Backlogs } from "../forward/Backlogs.ts"
+import type { BusPart } from "../Bus.ts"
 import {
   isGapKey,
   maxHops,
@@ -29,56 +28,24 @@ import {
   type Target,
   toRoutes
 } from "../forward/Entry.ts"
-import { type ForwardCounts, Forwarder, type ForwarderOptions } from "../forward/Forwarder.ts"
-import { GapFiller } from "../forward/GapFiller.ts"
+import type { Forwarder } from "../forward/Forwarder.ts"
 import type { PeerStream } from "../forward/PeerStream.ts"
-import { Redelivery, redeliveryKeys } from "../forward/Redelivery.ts"
-import { SessionGaps } from "../forward/SessionGaps.ts"
-import { StoreStates } from "../StoreStates.ts"
-import { AbsentSubscribers, type AbsentSubscribersOptions, HolderLists } from "./AbsentSubscribers.ts"
+import { redeliveryKeys } from "../forward/Redelivery.ts"
 import { ClientPacer } from "./ClientPacer.ts"
-import { GroupLoads, QueueRelay } from "./QueueRelay.ts"
-import { type RemoteGroup, RemoteTable } from "./RemoteTable.ts"
-import { type OwnFilters, RouteExchange } from "./RouteExchange.ts"
+import { groupKind, type KnownMembers } from "./KnownMembers.ts"
+import {
+  type ClientIds,
+  type ClusterRoutesOptions,
+  type LocalRouter,
+  makeRouteParts,
+  type RouteParts,
+  type Routing
+} from "./makeRouteParts.ts"
+import type { QueueRelay } from "./QueueRelay.ts"
+import type { RemoteGroup } from "./RemoteTable.ts"
+import type { RouteExchange } from "./RouteExchange.ts"
 import { backlogBit, groupState, isGroupKey } from "./routeRows.ts"
-import { here, type Nodes, SharedPick } from "./SharedPick.ts"
-
-type ClientIds = Pick<ReadonlySet<string>, "has">
-
-/** The router of this node. */
-export interface LocalRouter
-  extends Pick<Router, "durableSubscribers" | "levelOf" | "publishHere" | "publishTo" | "queues"> {
-  match(topicName: TopicName): Pick<Matches, "forwardedRoutes">
-  filters(): Iterable<string>
-  sharedGroups(): Iterable<SharedGroup>
-}
-
-/** The knowledge of the registry about sessions. */
-export interface SessionKnowledge extends Pick<AbsentSubscribersOptions, "hasEnded" | "pinRecord"> {
-  /** False if the session is known to have had the message. `isAgain`: this node has had it. */
-  readonly mayLack: (clientId: string, id: MessageId, isAgain: boolean) => boolean
-}
-
-export interface ClusterRoutesOptions extends
-  Omit<
-    ForwarderOptions,
-    "deliver" | "giveBack" | "wake" | "names" | "mayOpen" | "isBusy" | "subscriptionsOn" | "needsStore" | "stores"
-  > {
-  readonly counts: ForwardCounts & { cluster_gaps_dropped_total: number; forward_filled_total: number }
-  readonly members: Pick<Members, "status" | "present">
-  readonly sessions: SessionKnowledge
-  readonly strategy: SharedStrategy
-  readonly topicCache?: number
-  readonly random?: Random
-  /** See config/crowding.ts. */
-  readonly slowdown?: number
-  /** Runs the task in a turn of the cluster. */
-  readonly post: (task: () => void) => void
-  /** How long this node keeps messages for a silent member that it knew before its own start. */
-  readonly forgetAfterMillis: number
-  /** The other workers of this node. Their messages are kept without that time limit. */
-  readonly workers?: ReadonlySet<string>
-}
+import { here, SharedPick } from "./SharedPick.ts"
 
 const noRouter: LocalRouter = {
   publishHere: () => 0,
@@ -91,69 +58,28 @@ const noRouter: LocalRouter = {
   queues: noQueues
 }
 
-/**
- * The kind of the records that name peers with durable sessions. A starting node needs them before it has a link to
- * these peers.
- */
-export const peerKind = "cluster_peer"
-/**
- * The kind of the records that name all other members. Each of them may keep messages for this node. The value is a
- * zero byte, and then the host of a worker (membership/Machines.ts).
- */
-export const memberKind = "cluster_member"
-/** The kind of the records that name shared groups with members on other nodes. */
-export const groupKind = "cluster_group"
-/**
- * After its start, this node waits this long for a sign of life from each known member. A silent member then counts as
- * dead.
- */
-const silentMillis = 10_000
-/**
- * On a new link, messages with a position wait for the routes and gaps of all nodes. They wait at most this long, in
- * ms.
- */
-const closedAtMost = 3_000
-/** How long these messages wait for a node that counts as dead, in ms. The peer may know that the node is alive. */
-const closedForDead = 500
-/**
- * These messages wait at least this long if this node has kept messages for the peer, because one of its sessions may
- * be moving.
- */
-const closedAtLeast = 200
-
 /** How many members of shared groups one tick checks for clients that came or went. */
 const membersPerTick = 4_096
 /** Counting of connected members stops at this number. */
 const countedAtMost = 4_096
 
-export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
+export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
+  readonly parts: RouteParts
+  /** The parts that each message needs. */
   readonly routes: RouteExchange
   readonly forwarder: Forwarder
-  readonly stores: StoreStates
-  readonly filler: GapFiller
-  readonly gaps: SessionGaps
-  readonly backlogs: Backlogs
-  readonly redelivery: Redelivery
-  readonly holders: HolderLists
-  readonly absent: AbsentSubscribers
   readonly otherMembers: QueueRelay
-  readonly loads: GroupLoads
+  readonly members: KnownMembers
   /** The result of `publish`, used again for each message. */
   private readonly result = { receivers: 0, forward: null as Forward | null }
   private readonly options: ClusterRoutesOptions
-  private readonly shared: SharedPick
+  readonly shared: SharedPick
   private readonly connects: ClientPacer
   private readonly subscribes: ClientPacer
-  private router = noRouter
+  router = noRouter
   private readonly streams: Array<PeerStream | undefined> = []
   private readonly groups = new Map<string, SharedGroup>()
   private walk: IterableIterator<[string, SharedGroup]> | undefined = undefined
-  /** Members from before the start that have given no sign of life yet. */
-  private readonly expected = new Set<string>()
-  /** The list of members at a time when all others had a link. So a SUBSCRIBE need not look at each of them. */
-  private allLinkedWith: ReadonlyArray<string> | undefined
-  private readonly silent = new Set<string>()
-  private readonly startedAt: number
   /** A peer's message is being delivered to all matching sessions. */
   private spreading = false
   /** The message that is being delivered, and its id. They are set only if the message already has an id. */
@@ -165,177 +91,25 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   private readonly pickedKeys: Array<string> = []
 
   constructor(options: ClusterRoutesOptions) {
-    this.options = options
-    const { bus, post, random, slowdown, strategy, topicCache } = options
+    const { random, slowdown, strategy } = this.options = options
     this.connects = new ClientPacer(slowdown)
     // A claim goes to one peer, but routes go to all.
     this.subscribes = new ClientPacer(slowdown, 2)
     this.shared = new SharedPick(strategy, random ?? Math.random, this)
-    const table = new RemoteTable({
-      topicCache,
-      onGroup: (group, there) => this.remoteGroup(group, there),
-      onMembers: ({ key }) => this.router.queues.get(key)?.membersChanged()
-    })
-    this.startedAt = options.now()
-    this.routes = new RouteExchange({
-      bus,
-      own: this,
-      table,
-      onDurable: (name, owed) => this.remember(name, owed),
-      onCurrent: () => this.forwarder.wake(),
-      keepsRemoved: () => this.forwarder.isClosed,
-      onFlush: (keys) => this.holders.changed(keys)
-    })
-    const flush = () => {
-      this.forwarder.flush()
-      this.filler.work()
-      this.redelivery.work()
-    }
-    this.stores = new StoreStates(bus, options.journal)
-    this.forwarder = new Forwarder({
-      ...options,
-      stores: this.stores,
-      needsStore: (message, target) => this.needsStore(message, target),
-      deliver: (message, target) => this.deliver(message, target),
-      giveBack: (message, groups, from) => this.giveBack(message, groups, from),
-      wake: () => post(flush),
-      names: this.routes,
-      mayOpen: (peer, upMillis) => this.mayOpen(peer, upMillis),
-      isBusy: () => this.filler.isBusy,
-      onOpen: () => this.routes.release(),
-      subscriptionsOn: (peer, topicName) => this.absent.subscriptionsOn(peer, topicName)
-    })
-    const { forwarder, routes } = this
-    this.filler = new GapFiller({
-      ...options,
-      forwarder,
-      names: routes,
-      isCurrent: (peer) => routes.isCurrent(peer),
-      matches: (peer, { topicName }) => table.match(topicName.text).nodes.includes(routes.numberOf(peer)),
-      deliverTo: (message, clientIds, position) =>
-        this.fillGap(message, clientIds, { node: bus.self.name, ...position })
-    })
-    this.gaps = new SessionGaps({
-      ...options,
-      reached: (peer) => forwarder.reached(peer),
-      others: () => this.others(),
-      fill: (gap) => this.filler.fill(bus.self.name, [gap])
-    })
-    this.backlogs = new Backlogs({ ...options, forwarder })
-    this.redelivery = new Redelivery({
-      ...options,
-      forwarder,
-      names: routes,
-      nodesFor: (message) => this.nodesFor(message),
-      hasMember: (key) => this.hasMember(key),
-      deliver: (message, id, isAgain) => this.redeliver(message, id, isAgain)
-    })
-    this.holders = new HolderLists({
-      ...options,
-      holdersOf: (filter, most) =>
-        this.router.durableSubscribers(filter, most)?.map(({ clientId, inCluster }) => ({
-          clientId,
-          token: inCluster?.token ?? 0
-        }))
-    })
-    this.absent = new AbsentSubscribers({
-      ...options,
-      ...options.sessions,
-      routes,
-      lists: this.holders,
-      routesHere: (topicName) => this.router.match(topicName).forwardedRoutes
-    })
-    this.loads = new GroupLoads(bus, post)
-    this.otherMembers = new QueueRelay({
-      ...options,
-      forwarder,
-      table,
-      nodes: this,
-      loads: this.loads,
-      shared: this.shared,
-      queues: () => this.router.queues,
-      send: (node, key, message, hops) => this.hand(node, message, key, hops),
-      knowsAllRoutes: () => [...this.others()].every((name) => routes.isCurrent(name)),
-      touch: (key) => this.changed(key)
-    })
+    const parts = this.parts = makeRouteParts(options, this)
+    this.routes = parts.routes
+    this.forwarder = parts.forwarder
+    this.otherMembers = parts.otherMembers
+    this.members = parts.members
   }
 
   /** All nodes that may keep messages for this one. */
   others(): ReadonlySet<string> {
-    const names = new Set([...this.routes.peerNames(), ...this.expected])
-    for (const name of this.options.members.present) names.add(name)
-    names.delete(this.options.bus.self.name)
-    return names
-  }
-
-  private mayOpen(peer: string, upMillis: number): boolean {
-    if (upMillis >= closedAtMost) return true
-    if (upMillis < closedAtLeast && (this.forwarder.known(peer)?.size ?? 0) > 0) return false
-    const { bus, members } = this.options
-    for (const name of this.others()) {
-      if (bus.peers.has(name)) {
-        if (!this.routes.isCurrent(name) || !this.filler.isDone(name)) return false
-        continue
-      }
-      const status = members.status(name)
-      if (status === "alive" || status === "suspect" || upMillis < closedForDead) return false
-    }
-    return true
-  }
-
-  /** The store or the table of members names this peer. Called before the first message. */
-  expect(name: string): void {
-    this.expectMember(name)
-    this.routes.expect(name, this.holders.ofPeers.get(name)?.keys())
-  }
-
-  /** Like `expect`, but this node keeps no messages for the member. Sessions that move wait for its messages. */
-  expectMember(name: string): void {
-    this.expected.add(name)
-    this.allLinkedWith = undefined
+    return this.members.others()
   }
 
   linkDown(): void {
-    this.allLinkedWith = undefined
-  }
-
-  /**
-   * The store has a record of this shared group. Until its routes arrive, each expected peer counts as having a member.
-   * A peer without a member passes the messages on.
-   */
-  expectGroup(key: string): void {
-    const { expected, routes } = this
-    for (const name of expected) routes.table.set(routes.numberOf(name), key, groupState(0, 1))
-    if (expected.size === 0) this.options.journal.deleteRecordLazily(groupKind, key)
-  }
-
-  /** True if some members from before the start have given no sign of life yet. */
-  get expectsPeers(): boolean {
-    return this.expected.size > 0
-  }
-
-  private remember(name: string, owed: boolean): void {
-    const { journal } = this.options
-    if (owed) journal.putRecord(peerKind, name, new Uint8Array(1))
-    else journal.deleteRecordLazily(peerKind, name)
-  }
-
-  /** Members from before the start that give no sign of life count as dead. Later they are removed. */
-  private tickExpected(now: number): void {
-    for (const name of this.expected) {
-      if (this.routes.knows(name) || this.options.members.status(name) !== undefined) {
-        this.expected.delete(name)
-      } else if (now - this.startedAt > this.options.forgetAfterMillis && !this.options.workers?.has(name)) {
-        this.expected.delete(name)
-        this.options.journal.deleteRecordLazily(memberKind, name)
-        this.routes.memberChanged(name, "forgotten")
-        this.forwarder.memberChanged(name, "forgotten")
-        this.holders.memberChanged(name, "forgotten")
-      } else if (now - this.startedAt > silentMillis && !this.silent.has(name)) {
-        this.silent.add(name)
-        this.forwarder.memberChanged(name, "dead")
-      }
-    }
+    this.members.linkDown()
   }
 
   changeStrategy(strategy: SharedStrategy): void {
@@ -344,6 +118,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   /** Called before the first message. */
   use(router: LocalRouter): void {
+    invariant(this.router === noRouter, "the routes have one router")
     this.router = router
     this.replaced()
   }
@@ -372,7 +147,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     if (group.size === 0) this.groups.delete(key)
     else if (this.groups.get(key) !== group) this.groups.set(key, group)
     else return this.changed(key)
-    this.loads.set(key, { share: group.size === 0 ? 1 : group.capacityShare })
+    this.parts.loads.set(key, { share: group.size === 0 ? 1 : group.capacityShare })
     this.link(key)
     this.changed(key)
   }
@@ -397,9 +172,9 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
 
   /** Shared groups do not report when a member connects or disconnects. So each tick compares the counts. */
   tick(now: number): void {
-    this.filler.work()
-    this.redelivery.work()
-    if (this.expected.size > 0) this.tickExpected(now)
+    this.parts.filler.work()
+    this.parts.redelivery.work()
+    this.members.tickExpected(now)
     if (this.groups.size === 0) return
     let looked = 0
     for (let steps = this.groups.size; steps > 0 && looked < membersPerTick; steps--) {
@@ -408,7 +183,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
       if (next.done === true) return
       const [key, group] = next.value
       looked += group.size
-      this.loads.set(key, { share: group.capacityShare })
+      this.parts.loads.set(key, { share: group.capacityShare })
       if (this.stateOf(key) !== this.routes.ownState(key)) this.changed(key)
     }
   }
@@ -426,12 +201,12 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   /** True if the shared group has a member here, or on a node with a link. */
-  private hasMember(key: string): boolean {
+  hasMember(key: string): boolean {
     const nodes = this.routes.table.group(key)?.nodes ?? []
     return this.groups.has(key) || nodes.some(({ all, node }) => all > 0 && this.isUp(node))
   }
 
-  private remoteGroup(group: RemoteGroup, there: boolean): void {
+  remoteGroup(group: RemoteGroup, there: boolean): void {
     const { journal } = this.options
     if (there) journal.putRecordLazily(groupKind, group.key, new Uint8Array(1))
     else journal.deleteRecordLazily(groupKind, group.key)
@@ -479,7 +254,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     if (message.qos === 0) return undefined
     let except: Array<number> | undefined
     for (const { node } of group.nodes) {
-      if (this.loads.of(this.nameOf(node), group.key).isBusy) (except ??= []).push(node)
+      if (this.parts.loads.of(this.nameOf(node), group.key).isBusy) (except ??= []).push(node)
     }
     if (except === undefined && !notHere) return undefined
     return this.shared.node(group, ownState, message, { notHere, except: except ?? [], onlyConnected: true })
@@ -566,13 +341,13 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     setMessageId(message, id)
   }
 
-  private nodesFor({ topicName }: Message): ReadonlyArray<string> {
+  nodesFor({ topicName }: Message): ReadonlyArray<string> {
     const { nodes } = this.routes.table.matchName(topicName)
     const isHere = this.router.match(topicName).forwardedRoutes.length > 0
     return (isHere ? [here, ...nodes] : nodes).map((node) => this.nameOf(node))
   }
 
-  private redeliver(message: Message, id: MessageId, isAgain: boolean): void {
+  redeliver(message: Message, id: MessageId, isAgain: boolean): void {
     this.fillGap(message, { has: (clientId) => this.options.sessions.mayLack(clientId, id, isAgain) }, id)
   }
 
@@ -582,14 +357,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   lastIdsInOutage(): ReadonlyArray<MessageId> | null {
-    const { bus: { peers, self }, members } = this.options
-    if (this.allLinkedWith === members.present) return null
-    // The loop visits the same names as `others` returns. Making that set for each SUBSCRIBE would cost too much.
-    for (const names of [this.routes.peerNames(), this.expected, members.present]) {
-      for (const name of names) if (!peers.has(name) && name !== self.name) return this.lastIds()
-    }
-    this.allLinkedWith = members.present
-    return null
+    return this.members.areAllLinked ? null : this.lastIds()
   }
 
   readonly lastIds = (): ReadonlyArray<MessageId> => this.forwarder.lastIds()
@@ -606,7 +374,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   }
 
   cannotKeep({ payloadLength, retain, topicName }: Message): boolean {
-    const { options: { journal }, stores } = this
+    const { options: { journal }, parts: { stores } } = this
     if (journal.failing === null && !journal.isOverQuota && stores.down.size + stores.full.size === 0) return false
     const isDeletion = retain && payloadLength === 0
     const refuses = ({ isPeerFull, refusesDurable }: PeerStream) => refusesDurable || (isPeerFull && !isDeletion)
@@ -649,7 +417,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
    * Hands on a message of a shared group that came from another node or from the queue. Returns what must finish before
    * that node gets its acknowledgement.
    */
-  private hand(node: number, message: Message, key: string, hops: number): Forward | null {
+  hand(node: number, message: Message, key: string, hops: number): Forward | null {
     const { forwarder } = this
     const target = { routes: false, groups: [key], hops }
     const stream = this.stream(node)
@@ -678,7 +446,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   // --- messages in -------------------------------------------------------------------------------------------------
 
   /** A message for a shared group without a connected member here goes to its queue or to another node. */
-  private needsStore({ topicName }: Message, target: Target): boolean {
+  needsStore({ topicName }: Message, target: Target): boolean {
     if (target.hops >= maxHops) return true
     const routes = target.routes ? this.router.match(topicName).forwardedRoutes : []
     const groups = target.groups.flatMap((key) => this.groups.get(key) ?? []).filter((one) => one.connectedCount(1) > 0)
@@ -688,7 +456,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
   /** Delivers a peer's message. Returns what must finish before the peer gets its acknowledgement. */
   deliver(message: Message, { groups, hops, routes }: Target): Forward | null {
     if (routes) {
-      this.absent.latestTopic = message.topicName
+      this.parts.absent.latestTopic = message.topicName
       this.spreading = true
       try {
         this.router.publishHere(message, true)
@@ -713,7 +481,7 @@ export class ClusterRoutes implements RemoteRoutes, OwnFilters, Nodes, BusPart {
     const id = inStream && { ...inStream, ...originalPosition(keys, inStream) }
     const isAgain = keys[0] === redeliveryKeys.again
     if (id !== undefined && (isAgain || keys[0] === redeliveryKeys.first)) this.redeliver(message, id, isAgain)
-    else this.fillGap(message, this.gaps.clientsOf(keys), id)
+    else this.fillGap(message, this.parts.gaps.clientsOf(keys), id)
   }
 
   /**

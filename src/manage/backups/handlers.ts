@@ -194,7 +194,10 @@ class MemberBackup {
     const { clusteredNode, services: { settings: { node: { worker } } } } = this.node
     const member = nodeName(this.node)
     // After its start, a member knows absent members only from its store.
-    const others = new Set([...clusteredNode?.otherNodes.members() ?? [], ...clusteredNode?.routes.others() ?? []])
+    const others = new Set([
+      ...clusteredNode?.otherNodes.members() ?? [],
+      ...clusteredNode?.routes.others() ?? []
+    ])
     const node = (worker === 0 ? undefined : nodeOfWorker(member)) ?? member
     return { member, node, worker: Math.max(1, worker), others: [...others] }
   }

@@ -303,7 +303,7 @@ const keptMessages = Effect.fnUntraced(function* (
   members: ReadonlyArray<string>,
   deliver: boolean
 ): Effect.fn.Return<KeptMessages, Refused> {
-  const { forwarder, redelivery } = clusteredNode.routes
+  const { forwarder, redelivery } = clusteredNode.routes.parts
   if (deliver) yield* requireDead(clusteredNode, members)
   else yield* inClusterTurn(clusteredNode, () => redelivery.counted())
   return yield* inClusterTurn(clusteredNode, () => ({

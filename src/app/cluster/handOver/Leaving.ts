@@ -158,7 +158,7 @@ export class Leaving {
     const staying = this.candidates(options).filter((name) => this.whyAway(name) === undefined)
     const fit = staying.filter((name) => this.whyUnfit(name) === undefined)
     if (fit.length > 0 || options.force !== true) return fit
-    return staying.filter((name) => !this.node.routes.stores.down.has(name))
+    return staying.filter((name) => !this.node.routes.parts.stores.down.has(name))
   }
 
   private whyAway(name: string): string | undefined {
@@ -170,7 +170,7 @@ export class Leaving {
   }
 
   private whyUnfit(name: string): string | undefined {
-    const { introductions, routes: { stores } } = this.node
+    const { introductions, routes: { parts: { stores } } } = this.node
     const settings = introductions.details.get(name)?.settings
     const isVolatile = settings?.get("store.engine") === "memory" || settings?.get("store.durability") === "memory"
     if (isVolatile && this.services.journal.enabled) return "keeps its data only in memory"
