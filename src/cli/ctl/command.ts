@@ -1,66 +1,20 @@
-// Defines the command `emqttd ctl`: the flags that name the node, and the list of its subcommands.
+// Defines the command `emqttd ctl`: the flags that name the node, and its subcommands.
 // Exit code 0 if the node carried out the command or is healthy, 1 if it refused or reports a problem, 69 if it cannot
 // be reached.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { remoteEnvironment } from "../../config/environment.ts"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
-import { aclCommand } from "../../manage/accessRules/ctl.ts"
-import { accountsCommand } from "../../manage/accounts/ctl.ts"
-import { bansCommand } from "../../manage/bans/ctl.ts"
-import { bridgesCommand } from "../../manage/bridges/ctl.ts"
-import { certificatesCommand } from "../../manage/certificates/ctl.ts"
-import { clientsCommand } from "../../manage/clients/ctl.ts"
-import { clusterCommand } from "../../manage/cluster/ctl.ts"
-import { configCommand } from "../../manage/config/ctl.ts"
-import { Target } from "../../manage/ctl/subcommand.ts"
-import { dashboardCommand } from "../../manage/dashboard/ctl.ts"
-import { delayedCommand } from "../../manage/delayed/ctl.ts"
-import { eventsCommand } from "../../manage/events/ctl.ts"
-import { filesCommand } from "../../manage/files/ctl.ts"
-import { keysCommand } from "../../manage/keys/ctl.ts"
-import { listenersCommand } from "../../manage/listeners/ctl.ts"
-import { messageRulesCommand } from "../../manage/messageRules/ctl.ts"
-import { publishCommand } from "../../manage/messages/ctl.ts"
-import { countersCommand, reloadCommand, statusCommand, treeCommand } from "../../manage/node/ctl.ts"
-import { attentionCommand, loadCommand } from "../../manage/overview/ctl.ts"
-import { ownersCommand } from "../../manage/owners/ctl.ts"
-import { pluginsCommand } from "../../manage/plugins/ctl.ts"
-import { retainedCommand } from "../../manage/retained/ctl.ts"
-import { sessionsCommand } from "../../manage/sessions/ctl.ts"
-import { storeCommand } from "../../manage/store/ctl.ts"
-import { streamsCommand } from "../../manage/streams/ctl.ts"
-import { subscriptionsCommand } from "../../manage/subscriptions/ctl.ts"
-import { diagnosticsCommand, logCommand, settingsCommand } from "../../manage/support/ctl.ts"
-import { topicsCommand } from "../../manage/topics/ctl.ts"
-import { traceCommand } from "../../manage/trace/ctl.ts"
-import { usersCommand } from "../../manage/users/ctl.ts"
+import { helpGroups, Target } from "../../manage/ctl/subcommand.ts"
 import { type ExitWith, JsonErrors } from "../../terminal/Exit.ts"
 import { switchFlag, textFlag } from "../../terminal/flags.ts"
+import * as subcommands from "./subcommands.ts"
 
-/** The help lists them by task, in this order. */
-const subcommands = [
-  { group: "Overview", commands: [statusCommand, attentionCommand, loadCommand, countersCommand, dashboardCommand] },
-  { group: "Clients", commands: [clientsCommand, sessionsCommand, subscriptionsCommand, ownersCommand] },
-  { group: "Messages", commands: [topicsCommand, retainedCommand, streamsCommand, delayedCommand, publishCommand] },
-  { group: "Access", commands: [usersCommand, aclCommand, bansCommand, accountsCommand, keysCommand] },
-  {
-    group: "Set-up",
-    commands: [
-      configCommand,
-      reloadCommand,
-      listenersCommand,
-      certificatesCommand,
-      filesCommand,
-      bridgesCommand,
-      messageRulesCommand,
-      pluginsCommand,
-      settingsCommand
-    ]
-  },
-  { group: "Cluster and store", commands: [clusterCommand, storeCommand] },
-  { group: "Diagnosis", commands: [eventsCommand, traceCommand, logCommand, treeCommand, diagnosticsCommand] }
-] as const
+const inOrder = Object.values(subcommands).sort((one, other) => one.position - other.position)
+const byTask = helpGroups.map((group) => ({
+  group,
+  commands: inOrder.filter((one) => one.group === group).map(({ command }) => command)
+}))
 
 const base = Command.make("ctl").pipe(
   Command.withSharedFlags({
@@ -119,7 +73,7 @@ export const ctlCommand = <R>(
       { command: "emqttd ctl clients kick meter-17", description: "Disconnect a client" },
       { command: "emqttd ctl listeners stop ws", description: "Close a listener" }
     ]),
-    Command.withSubcommands(subcommands),
+    Command.withSubcommands(byTask),
     Command.provideEffect(Target, target),
     Command.provideSync(JsonErrors, ({ json }) => json)
   )

@@ -7,7 +7,7 @@ import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { choiceFlag, numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
-import { ask, askAndPrint, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { KeptRule } from "./api.ts"
 
 type Json = KeptRule["rule"][string]
@@ -187,5 +187,6 @@ export const aclCommand = Command.make("acl").pipe(
     move,
     remove,
     enableCommand("rules", "Apply the stored access rules")
-  ])
+  ]),
+  inHelp("Access", 2)
 )

@@ -4,7 +4,7 @@ import { Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { listFlags, namedArgument } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
-import { ask, askForPage, askSecret, print } from "../ctl/subcommand.ts"
+import { ask, askForPage, askSecret, inHelp, print } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The name of the account")
 const passwordSource = "The command asks for the password, or reads the first line of standard input"
@@ -55,5 +55,6 @@ const remove = Command.make("delete", { name }, ({ name }) =>
 
 export const accountsCommand = Command.make("accounts").pipe(
   Command.withDescription("Manage the accounts with which people log in to the dashboard"),
-  Command.withSubcommands([list, add, password, remove])
+  Command.withSubcommands([list, add, password, remove]),
+  inHelp("Access", 4)
 )

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Argument, Command, Flag } from "effect/cli"
 import { listFlags, namedArgument, readLifetime, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { ask, askForPage, print } from "../ctl/subcommand.ts"
+import { ask, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 import type { Ban } from "./api.ts"
 
 /** The command line has shorter words for the kinds of bans than the API. */
@@ -68,5 +68,6 @@ const remove = Command.make("remove", { word, value }, ({ value, word }) =>
 
 export const bansCommand = Command.make("bans").pipe(
   Command.withDescription("Refuse clients by client id, user name or address"),
-  Command.withSubcommands([list, add, remove])
+  Command.withSubcommands([list, add, remove]),
+  inHelp("Access", 3)
 )

@@ -7,7 +7,7 @@ import { sum } from "../../std/collections.ts"
 import { ExitCode, type ExitWith, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, optionalArgument } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 import type { BridgeConnection, BridgesList, ListedBridge, NewBridge } from "./api.ts"
 
 const stateText = ({ reason, retry_at, state }: BridgeConnection): string => {
@@ -164,5 +164,6 @@ const options = Command.make("options", {}, () =>
 export const bridgesCommand = Command.make("bridges").pipe(
   Command.withDescription("Show, start and stop the bridges to other brokers"),
   Command.withExamples([{ command: "emqttd ctl bridges list" }]),
-  Command.withSubcommands([list, show, start, stop, options])
+  Command.withSubcommands([list, show, start, stop, options]),
+  inHelp("Set-up", 6)
 )

@@ -14,7 +14,7 @@ import {
 } from "../../terminal/flags.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
 import { plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, askForPage, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { CertificateMade, ClientCertificatesRevoked, ListedClientCertificate } from "./api.ts"
 
 const keyTypeFlag = (byDefault: string) =>
@@ -137,5 +137,6 @@ const revoke = Command.make("revoke", {
 
 export const certificatesCommand = Command.make("certificates").pipe(
   Command.withDescription("Make certificates for TLS listeners and clients with the broker's own CAs"),
-  Command.withSubcommands([create, authority, client, list, revoke])
+  Command.withSubcommands([create, authority, client, list, revoke]),
+  inHelp("Set-up", 4)
 )

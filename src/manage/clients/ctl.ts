@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, askForPage, print } from "../ctl/subcommand.ts"
+import { ask, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 import { askEvents, eventLines } from "../events/ctl.ts"
 import type { ClientDetails } from "./api.ts"
 
@@ -113,5 +113,6 @@ const kick = Command.make("kick", {
 
 export const clientsCommand = Command.make("clients").pipe(
   Command.withDescription("List, show and disconnect clients"),
-  Command.withSubcommands([list, show, kick])
+  Command.withSubcommands([list, show, kick]),
+  inHelp("Clients", 1)
 )

@@ -9,7 +9,7 @@ import { namedArgument, readLifetime, switchFlag, textFlag } from "../../termina
 import { aligned, plain, timeText } from "../../terminal/render.ts"
 import { backupCommand } from "../backups/ctl.ts"
 import type { ApiCall } from "../ctl/NodeClient.ts"
-import { ask, askAndPrint, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
 import type { ClusterStatus, KindOutcome, MembersRemoved } from "./api.ts"
 import type { InviteRequest } from "./inviteMessages.ts"
 
@@ -347,5 +347,6 @@ const remove = Command.make("remove", {
 export const clusterCommand = Command.make("cluster").pipe(
   Command.withDescription("Show and change the cluster of this node"),
   Command.withExamples([{ command: "emqttd ctl cluster status", description: "List the members" }]),
-  Command.withSubcommands([status, inviteCommand, join, leave, remove, backupCommand])
+  Command.withSubcommands([status, inviteCommand, join, leave, remove, backupCommand]),
+  inHelp("Cluster and store", 1)
 )

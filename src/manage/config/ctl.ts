@@ -4,7 +4,7 @@ import { Argument, Command, Flag } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, optionalArgument, requiredFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, askSecret, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askSecret, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import { getCommand } from "../support/ctl.ts"
 import type { Config, ConfigChange, ConfigChanged, Difference, NodeOutcome, RevisionEntry } from "./api.ts"
 
@@ -162,5 +162,6 @@ const history = Command.make(
 
 export const configCommand = Command.make("config").pipe(
   Command.withDescription("Show settings, and change them on all nodes without a file"),
-  Command.withSubcommands([getCommand, show, set, unset, diff, exportCommand, history, restore])
+  Command.withSubcommands([getCommand, show, set, unset, diff, exportCommand, history, restore]),
+  inHelp("Set-up", 1)
 )

@@ -8,6 +8,24 @@ import { ExitCode, type ExitWith, exitWith, JsonErrors } from "../../terminal/Ex
 import { aligned, plain } from "../../terminal/render.ts"
 import type { ApiCall, NodeClient } from "./NodeClient.ts"
 
+/** The help of `emqttd ctl` lists the subcommands by task, in this order. */
+export const helpGroups = [
+  "Overview",
+  "Clients",
+  "Messages",
+  "Access",
+  "Set-up",
+  "Cluster and store",
+  "Diagnosis"
+] as const
+
+/** The last step of a command directly below `ctl`. `position` orders the commands of a group. */
+export const inHelp = (group: (typeof helpGroups)[number], position: number) => <C>(command: C) => ({
+  group,
+  position,
+  command
+})
+
 /** Finds the node that the flags of `emqttd ctl` name. cli/ctl/command.ts provides it. */
 export class Target extends Context.Service<Target, {
   readonly client: Effect.Effect<NodeClient, ExitWith>

@@ -2,7 +2,7 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { printNotice } from "../../terminal/printNotice.ts"
-import { ask, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
+import { ask, inHelp, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
 
 export const dashboardCommand = Command.make("dashboard", {}, () =>
   Effect.gen(function* () {
@@ -19,5 +19,6 @@ export const dashboardCommand = Command.make("dashboard", {}, () =>
     Command.withExamples([
       { command: "emqttd ctl dashboard" },
       { command: 'xdg-open "$(emqttd ctl dashboard)"', description: "Open it at once" }
-    ])
+    ]),
+    inHelp("Overview", 5)
   )

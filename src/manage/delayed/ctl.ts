@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { listFlags, namedArgument, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, askForPage, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 import { payloadLines } from "../retained/ctl.ts"
 import type { ShownDelayed } from "./api.ts"
 
@@ -77,5 +77,6 @@ const cancel = Command.make("cancel", {
 
 export const delayedCommand = Command.make("delayed").pipe(
   Command.withDescription("List, show and cancel messages to $delayed/SECONDS/TOPIC"),
-  Command.withSubcommands([list, show, cancel])
+  Command.withSubcommands([list, show, cancel]),
+  inHelp("Messages", 4)
 )

@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument, switchFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { nodeClient, print, printsJson } from "../ctl/subcommand.ts"
+import { inHelp, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
 import type { ClientEvent } from "./api.ts"
 
 const timeOf = (millis: number): string => new Date(millis).toISOString().replace("T", " ").replace("Z", "")
@@ -45,5 +45,6 @@ export const eventsCommand = Command.make("events", {
     Command.withExamples([
       { command: "emqttd ctl events meter-17" },
       { command: "emqttd ctl events --address 192.168.1.20" }
-    ])
+    ]),
+    inHelp("Diagnosis", 1)
   )

@@ -8,7 +8,7 @@ import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 import { namedArgument } from "../../terminal/flags.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
 import { readStandardInput, standardStream } from "../../terminal/standardStreams.ts"
-import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The name of the upload, as the list shows it")
 
@@ -60,5 +60,6 @@ const remove = Command.make("delete", { name }, (params) =>
 
 export const filesCommand = Command.make("files").pipe(
   Command.withDescription("Manage the certificates and keys of the stored settings"),
-  Command.withSubcommands([list, add, show, remove])
+  Command.withSubcommands([list, add, show, remove]),
+  inHelp("Set-up", 5)
 )

@@ -5,7 +5,7 @@ import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { listFlags, namedArgument, readLifetime, textFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { ask, askForPage, nodeClient, print } from "../ctl/subcommand.ts"
+import { ask, askForPage, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import type { ListedKey } from "./api.ts"
 
 const name = namedArgument("name", "The name of the key, which is also its user name")
@@ -78,5 +78,6 @@ const remove = Command.make("delete", { name }, ({ name }) =>
 
 export const keysCommand = Command.make("keys").pipe(
   Command.withDescription("Manage the keys for the HTTP API"),
-  Command.withSubcommands([list, add, remove])
+  Command.withSubcommands([list, add, remove]),
+  inHelp("Access", 5)
 )

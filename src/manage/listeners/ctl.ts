@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { namedArgument } from "../../terminal/flags.ts"
 import { listenerLines } from "../ctl/statusLines.ts"
-import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 
 const name = namedArgument("name", "The listener's name, as in [listeners.<name>]")
 
@@ -34,5 +34,6 @@ export const listenersCommand = Command.make("listeners").pipe(
     command: "emqttd ctl listeners stop tcp",
     description: "Stop accepting clients without TLS"
   }]),
-  Command.withSubcommands([list, start, stop])
+  Command.withSubcommands([list, start, stop]),
+  inHelp("Set-up", 3)
 )

@@ -5,7 +5,7 @@ import { sum } from "../../std/collections.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { namedArgument } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, print, printsJson } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, print, printsJson } from "../ctl/subcommand.ts"
 import type { DeadLetterList, ListedMessageRule, MessageRulesList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the rule, as in [message_rules.<name>]")
@@ -126,5 +126,6 @@ const discard = Command.make(
 export const messageRulesCommand = Command.make("message-rules").pipe(
   Command.withDescription("Show the message rules, and what their sinks refuse"),
   Command.withExamples([{ command: "emqttd ctl message-rules list" }]),
-  Command.withSubcommands([list, show, refused, retry, discard])
+  Command.withSubcommands([list, show, refused, retry, discard]),
+  inHelp("Set-up", 7)
 )

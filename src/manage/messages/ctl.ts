@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { Buffer } from "node:buffer"
 import { namedArgument, optionalArgument, switchFlag } from "../../terminal/flags.ts"
-import { nodeClient, print } from "../ctl/subcommand.ts"
+import { inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import { Refused } from "../errors.ts"
 
 const standardInput = Effect.promise(async () => Buffer.concat(await Array.fromAsync<Uint8Array>(process.stdin)))
@@ -38,5 +38,6 @@ export const publishCommand = Command.make("publish", {
     Command.withExamples([
       { command: "emqttd ctl publish lamps/kitchen on --retain" },
       { command: "emqttd ctl publish firmware --qos 1 < image.bin" }
-    ])
+    ]),
+    inHelp("Messages", 5)
   )

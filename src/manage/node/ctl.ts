@@ -6,7 +6,7 @@ import { numberFlag, switchFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText } from "../../terminal/render.ts"
 import type { MissingWorker } from "../ctl/askWorkers.ts"
 import { statusLines } from "../ctl/statusLines.ts"
-import { ask, askAndPrint, nodeClient, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import type { Counts, ReloadPreviews, Status, TreePart } from "./api.ts"
 
 const figureHeadings = ["UP", "CONNECTIONS", "SESSIONS", "MEMORY"]
@@ -59,7 +59,8 @@ export const statusCommand = Command.make("status", {}, () =>
         command: "emqttd ctl status --socket /var/lib/emqttd/emqttd.sock --json",
         description: "Use it as a health check"
       }
-    ])
+    ]),
+    inHelp("Overview", 1)
   )
 
 const treeLines = (root: TreePart): ReadonlyArray<string> => {
@@ -93,7 +94,8 @@ export const treeCommand = Command.make("tree", {
     Command.withExamples([
       { command: "emqttd ctl tree", description: "Show the first ten sessions and connections" },
       { command: "emqttd ctl tree --limit 0", description: "Show no sessions and connections" }
-    ])
+    ]),
+    inHelp("Diagnosis", 4)
   )
 
 const counterLines = (counts: Counts): ReadonlyArray<string> =>
@@ -108,7 +110,8 @@ export const countersCommand = Command.make(
   Command.withExamples([{
     command: "emqttd ctl counters | grep dropped",
     description: "Show dropped messages by reason"
-  }])
+  }]),
+  inHelp("Overview", 4)
 )
 
 const previewLines = ({ nodes }: ReloadPreviews): ReadonlyArray<string> => [
@@ -146,5 +149,6 @@ export const reloadCommand = Command.make("reload", {
     Command.withExamples([
       { command: "emqttd ctl reload", description: "Apply changes of the configuration file" },
       { command: "emqttd ctl reload --dry-run", description: "See which listeners and clients that would affect" }
-    ])
+    ]),
+    inHelp("Set-up", 2)
   )

@@ -1,7 +1,7 @@
 // `emqttd ctl load` and `attention`. They print what the first page of the dashboard shows.
 import { Command } from "effect/cli"
 import { aligned, plain } from "../../terminal/render.ts"
-import { askAndPrint } from "../ctl/subcommand.ts"
+import { askAndPrint, inHelp } from "../ctl/subcommand.ts"
 import type { Attention, CurrentLoad } from "./api.ts"
 
 const loadLines = (load: CurrentLoad): ReadonlyArray<string> =>
@@ -14,7 +14,8 @@ const loadLines = (load: CurrentLoad): ReadonlyArray<string> =>
 
 export const loadCommand = Command.make("load", {}, () => askAndPrint((api) => api.overview.load(), loadLines)).pipe(
   Command.withDescription("Show the number of clients and the rates of messages"),
-  Command.withExamples([{ command: "emqttd ctl load" }])
+  Command.withExamples([{ command: "emqttd ctl load" }]),
+  inHelp("Overview", 3)
 )
 
 const concernLines = ({ concerns }: Attention): ReadonlyArray<string> =>
@@ -28,5 +29,6 @@ export const attentionCommand = Command.make(
   () => askAndPrint((api) => api.overview.attention(), concernLines)
 ).pipe(
   Command.withDescription("List what needs attention"),
-  Command.withExamples([{ command: "emqttd ctl attention" }])
+  Command.withExamples([{ command: "emqttd ctl attention" }]),
+  inHelp("Overview", 2)
 )

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { numberFlag, optionalArgument, sortFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain } from "../../terminal/render.ts"
-import { ask, print } from "../ctl/subcommand.ts"
+import { ask, inHelp, print } from "../ctl/subcommand.ts"
 import { defaultLimit, withinLimit } from "../pages.ts"
 import { amountNames } from "./amounts.ts"
 import type { Owners } from "./api.ts"
@@ -41,5 +41,6 @@ export const ownersCommand = Command.make("owners", {
     Command.withExamples([
       { command: "emqttd ctl owners --sort queued_bytes" },
       { command: "emqttd ctl owners 'user ann'" }
-    ])
+    ]),
+    inHelp("Clients", 4)
   )

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { namedArgument } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 import type { ListedPlugin, PluginsList } from "./api.ts"
 
 const name = namedArgument("name", "The name of the plugin: its file in plugins.directory without the ending")
@@ -44,5 +44,6 @@ const unload = Command.make("unload", { name }, ({ name }) =>
 export const pluginsCommand = Command.make("plugins").pipe(
   Command.withDescription("List, load and unload plugins"),
   Command.withExamples([{ command: "emqttd ctl plugins list" }]),
-  Command.withSubcommands([list, load, unload])
+  Command.withSubcommands([list, load, unload]),
+  inHelp("Set-up", 8)
 )

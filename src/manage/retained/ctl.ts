@@ -4,7 +4,7 @@ import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, askForPage, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 import type { ShownPayload } from "../messages/messageFields.ts"
 import type { RetainedMessage } from "./api.ts"
 
@@ -100,5 +100,6 @@ const remove = Command.make("delete", {
 
 export const retainedCommand = Command.make("retained").pipe(
   Command.withDescription("List, show and delete retained messages"),
-  Command.withSubcommands([list, show, remove])
+  Command.withSubcommands([list, show, remove]),
+  inHelp("Messages", 2)
 )

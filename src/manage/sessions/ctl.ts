@@ -13,7 +13,7 @@ import {
 } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
 import { clientId, showClient, userFlag } from "../clients/ctl.ts"
-import { ask, askAndPrint, askForPage, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { SessionsDeleted } from "./api.ts"
 
 /** A number without a unit is refused, because "7" would be read as 7 ms. */
@@ -104,5 +104,6 @@ const remove = Command.make("delete", {
 
 export const sessionsCommand = Command.make("sessions").pipe(
   Command.withDescription("List, show and end sessions, also of clients that are away"),
-  Command.withSubcommands([list, show, remove])
+  Command.withSubcommands([list, show, remove]),
+  inHelp("Clients", 2)
 )

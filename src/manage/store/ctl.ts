@@ -2,7 +2,7 @@
 import { Command } from "effect/cli"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { askAndPrint } from "../ctl/subcommand.ts"
+import { askAndPrint, inHelp } from "../ctl/subcommand.ts"
 import type { StoreStatus } from "./api.ts"
 
 const lossLines = ({ losses, losses_total }: StoreStatus): ReadonlyArray<string> => [
@@ -37,5 +37,6 @@ const acceptLosses = Command.make(
 
 export const storeCommand = Command.make("store").pipe(
   Command.withDescription("Show what the store holds and has lost"),
-  Command.withSubcommands([status, acceptLosses])
+  Command.withSubcommands([status, acceptLosses]),
+  inHelp("Cluster and store", 2)
 )

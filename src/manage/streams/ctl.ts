@@ -16,7 +16,7 @@ import {
 } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, spanText, timeText } from "../../terminal/render.ts"
 import type { Missing } from "../combining.ts"
-import { ask, askAndPrint, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, print } from "../ctl/subcommand.ts"
 import type { Chart, KeptMessage, ListedStream, MessagesPage, StreamPart, StreamsList } from "./api.ts"
 import { EmptyColumns } from "./EmptyColumns.ts"
 
@@ -216,5 +216,6 @@ const clear = Command.make(
 
 export const streamsCommand = Command.make("streams").pipe(
   Command.withDescription("List the streams, and read, export, reduce or delete their messages"),
-  Command.withSubcommands([list, show, read, exportRange, chart, clear])
+  Command.withSubcommands([list, show, read, exportRange, chart, clear]),
+  inHelp("Messages", 3)
 )

@@ -4,7 +4,7 @@ import { Command, Flag } from "effect/cli"
 import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
 import { clientId } from "../clients/ctl.ts"
-import { ask, askAndPrint, askForPage, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 
 const list = Command.make("list", {
   ...listFlags,
@@ -73,5 +73,6 @@ const remove = Command.make("delete", subscription, (query) =>
 
 export const subscriptionsCommand = Command.make("subscriptions").pipe(
   Command.withDescription("List subscriptions, and subscribe and unsubscribe clients"),
-  Command.withSubcommands([list, waiting, add, remove])
+  Command.withSubcommands([list, waiting, add, remove]),
+  inHelp("Clients", 3)
 )

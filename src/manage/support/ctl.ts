@@ -8,7 +8,7 @@ import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { fileErrorReason } from "../../terminal/fileErrorReason.ts"
 import { switchFlag } from "../../terminal/flags.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { Audit, ListedSetting, LogLines } from "./api.ts"
 
 const logLines = ({ lines }: LogLines): ReadonlyArray<string> =>
@@ -57,7 +57,8 @@ const level = Command.make("level", {
 
 export const logCommand = Command.make("log").pipe(
   Command.withDescription("Show the log and the audit log, and change the log level"),
-  Command.withSubcommands([show, audit, level])
+  Command.withSubcommands([show, audit, level]),
+  inHelp("Diagnosis", 3)
 )
 
 const settingLines = (settings: ReadonlyArray<ListedSetting>): ReadonlyArray<string> =>
@@ -109,7 +110,7 @@ export const settingsCommand = Command.make(
   settingsFlags,
   ({ changed, prefix }) =>
     Effect.flatMap(ask((api) => api.support.settings()), (all) => print(selected(all, prefix, changed), settingLines))
-).pipe(Command.withDescription("List settings, like emqttd ctl config get"), Command.unlisted)
+).pipe(Command.withDescription("List settings, like emqttd ctl config get"), Command.unlisted, inHelp("Set-up", 9))
 
 /** "wx" follows no link, and does not write into a file that other users can read. */
 const createFile = (file: string, text: string) =>
@@ -145,5 +146,6 @@ export const diagnosticsCommand = Command.make("diagnostics", {
       "Write one file for a bug report: version, system, status, counters, settings without secrets, and the last warnings and errors. It says what it contains and what was left out."
     ),
     Command.withShortDescription("Write a file for a bug report"),
-    Command.withExamples([{ command: "emqttd ctl diagnostics" }])
+    Command.withExamples([{ command: "emqttd ctl diagnostics" }]),
+    inHelp("Diagnosis", 5)
   )

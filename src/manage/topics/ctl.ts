@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { listFlags, namedArgument } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
-import { ask, askForPage, nodeClient, printPage } from "../ctl/subcommand.ts"
+import { ask, askForPage, inHelp, nodeClient, printPage } from "../ctl/subcommand.ts"
 import { withinLimit, writeCursor } from "../pages.ts"
 import { topicTreeCommand } from "../topicTree/ctl.ts"
 import type { ListedTopic, TopicsQuery } from "./api.ts"
@@ -75,5 +75,6 @@ const match = Command.make("match", {
 
 export const topicsCommand = Command.make("topics").pipe(
   Command.withDescription("List topics and topic filters, and find the subscribers of a topic"),
-  Command.withSubcommands([list, match, topicTreeCommand])
+  Command.withSubcommands([list, match, topicTreeCommand]),
+  inHelp("Messages", 1)
 )

@@ -7,7 +7,7 @@ import { plain } from "../../terminal/render.ts"
 import { payloadForms } from "../../trace/PayloadForm.ts"
 import type { TraceSubject } from "../../trace/TraceFilter.ts"
 import type { TraceLine } from "../../trace/TraceQueue.ts"
-import { ask, printsJson } from "../ctl/subcommand.ts"
+import { ask, inHelp, printsJson } from "../ctl/subcommand.ts"
 
 const arrows = { received: "->", sent: "<-", event: "  ", trace: "  " } as const
 
@@ -62,5 +62,6 @@ export const traceCommand = Command.make("trace").pipe(
     follow("client", "client-id", "The id of the client, which need not be connected yet", "Follow one client"),
     follow("topic", "filter", "A topic filter, as in SUBSCRIBE", "Follow the messages of matching topics"),
     follow("address", "network", "An address, or a network such as 10.0.0.0/8", "Follow the clients of a network")
-  ])
+  ]),
+  inHelp("Diagnosis", 2)
 )

@@ -10,7 +10,7 @@ import { printNotice } from "../../terminal/printNotice.ts"
 import { readNames } from "../../terminal/readNames.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
-import { ask, askAndPrint, askSecret, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 
@@ -149,5 +149,6 @@ export const usersCommand = Command.make("users").pipe(
     `Manage the users in the node's store. The broker asks them if authentication.links has "users".`
   ),
   Command.withShortDescription("Manage the users in the node's store"),
-  Command.withSubcommands([list, add, password, remove, enableCommand("users", "Let the stored users log in")])
+  Command.withSubcommands([list, add, password, remove, enableCommand("users", "Let the stored users log in")]),
+  inHelp("Access", 1)
 )
