@@ -230,7 +230,7 @@ export class Broker {
       // 2. Core
       const live = new LiveSettings(settings, foundation.log)
       const access = yield* startAccess(foundation, live, rules, store)
-      foundation.log.explain = (by) => access.builtIn.rules.texts.explain(by)
+      foundation.log.explain.set((by) => access.builtIn.rules.texts.explain(by))
       access.builtIn.keys.useFile(keysInFile)
       http?.follow(live, access)
       const replicated = { ...access.builtIn, revisions: stored.revisions }
@@ -255,7 +255,7 @@ export class Broker {
       if (clusteredNode !== undefined) yield* clusteredNode.connect
       const outboxes = clusteredNode?.outboxes ?? recordState(store, {})
       const state: NodeState = { ...recovery.state, outboxes, settings: stored.state, access: access.builtIn.state }
-      store.budget.users = Object.values(state).flatMap(({ expendable }) => expendable ?? [])
+      store.budget.users.push(...Object.values(state).flatMap(({ expendable }) => expendable ?? []))
       const shutdown = new Shutdown(core.services, clusteredNode)
       offerShutdown?.(shutdown.run)
       yield* recovery.beginSessions
@@ -282,7 +282,7 @@ export class Broker {
       if (store.engine !== undefined && (yield* AdoptedAt) === undefined) {
         yield* curves.restore(store.engine, store.journal)
       }
-      shutdown.onBegin = () => clusteredNode?.state !== "left" && curves.save()
+      shutdown.onBegin.listen(() => clusteredNode?.state !== "left" && curves.save())
       if (clusteredNode !== undefined) yield* meetWorkers(clusteredNode, settings)
       yield* broker.catchUp.run(broker)
       yield* listeners.startAll
@@ -295,7 +295,7 @@ export class Broker {
       }
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
       if (http !== undefined) yield* http.serve(lazySite(broker))
-      health.closedBecause = () => broker.closedBecause
+      health.closedBecause.set(() => broker.closedBecause)
       health.finished("listeners")
       if ((yield* ProgramParts).exportsTelemetry) yield* startTelemetry(broker)
       return broker

@@ -7,15 +7,16 @@ import type { ClusteredNode } from "../manage/cluster/ClusteredNode.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { until } from "../otp/until.ts"
 import type { SessionServices } from "../session/SessionServices.ts"
+import { SetOnce, Signal } from "../std/hooks.ts"
 
 export class Shutdown {
   /** True as soon as the broker is told to stop. Clients may still connect until `hasBegun`. */
   isAnnounced = false
   hasBegun = false
   /** The start sets this before it opens the first listener. */
-  listeners: Listeners | undefined
+  readonly listeners = new SetOnce<Listeners>()
   /** Records changes for the last commit. It runs before the clients are disconnected. */
-  onBegin = (): void => {}
+  readonly onBegin = new Signal()
   /** The open event streams of the HTTP API. */
   readonly streams = new Set<{ readonly end: (reason: string) => void }>()
   private readonly services: ConnectionServices
@@ -32,12 +33,12 @@ export class Shutdown {
    * to them, for `node.shutdown_timeout` at most.
    */
   readonly run: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
-    const { clusteredNode, listeners, services } = this
+    const { clusteredNode, listeners: { value: listeners }, services } = this
     const { shutdownDelayMillis, shutdownTimeoutMillis } = services.settings.node
     this.isAnnounced = true
     if (listeners !== undefined) yield* Effect.sleep(shutdownDelayMillis)
     this.hasBegun = true
-    this.onBegin()
+    this.onBegin.emit()
     for (const stream of this.streams) stream.end("the broker stops")
     yield* listeners?.stopAccepting ?? Effect.void
     const drained = clusteredNode?.prepareStop() ?? Effect.void

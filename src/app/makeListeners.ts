@@ -50,7 +50,7 @@ export const makeListeners = Effect.fn("makeListeners")(function* (
     filesForHttp: connectionsOverHttp(settings)
   })
   services.bans.onBanned.listen((ban) => disconnectBanned(listeners, ban))
-  shutdown.listeners = listeners
+  shutdown.listeners.set(listeners)
   live.afterChange(Effect.fnUntraced(function* ({ failedListeners, former, isReload, next }) {
     for (const name of yield* listeners.apply(live.current)) {
       // A listener that could not open before does not fail a stored change that leaves it alone.

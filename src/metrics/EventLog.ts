@@ -3,6 +3,7 @@
 // No field is much longer than `longestField`. So a long client id cannot make a line that a journal would split.
 import { historyDefaults } from "../config/sections/history.ts"
 import { shownId } from "../config/sessionIds.ts"
+import { SetOnce } from "../std/hooks.ts"
 import { ClientEvents, type HistoryLimits } from "./ClientEvents.ts"
 import { Condition, type LogFields } from "./Condition.ts"
 
@@ -71,7 +72,7 @@ export class EventLog {
   /** The last warnings and errors. */
   readonly lastLines = new LastLines()
   /** Returns the text of the access rule that the field `by` names. The line gets it as `by_text`. */
-  explain: (by: string) => string | undefined = () => undefined
+  readonly explain = new SetOnce<(by: string) => string | undefined>()
   private readonly sink: LogSink
   private readonly clock: () => number
   private readonly repeatMillis: number
@@ -94,7 +95,7 @@ export class EventLog {
   ) {
     this.history = new ClientEvents(history, clock)
     this.sink = (level, message, given) => {
-      const text = typeof given["by"] === "string" ? this.explain(given["by"]) : undefined
+      const text = typeof given["by"] === "string" ? this.explain.value?.(given["by"]) : undefined
       const fields = text === undefined ? given : { ...given, by_text: shortened(text) }
       if (level === "warning" || level === "error") this.lastLines.add({ at: clock(), level, message, fields })
       sink(level, message, fields)

@@ -29,7 +29,7 @@ export interface SpaceBudgetParts {
 
 export class SpaceBudget {
   /** They are asked for space in this order. */
-  users: ReadonlyArray<SpaceUser> = []
+  readonly users: Array<SpaceUser> = []
   private readonly parts: SpaceBudgetParts
   /** The batch with the last deletions. The size of the store does not show them before its commit. */
   private freeingBatch = 0

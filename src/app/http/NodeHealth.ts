@@ -4,6 +4,7 @@
 import { Effect } from "effect"
 import type { Settings } from "../../config/Settings.ts"
 import type { ClusteredNode } from "../../manage/cluster/ClusteredNode.ts"
+import { SetOnce } from "../../std/hooks.ts"
 import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { leaseOf } from "../../store/shared/HeldLease.ts"
 import { renewMillis } from "../../store/shared/LeaseWatch.ts"
@@ -26,7 +27,7 @@ export class NodeHealth implements HealthChecks {
   private hasClusterState: () => boolean = () => false
   private storeError: () => string | undefined = () => undefined
   /** Returns why the node takes no clients although it has started. Undefined means that it takes clients. */
-  closedBecause: () => string | undefined = () => undefined
+  readonly closedBecause = new SetOnce<() => string | undefined>()
 
   /** `now` is a monotonic clock in ms. */
   constructor(now: () => number) {
@@ -82,7 +83,7 @@ export class NodeHealth implements HealthChecks {
         error: this.hasClusterState() ? undefined : "the subscriptions of the other nodes are not here yet"
       },
       this.check("listeners"),
-      { name: "open", error: this.closedBecause() }
+      { name: "open", error: this.closedBecause.value?.() }
     ]
   }
 

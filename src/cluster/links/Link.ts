@@ -5,6 +5,7 @@
 import { nextBeat } from "../../otp/beats.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
 import { errorMessage } from "../../std/errors.ts"
+import type { SetOnce } from "../../std/hooks.ts"
 import { BrokenInvariant } from "../../std/invariant.ts"
 import { FrameKind, type Parts, type Peer } from "../Bus.ts"
 import { BodyReader, BodyWriter } from "../frameBody.ts"
@@ -74,7 +75,7 @@ export interface LinkOwner {
   /** Called when another node has sent a valid Hello. */
   greeted(link: Link): void
   /** Serves a new node that presents a token. Its connection has the limits of a handshake, and never comes up. */
-  readonly invited: ((socket: TcpSocket) => Exchange<void>) | undefined
+  readonly invited: SetOnce<(socket: TcpSocket) => Exchange<void>>
   /** Called when the link has input to handle. */
   woken(link: Link): void
   /** Called when the link has bytes to write. */
@@ -288,9 +289,9 @@ export class Link {
     }
     if (kind === FrameKind.Refused) return this.refusedBy(body)
     if (this.role === "acceptor") {
-      if (this.phase === "greeting" && kind === FrameKind.Invited && this.owner.invited !== undefined) {
+      if (this.phase === "greeting" && kind === FrameKind.Invited && this.owner.invited.value !== undefined) {
         this.phase = "challenged"
-        this.invitation = this.owner.invited(this.socket)
+        this.invitation = this.owner.invited.value(this.socket)
         this.invitation.next()
       }
       if (this.invitation !== undefined) {

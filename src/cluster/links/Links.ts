@@ -9,6 +9,7 @@ import type { Scheduler, Task } from "../../otp/Scheduler.ts"
 import { isLoopback, networkKey } from "../../platform/addresses.ts"
 import { type ClientTls, connect } from "../../platform/outbound/connect.ts"
 import { hostPort, type TcpHandlers, type TcpSocket } from "../../platform/Tcp.ts"
+import { SetOnce } from "../../std/hooks.ts"
 import { invariant } from "../../std/invariant.ts"
 import type { Bus, FrameKind, Parts, Peer } from "../Bus.ts"
 import type { Carrier } from "../Cluster.ts"
@@ -90,7 +91,7 @@ export class Links implements Bus, Carrier, LinkOwner, Task {
   /** The certificate for outgoing connections. Undefined = no TLS. A change applies to new links. */
   tls: ClientTls | undefined
   /** Undefined while the node takes no tokens, for example during its start. */
-  invited: LinkOwner["invited"] = undefined
+  readonly invited: LinkOwner["invited"] = new SetOnce()
   private readonly options: LinksOptions
   private readonly all = new Set<Link>()
   private readonly pending: PendingHandshakes<Link>

@@ -82,7 +82,7 @@ const addInvitation = Effect.fnUntraced(
     request: InviteRequest
   ): Outcome {
     const { scheduler, settings: { cluster, node: { dataDir } } } = node.services
-    if (links.invited === undefined) return { _tag: "Starting" }
+    if (links.invited.value === undefined) return { _tag: "Starting" }
     const { host, port } = clusterListensOn(cluster)
     const asked = nodeAddressOf(request.listen)
     if (asked !== undefined && (asked.host !== host || asked.port !== port)) {

@@ -21,6 +21,7 @@ import type { Retainer } from "../../retain/Retainer.ts"
 import { BinaryHeap, type HeapIndexes } from "../../std/BinaryHeap.ts"
 import { sumOf } from "../../std/collections.ts"
 import { errorMessage } from "../../std/errors.ts"
+import { Signal } from "../../std/hooks.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../store/Engine.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -81,7 +82,7 @@ const digits = (value: number, length: number): string => (value % 36 ** length)
 
 export class DelayedMessages {
   settings: DelayedSettings
-  onAdded = (): void => {}
+  readonly onAdded = new Signal()
   private readonly parts: DelayedMessagesParts
   private readonly byId = new Map<string, DelayedMessage>()
   private readonly order = new BinaryHeap<DelayedMessage>(isDueBefore, indexes)
@@ -287,7 +288,7 @@ export class DelayedMessages {
     this.byId.set(delayed.id, delayed)
     this.order.update(delayed)
     this.count(delayed, 1)
-    this.onAdded()
+    this.onAdded.emit()
   }
 
   private count(delayed: DelayedMessage, sign: 1 | -1): void {

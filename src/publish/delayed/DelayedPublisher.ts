@@ -86,7 +86,7 @@ export class DelayedPublisher extends Actor implements Timed {
     const now = scheduler.refresh()
     this.beginsAt = (delayed.first?.dueAt ?? Infinity) <= now ? now + returnMillis : now
     this.timer = wheel.schedule(now, this)
-    delayed.onAdded = () => this.lookAgain()
+    delayed.onAdded.listen(() => this.lookAgain())
   }
 
   get neededAt(): number {

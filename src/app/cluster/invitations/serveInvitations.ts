@@ -42,7 +42,7 @@ export const serveInvitations = Effect.fnUntraced(
       return { node: membership.self, cluster: settings.cluster.name, secrets: [secret, ...more], peers }
     }
 
-    links.invited = function* (socket) {
+    links.invited.set(function* (socket) {
       const address = hostPort(socket.remoteAddress, socket.remotePort)
       const report = (reason: string, node?: string) => {
         counters.cluster_links_refused_total++
@@ -64,7 +64,7 @@ export const serveInvitations = Effect.fnUntraced(
         return Schema.encodeSync(JoinResponse)(response)
       })
       if (!isProved) report("wrong token")
-    }
+    })
 
     if (atStart === undefined) return
     const own = [membership.self, ...otherWorkers(settings)]

@@ -80,7 +80,7 @@ export class NodeSettings {
     this.mode = storedSettingsMode(usable.base)
     const errors = usable.errors.map(errorLine)
     this.attempt = { revision: revisions.latest, foreseen: nothingForeseen, errors, wasUndone: false }
-    revisions.onAdded = this.wake
+    revisions.onAdded.listen(this.wake)
     host.builtIn.uploads.follow(this.wake)
   }
 

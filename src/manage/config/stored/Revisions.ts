@@ -18,6 +18,7 @@ import {
   withLineage
 } from "../../../config/stored/Revision.ts"
 import { shownValue, withoutSecrets } from "../../../config/stored/shownValues.ts"
+import { Signal } from "../../../std/hooks.ts"
 import { eachRecord } from "../../../store/eachRecord.ts"
 import type { Engine, RecordRow, StoreFailure } from "../../../store/Engine.ts"
 import { type Merge, mergeByKey, type RecordKind } from "../../../store/RecordKind.ts"
@@ -71,7 +72,7 @@ export const readLatestRevision = (reader: Pick<Engine, "readRecords">): Effect.
 
 export class Revisions extends ReplicatedRecords<Revision> {
   latest = noRevision
-  onAdded: () => void = () => {}
+  readonly onAdded = new Signal()
   /** The results of `traced` for revisions whose parent has been deleted. */
   private readonly orphans = new WeakMap<Revision, Revision>()
 
@@ -160,7 +161,7 @@ export class Revisions extends ReplicatedRecords<Revision> {
   protected override restore(id: string, revision: Revision): void {
     super.restore(id, revision)
     if (winnerFirst(revision, this.latest) < 0) this.latest = revision
-    this.onAdded()
+    this.onAdded.emit()
   }
 
   protected override accept(id: string, revision: Revision, record: Uint8Array): boolean {
