@@ -1,4 +1,4 @@
-// Declares the endpoints of the management API. The file api.ts of each resource uses `group` and `endpoint`.
+// Declares the endpoints of the management API. The file api.ts of each resource uses `group` and `declared`.
 // A group takes only declared endpoints, so each of them says how the responses of several nodes combine.
 import { Context, Schema } from "effect"
 import type { NonEmptyReadonlyArray } from "effect/Array"
@@ -42,12 +42,12 @@ const Annotation = Context.Reference<object>("emqttd/manage/Declaration", {
   defaultValue: () => ({ combining: alone })
 })
 
-export const endpoint = <E extends HttpApiEndpoint.Constraint>(
-  request: E & { readonly annotateMerge: (annotations: Context.Context<never>) => NoInfer<E> },
-  declaration: NoInfer<Declaration<ResponseOf<E>> & PageCheck<ResponseOf<E>>>
-): Declared<E> => ({
-  endpoint: request.annotateMerge(Context.add(described(declaration), Annotation, declaration))
-})
+/** The last step of each endpoint: `HttpApiEndpoint.get(…).pipe(declared({ … }))`. */
+export const declared =
+  <E extends HttpApiEndpoint.Constraint>(declaration: NoInfer<Declaration<ResponseOf<E>> & PageCheck<ResponseOf<E>>>) =>
+  (request: E & { readonly annotateMerge: (annotations: Context.Context<never>) => NoInfer<E> }): Declared<E> => ({
+    endpoint: request.annotateMerge(Context.add(described(declaration), Annotation, declaration))
+  })
 
 /** The responses to a request that changes or removes one thing. */
 export const changeOfOne = { success: HttpApiSchema.NoContent, error: [NotFound, Refused] } as const
@@ -65,9 +65,9 @@ export const group = <
 >(
   identifier: Id,
   { prefix, ...about }: About & { readonly prefix: `/${string}` },
-  declared: { readonly [Index in keyof Endpoints]: Declared<Endpoints[Index]> }
+  all: { readonly [Index in keyof Endpoints]: Declared<Endpoints[Index]> }
 ) => {
-  const endpoints = declared.map((one) => one.endpoint) as ReadonlyArray<HttpApiEndpoint.Constraint> as Endpoints
+  const endpoints = all.map((one) => one.endpoint) as ReadonlyArray<HttpApiEndpoint.Constraint> as Endpoints
   return { group: HttpApiGroup.make(identifier).add(...endpoints).prefix(prefix).annotateMerge(described(about)) }
 }
 

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, everyone } from "../combining.ts"
-import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 
 /** A rule with the same keys as `[[rules]]` in a rule file. */
@@ -64,63 +64,55 @@ export const RulesApi = group("rules", {
   summary: "Rules",
   description: "The access rules in the store of the node."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { success: Schema.Array(KeptRule) }), {
+  HttpApiEndpoint.get("list", "/", { success: Schema.Array(KeptRule) }).pipe(declared({
     summary: "List the access rules",
     description:
       "The first rule that matches decides. A rule keeps its number as long as it exists. A rule with covered_by never applies, because these earlier rules decide all its cases.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.get("page", "/page", {
-      query: { skip: Schema.optional(Schema.FiniteFromString) },
-      success: RulesPage
-    }),
-    {
-      summary: "List 100 access rules",
-      description: "skip is the number of rules before the first one of the response.",
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.get("test", "/test", { query: AccessQuestion.fields, success: AccessResult, error: Invalid }),
-    {
+  })),
+  HttpApiEndpoint.get("page", "/page", {
+    query: { skip: Schema.optional(Schema.FiniteFromString) },
+    success: RulesPage
+  }).pipe(declared({
+    summary: "List 100 access rules",
+    description: "skip is the number of rules before the first one of the response.",
+    combining: alone
+  })),
+  HttpApiEndpoint.get("test", "/test", { query: AccessQuestion.fields, success: AccessResult, error: Invalid }).pipe(
+    declared({
       summary: "Ask whether a client may publish or subscribe",
       description:
         "Asks all sources of rules, and names the rule that decides. By default the client is called client, has no user name, and comes from 127.0.0.1 to the listener tcp. Rules that come with a login, as in a JWT, are not known here.",
       combining: alone
-    }
+    })
   ),
-  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewRule, success: RuleAdded, error: Refused }), {
+  HttpApiEndpoint.post("add", "/", { payload: NewRule, success: RuleAdded, error: Refused }).pipe(declared({
     summary: "Add an access rule",
     description:
       "rule has the same keys as [[rules]] in a rule file. before is the number of the rule that follows; without it, the rule is the last one.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.patch("change", "/:number", {
-      params: { number: Schema.FiniteFromString },
-      payload: RuleChange,
-      success: RuleChanged,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Edit or move an access rule",
-      description:
-        "Makes the change in one step. rule replaces the content and gives the rule a new number; null deletes the rule. before is the number of the rule that shall follow; null is the end. If expected differs from the present content, nothing changes.",
-      combining: alone
-    }
-  ),
-  endpoint(HttpApiEndpoint.post("reload", "/reload", { error: Refused }), {
+  })),
+  HttpApiEndpoint.patch("change", "/:number", {
+    params: { number: Schema.FiniteFromString },
+    payload: RuleChange,
+    success: RuleChanged,
+    error: [NotFound, Refused]
+  }).pipe(declared({
+    summary: "Edit or move an access rule",
+    description:
+      "Makes the change in one step. rule replaces the content and gives the rule a new number; null deletes the rule. before is the number of the rule that shall follow; null is the end. If expected differs from the present content, nothing changes.",
+    combining: alone
+  })),
+  HttpApiEndpoint.post("reload", "/reload", { error: Refused }).pipe(declared({
     summary: "Read the rule files again",
     description: "If a file is invalid, the former rules stay in force.",
     combining: everyone("workers")
-  }),
-  endpoint(
-    HttpApiEndpoint.delete("remove", "/:number", { params: { number: Schema.FiniteFromString }, ...changeOfOne }),
-    {
+  })),
+  HttpApiEndpoint.delete("remove", "/:number", { params: { number: Schema.FiniteFromString }, ...changeOfOne }).pipe(
+    declared({
       summary: "Delete an access rule",
       description: "The other rules keep their numbers.",
       combining: alone
-    }
+    })
   )
 ])

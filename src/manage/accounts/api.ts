@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { alone } from "../combining.ts"
-import { changeByName, endpoint, group } from "../endpoint.ts"
+import { changeByName, declared, group } from "../endpoint.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -23,40 +23,40 @@ export const AccountsApi = group("accounts", {
   summary: "Accounts",
   description: "The names and passwords with which people log in to the dashboard. They are separate from MQTT users."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query: pageQuery, success: AccountsPage, error: Invalid }), {
+  HttpApiEndpoint.get("list", "/", { query: pageQuery, success: AccountsPage, error: Invalid }).pipe(declared({
     summary: "List the accounts",
     description: `No response contains a password. ${paging}`,
     combining: alone,
     roles: ["administrator"]
-  }),
-  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewAccount, error: Refused }), {
+  })),
+  HttpApiEndpoint.post("add", "/", { payload: NewAccount, error: Refused }).pipe(declared({
     summary: "Add an account",
     description: "The password has at least 8 characters. role is administrator by default.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.put("password", "/:name/password", {
-      payload: Schema.Struct({ password: Schema.String }),
-      ...changeByName
-    }),
-    { summary: "Change the password of an account", description: "All logins of the account end.", combining: alone }
+  })),
+  HttpApiEndpoint.put("password", "/:name/password", {
+    payload: Schema.Struct({ password: Schema.String }),
+    ...changeByName
+  }).pipe(
+    declared({
+      summary: "Change the password of an account",
+      description: "All logins of the account end.",
+      combining: alone
+    })
   ),
-  endpoint(
-    HttpApiEndpoint.put("ownPassword", "/password", {
-      payload: Schema.Struct({ present_password: Schema.String, password: Schema.String }),
-      error: Refused
-    }),
-    {
-      summary: "Change your own password",
-      description:
-        "It needs the login of an account. A wrong present_password counts as a guess. All logins of the account end.",
-      combining: alone,
-      roles: ["administrator", "viewer"]
-    }
-  ),
-  endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
+  HttpApiEndpoint.put("ownPassword", "/password", {
+    payload: Schema.Struct({ present_password: Schema.String, password: Schema.String }),
+    error: Refused
+  }).pipe(declared({
+    summary: "Change your own password",
+    description:
+      "It needs the login of an account. A wrong present_password counts as a guess. All logins of the account end.",
+    combining: alone,
+    roles: ["administrator", "viewer"]
+  })),
+  HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({
     summary: "Delete an account",
     description: "All logins of the account end.",
     combining: alone
-  })
+  }))
 ])

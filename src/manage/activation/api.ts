@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 
 export const Activation = Schema.Struct({
   /** True if the broker uses them already. Then there is nothing to change. */
@@ -28,14 +28,14 @@ export const ActivationApi = group("activation", {
   summary: "Activation",
   description: "The users and access rules of the store have no effect until the settings name them."
 }, [
-  endpoint(HttpApiEndpoint.get("users", "/users", { success: Activation }), {
+  HttpApiEndpoint.get("users", "/users", { success: Activation }).pipe(declared({
     summary: "Show the change that lets the stored users log in",
     description: `Says who gets in after the change. ${confirming}`,
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.get("rules", "/rules", { success: Activation }), {
+  })),
+  HttpApiEndpoint.get("rules", "/rules", { success: Activation }).pipe(declared({
     summary: "Show the change that applies the stored access rules",
     description: `Says what clients may do after the change. ${confirming}`,
     combining: alone
-  })
+  }))
 ])

@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 
 export const BackupStore = Schema.Struct({
@@ -47,45 +47,39 @@ export const BackupsApi = group("backups", {
   summary: "Backups",
   description: "A copy of the SQLite stores of all members of the cluster, as of one moment."
 }, [
-  endpoint(HttpApiEndpoint.post("begin", "/", { success: BackupBegun, error: Refused }), {
+  HttpApiEndpoint.post("begin", "/", { success: BackupBegun, error: Refused }).pipe(declared({
     summary: "Begin a backup of the cluster",
     description:
       "Each member copies its store. The request fails if a member is missing. A member drops its copy after 30 s without a request for it. Over the network, the copies lack stored secrets and private keys, and left_out names them.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.get("read", "/:id/stores/:member", {
-      params: { id, member: Schema.String },
-      query: { position: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0))) },
-      success: BackupPiece,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Read a piece of a member's store",
-      description: "The pieces together are a database of SQLite. While size is null, ask again.",
-      roles: ["administrator"],
-      combining: alone
-    }
-  ),
-  endpoint(HttpApiEndpoint.delete("end", "/:id", { params: { id }, error: Refused }), {
+  })),
+  HttpApiEndpoint.get("read", "/:id/stores/:member", {
+    params: { id, member: Schema.String },
+    query: { position: Schema.optional(Schema.Int.check(Schema.isGreaterThanOrEqualTo(0))) },
+    success: BackupPiece,
+    error: [NotFound, Refused]
+  }).pipe(declared({
+    summary: "Read a piece of a member's store",
+    description: "The pieces together are a database of SQLite. While size is null, ask again.",
+    roles: ["administrator"],
+    combining: alone
+  })),
+  HttpApiEndpoint.delete("end", "/:id", { params: { id }, error: Refused }).pipe(declared({
     summary: "End a backup",
     description: "All members drop their copies.",
     unaudited: "it is a step of a backup, which has its entry",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.post("step", "/:id/steps", {
-      params: { id },
-      payload: Schema.Struct({ step: BackupStep }),
-      success: StepTaken,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Take one step of a backup on this member",
-      description:
-        "The member that begins a backup sends these requests. From hold to release the store takes no commit, for 3 s at most.",
-      unaudited: "it is a step of a backup, which has its entry",
-      combining: alone
-    }
-  )
+  })),
+  HttpApiEndpoint.post("step", "/:id/steps", {
+    params: { id },
+    payload: Schema.Struct({ step: BackupStep }),
+    success: StepTaken,
+    error: [NotFound, Refused]
+  }).pipe(declared({
+    summary: "Take one step of a backup on this member",
+    description:
+      "The member that begins a backup sends these requests. From hold to release the store takes no commit, for 3 s at most.",
+    unaudited: "it is a step of a backup, which has its entry",
+    combining: alone
+  }))
 ])

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -38,23 +38,21 @@ export const BansApi = group("bans", {
   summary: "Bans",
   description: "Clients that may not connect."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query: BansQuery.fields, success: BansPage, error: Invalid }), {
+  HttpApiEndpoint.get("list", "/", { query: BansQuery.fields, success: BansPage, error: Invalid }).pipe(declared({
     summary: "List the bans",
     description: `The oldest ban comes first by default. The name of a ban is its value. ${paging}`,
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewBan, success: Ban, error: Refused }), {
+  })),
+  HttpApiEndpoint.post("add", "/", { payload: NewBan, success: Ban, error: Refused }).pipe(declared({
     summary: "Ban a client id, a user or an address",
     description:
       "Disconnects the clients that the ban concerns. A ban of the same value is replaced. milliseconds is null for a ban without end.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.delete("remove", "/", { query: { kind: Ban.fields.kind, value: Schema.String }, ...changeOfOne }),
-    {
+  })),
+  HttpApiEndpoint.delete("remove", "/", { query: { kind: Ban.fields.kind, value: Schema.String }, ...changeOfOne })
+    .pipe(declared({
       summary: "Remove a ban",
       description: "kind and value name the ban, as in the list.",
       combining: alone
-    }
-  )
+    }))
 ])

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, alone, merged, missing, type NodeResponse } from "../combining.ts"
-import { changeByName, endpoint, group } from "../endpoint.ts"
+import { changeByName, declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 
 export const bridgeStates = ["connected", "connecting", "waiting", "idle", "stopped", "elsewhere"] as const
@@ -113,35 +113,35 @@ export const BridgesApi = group("bridges", {
   summary: "Bridges",
   description: "Connections from this broker to others."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { success: BridgesList }), {
+  HttpApiEndpoint.get("list", "/", { success: BridgesList }).pipe(declared({
     summary: "List the bridges",
     description: "Returns state, address, rates, waiting and dropped messages of each bridge.",
     combining: merged("members", combinedBridges)
-  }),
-  endpoint(HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedBridge, error: NotFound }), {
+  })),
+  HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedBridge, error: NotFound }).pipe(declared({
     summary: "Show a bridge",
     description: "Returns the same fields as the list.",
     combining: merged<ListedBridge>("members", (_, byNode) => bridgeWhereItRuns(byNode), { addsMissing: false })
-  }),
-  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewBridge, success: AddedBridge, error: Refused }), {
+  })),
+  HttpApiEndpoint.post("add", "/", { payload: NewBridge, success: AddedBridge, error: Refused }).pipe(declared({
     summary: "Make a bridge for one topic",
     description:
       "Sends the messages of a topic filter to another broker that asks for no password. The bridge lasts until it is removed. For everything else, write a table [bridges.<name>] in the settings.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
+  })),
+  HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({
     summary: "Remove a bridge that was made for one topic",
     description: "Bridges of the settings cannot be removed here.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.post("start", "/:name/start", changeByName), {
+  })),
+  HttpApiEndpoint.post("start", "/:name/start", changeByName).pipe(declared({
     summary: "Start a bridge",
     description: 'Also starts a bridge with the setting start = "manual".',
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.post("stop", "/:name/stop", changeByName), {
+  })),
+  HttpApiEndpoint.post("stop", "/:name/stop", changeByName).pipe(declared({
     summary: "Stop a bridge",
     description: "Its messages are kept. The bridge stays stopped until it is started again.",
     combining: alone
-  })
+  }))
 ])

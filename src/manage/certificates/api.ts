@@ -5,7 +5,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { keyTypes } from "../../config/sections/acme.ts"
 import { alone, merged, Missing, missing } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -95,7 +95,7 @@ export const CertificatesApi = group("certificates", {
   summary: "Certificates",
   description: "Certificates for TLS listeners and for clients, which the broker's own CAs sign."
 }, [
-  endpoint(HttpApiEndpoint.get("show", "/", { success: Certificates }), {
+  HttpApiEndpoint.get("show", "/", { success: Certificates }).pipe(declared({
     summary: "Show the CA",
     description:
       "Returns the CAs of the certificates in use, which clients have to trust, and proposes hosts for a new certificate.",
@@ -108,65 +108,53 @@ export const CertificatesApi = group("certificates", {
       const authority = bundleOf(listeners) ?? (withAcme.length > 0 ? null : all[0].authority)
       return { ...all[0], authority, listeners, acme_listeners, hosts }
     })
-  }),
-  endpoint(
-    HttpApiEndpoint.post("create", "/", {
-      payload: Schema.Struct({ hosts: Hosts, key_type: Schema.optional(KeyType) }),
-      success: CertificateMade,
-      error: [Invalid, Refused]
+  })),
+  HttpApiEndpoint.post("create", "/", {
+    payload: Schema.Struct({ hosts: Hosts, key_type: Schema.optional(KeyType) }),
+    success: CertificateMade,
+    error: [Invalid, Refused]
+  }).pipe(declared({
+    summary: "Make a certificate",
+    description:
+      "hosts are the names and addresses that clients connect to. Stores the certificate and its key as files, and changes no setting. The first request for a key_type also makes its CA.",
+    combining: alone
+  })),
+  HttpApiEndpoint.get("listClients", "/clients", {
+    query: {
+      ...pageQuery,
+      ...ClientSelection.fields,
+      sort: Schema.optional(Schema.Literals(["name", "expires_at"]))
+    },
+    success: ClientCertificatesPage,
+    error: Invalid
+  }).pipe(declared({
+    summary: "List the client certificates",
+    description:
+      `Lists all that the broker has issued, also revoked ones. name and serial select by the whole value. ${paging}`,
+    combining: alone
+  })),
+  HttpApiEndpoint.post("issueClient", "/clients", {
+    payload: Schema.Struct({
+      name: Schema.String,
+      key_type: Schema.optional(KeyType),
+      days: Schema.optional(Schema.Int)
     }),
-    {
-      summary: "Make a certificate",
-      description:
-        "hosts are the names and addresses that clients connect to. Stores the certificate and its key as files, and changes no setting. The first request for a key_type also makes its CA.",
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.get("listClients", "/clients", {
-      query: {
-        ...pageQuery,
-        ...ClientSelection.fields,
-        sort: Schema.optional(Schema.Literals(["name", "expires_at"]))
-      },
-      success: ClientCertificatesPage,
-      error: Invalid
-    }),
-    {
-      summary: "List the client certificates",
-      description:
-        `Lists all that the broker has issued, also revoked ones. name and serial select by the whole value. ${paging}`,
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.post("issueClient", "/clients", {
-      payload: Schema.Struct({
-        name: Schema.String,
-        key_type: Schema.optional(KeyType),
-        days: Schema.optional(Schema.Int)
-      }),
-      success: ClientCertificateIssued,
-      error: [Invalid, Refused]
-    }),
-    {
-      summary: "Issue a client certificate",
-      description:
-        "name becomes the common name. days is 1,825 by default. Only this response has the private key. The request changes no setting.",
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.post("revokeClients", "/clients/revoke", {
-      payload: ClientSelection.annotate({ examples: [{ name: "meter-17" }] }),
-      success: ClientCertificatesRevoked,
-      error: [Invalid, NotFound, Refused]
-    }),
-    {
-      summary: "Revoke client certificates",
-      description:
-        "Revokes the certificate with this serial, or all with this name, for ever. Their clients are disconnected and refused. not_enforced names the nodes that have not confirmed it.",
-      combining: alone
-    }
-  )
+    success: ClientCertificateIssued,
+    error: [Invalid, Refused]
+  }).pipe(declared({
+    summary: "Issue a client certificate",
+    description:
+      "name becomes the common name. days is 1,825 by default. Only this response has the private key. The request changes no setting.",
+    combining: alone
+  })),
+  HttpApiEndpoint.post("revokeClients", "/clients/revoke", {
+    payload: ClientSelection.annotate({ examples: [{ name: "meter-17" }] }),
+    success: ClientCertificatesRevoked,
+    error: [Invalid, NotFound, Refused]
+  }).pipe(declared({
+    summary: "Revoke client certificates",
+    description:
+      "Revokes the certificate with this serial, or all with this name, for ever. Their clients are disconnected and refused. not_enforced names the nodes that have not confirmed it.",
+    combining: alone
+  }))
 ])

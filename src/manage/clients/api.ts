@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { holder, mergedPages } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound } from "../errors.ts"
 import { ClientEvent } from "../events/api.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
@@ -157,21 +157,21 @@ export const ClientsApi = group("clients", {
   summary: "Clients",
   description: "The clients that are connected to this node."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query: ClientsQuery.fields, success: ClientsPage, error: Invalid }), {
+  HttpApiEndpoint.get("list", "/", { query: ClientsQuery.fields, success: ClientsPage, error: Invalid }).pipe(declared({
     summary: "List the connected clients",
     description:
       `The filters user_name, address, listener and protocol narrow the list. find is the start of a client id, a user name or an address. With rates=true or sort=rate the node counts the messages of each client for two minutes. ${paging}`,
     combining: mergedPages
-  }),
-  endpoint(HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }), {
+  })),
+  HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).pipe(declared({
     summary: "Show a client",
     description:
       "Describes connected clients, and sessions of clients that are away: connection, session, subscriptions, waiting messages and will.",
     combining: holder
-  }),
-  endpoint(HttpApiEndpoint.delete("kick", "/:clientId", { params, error: NotFound }), {
+  })),
+  HttpApiEndpoint.delete("kick", "/:clientId", { params, error: NotFound }).pipe(declared({
     summary: "Disconnect a client",
     description: "The session of the client stays, and the client may connect again. Ban it to keep it out.",
     combining: holder
-  })
+  }))
 ])

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { type All, alone, everyone, merged, Missing, notWithWorkers } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 
 export const ClusterMember = Schema.Struct({
@@ -179,81 +179,68 @@ export const ClusterApi = group("cluster", {
   summary: "Cluster",
   description: "The nodes that work together."
 }, [
-  endpoint(HttpApiEndpoint.get("status", "/", { success: ClusterStatus, error: Refused }), {
+  HttpApiEndpoint.get("status", "/", { success: ClusterStatus, error: Refused }).pipe(declared({
     summary: "Show the members of the cluster",
     description: "Returns the state of each member as this node sees it.",
     combining: merged("workers", combinedCluster)
-  }),
-  endpoint(
-    HttpApiEndpoint.post("join", "/join", {
-      payload: Schema.Struct({ address: Schema.String }),
-      success: ClusterJoined,
-      error: Refused
-    }),
-    {
-      summary: "Join a cluster",
-      description: "address is the host:port of any member. The response comes when the link is up.",
-      combining: everyone("workers")
-    }
+  })),
+  HttpApiEndpoint.post("join", "/join", {
+    payload: Schema.Struct({ address: Schema.String }),
+    success: ClusterJoined,
+    error: Refused
+  }).pipe(declared({
+    summary: "Join a cluster",
+    description: "address is the host:port of any member. The response comes when the link is up.",
+    combining: everyone("workers")
+  })),
+  HttpApiEndpoint.post("leave", "/leave", {
+    // The socket ignores unknown fields, and a request for a dry run must not make the node leave.
+    payload: Schema.Struct({ ...leaveFields, dry_run: Schema.optionalKey(Schema.Literal(false)) }),
+    error: Refused
+  }).pipe(declared({
+    summary: "Leave the cluster",
+    description:
+      "The node moves all its state to the other members, except those in not_to. If some of it cannot move, the node stays a member, unless force is true. After 8 s the response is 409, and the leave goes on.",
+    combining: notWithWorkers("emqttd ctl cluster leave")
+  })),
+  HttpApiEndpoint.post("planLeave", "/leave/plan", {
+    payload: Schema.Struct(leaveFields),
+    success: LeavePlan,
+    // A node of an earlier release responds with NotFound.
+    error: [Refused, NotFound]
+  }).pipe(declared({
+    summary: "List what a leave would move and lose",
+    description: "Nothing changes. left_behind has the result of the last leave.",
+    unaudited: "it changes nothing",
+    combining: notWithWorkers("emqttd ctl cluster leave")
+  })),
+  HttpApiEndpoint.delete("remove", "/members/:name", { params: { name: Schema.String }, error: Refused }).pipe(
+    declared({
+      summary: "Forget a dead member",
+      description: "The member must not be alive. All nodes drop the messages that they keep for it.",
+      combining: alone
+    })
   ),
-  endpoint(
-    HttpApiEndpoint.post("leave", "/leave", {
-      // The socket ignores unknown fields, and a request for a dry run must not make the node leave.
-      payload: Schema.Struct({ ...leaveFields, dry_run: Schema.optionalKey(Schema.Literal(false)) }),
-      error: Refused
-    }),
-    {
-      summary: "Leave the cluster",
-      description:
-        "The node moves all its state to the other members, except those in not_to. If some of it cannot move, the node stays a member, unless force is true. After 8 s the response is 409, and the leave goes on.",
-      combining: notWithWorkers("emqttd ctl cluster leave")
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.post("planLeave", "/leave/plan", {
-      payload: Schema.Struct(leaveFields),
-      success: LeavePlan,
-      // A node of an earlier release responds with NotFound.
-      error: [Refused, NotFound]
-    }),
-    {
-      summary: "List what a leave would move and lose",
-      description: "Nothing changes. left_behind has the result of the last leave.",
-      unaudited: "it changes nothing",
-      combining: notWithWorkers("emqttd ctl cluster leave")
-    }
-  ),
-  endpoint(HttpApiEndpoint.delete("remove", "/members/:name", { params: { name: Schema.String }, error: Refused }), {
-    summary: "Forget a dead member",
-    description: "The member must not be alive. All nodes drop the messages that they keep for it.",
+  HttpApiEndpoint.post("removeAndReport", "/members/:name/remove", {
+    params: { name: Schema.String },
+    payload: Removal,
+    success: MembersRemoved,
+    // A node of an earlier release responds with NotFound.
+    error: [Refused, NotFound]
+  }).pipe(declared({
+    summary: "Forget a dead member, and count or deliver its messages",
+    description:
+      "The response counts the messages that all living members keep for it. With deliver, the sessions that match now get them first. The name of a node stands for all its workers.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.post("removeAndReport", "/members/:name/remove", {
-      params: { name: Schema.String },
-      payload: Removal,
-      success: MembersRemoved,
-      // A node of an earlier release responds with NotFound.
-      error: [Refused, NotFound]
-    }),
-    {
-      summary: "Forget a dead member, and count or deliver its messages",
-      description:
-        "The response counts the messages that all living members keep for it. With deliver, the sessions that match now get them first. The name of a node stands for all its workers.",
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.post("kept", "/kept", {
-      payload: Schema.Struct({ members: Schema.Array(Schema.String), deliver: Schema.Boolean }),
-      success: KeptMessages,
-      error: Refused
-    }),
-    {
-      summary: "Count or deliver the messages that one member keeps for dead ones",
-      description: "Members ask each other this during a removal. Repeat the request until is_done is true.",
-      unaudited: "it is a step of a removal, which has its entry",
-      combining: alone
-    }
-  )
+  })),
+  HttpApiEndpoint.post("kept", "/kept", {
+    payload: Schema.Struct({ members: Schema.Array(Schema.String), deliver: Schema.Boolean }),
+    success: KeptMessages,
+    error: Refused
+  }).pipe(declared({
+    summary: "Count or deliver the messages that one member keeps for dead ones",
+    description: "Members ask each other this during a removal. Repeat the request until is_done is true.",
+    unaudited: "it is a step of a removal, which has its entry",
+    combining: alone
+  }))
 ])

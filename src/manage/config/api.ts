@@ -4,7 +4,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, missing } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { Foreseen } from "../node/api.ts"
 
@@ -180,52 +180,46 @@ export const ConfigApi = group("config", {
   summary: "Stored settings",
   description: "Settings that the store keeps and all nodes share. The file, the environment and flags take precedence."
 }, [
-  endpoint(HttpApiEndpoint.get("show", "/", { success: Config }), {
+  HttpApiEndpoint.get("show", "/", { success: Config }).pipe(declared({
     summary: "Show the stored settings",
     description:
       "Returns the latest revision, its keys, the keys that file, environment and flags set, and the revision of each node.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.patch("change", "/", {
-      payload: ConfigChange,
-      success: ConfigChanged,
-      error: [Invalid, NotFound, Refused]
-    }),
-    {
-      summary: "Change stored settings",
-      description:
-        "Makes one revision, and responds with its effect on each node. A refused change changes nothing, and the field faults names its keys. The status is 409 for an outdated revision, and for a key that the file, the environment or a flag sets.",
-      combining: alone
-    }
-  ),
-  endpoint(HttpApiEndpoint.get("schema", "/schema", { query: { table: optionalText }, success: ConfigSchema }), {
+  })),
+  HttpApiEndpoint.patch("change", "/", {
+    payload: ConfigChange,
+    success: ConfigChanged,
+    error: [Invalid, NotFound, Refused]
+  }).pipe(declared({
+    summary: "Change stored settings",
+    description:
+      "Makes one revision, and responds with its effect on each node. A refused change changes nothing, and the field faults names its keys. The status is 409 for an outdated revision, and for a key that the file, the environment or a flag sets.",
+    combining: alone
+  })),
+  HttpApiEndpoint.get("schema", "/schema", { query: { table: optionalText }, success: ConfigSchema }).pipe(declared({
     summary: "Describe all settings",
     description:
       "Returns the label, type, range, default and explanation of each setting. table selects some tables, as in bridges,sinks.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.get("history", "/history", { success: ConfigHistory }), {
+  })),
+  HttpApiEndpoint.get("history", "/history", { success: ConfigHistory }).pipe(declared({
     summary: "List the revisions",
     description: "Returns author, time and difference of the last 100 revisions. The latest comes first.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.get("diff", "/diff", {
-      query: { from: optionalText, to: optionalText },
-      success: ConfigDiff,
-      error: NotFound
-    }),
-    {
-      summary: "Compare two revisions",
-      description:
-        "from and to are numbers or ids. By default to is the latest revision, and from is the one before to. Revision 0 has no settings.",
-      combining: alone
-    }
-  ),
-  endpoint(HttpApiEndpoint.get("export", "/export", { success: ConfigExport }), {
+  })),
+  HttpApiEndpoint.get("diff", "/diff", {
+    query: { from: optionalText, to: optionalText },
+    success: ConfigDiff,
+    error: NotFound
+  }).pipe(declared({
+    summary: "Compare two revisions",
+    description:
+      "from and to are numbers or ids. By default to is the latest revision, and from is the one before to. Revision 0 has no settings.",
+    combining: alone
+  })),
+  HttpApiEndpoint.get("export", "/export", { success: ConfigExport }).pipe(declared({
     summary: "Show the stored settings as TOML",
     description: "The text can become a settings file. Lines with a secret are comments.",
     combining: alone
-  })
+  }))
 ])

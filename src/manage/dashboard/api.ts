@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 
 export const LoginLink = Schema.Struct({
@@ -19,9 +19,9 @@ export const DashboardApi = group("dashboard", {
   summary: "Dashboard",
   description: "The pages for people with a browser."
 }, [
-  endpoint(HttpApiEndpoint.post("link", "/link", { success: LoginLink, error: Refused }), {
+  HttpApiEndpoint.post("link", "/link", { success: LoginLink, error: Refused }).pipe(declared({
     summary: "Make a link that logs a browser in",
     description: "The link works once, within ten minutes. Its user is an administrator for twelve hours.",
     combining: alone
-  })
+  }))
 ])

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { holder, merged, mergedPages, missing } from "../combining.ts"
-import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 import { shownPayloadFields } from "../retained/api.ts"
@@ -54,35 +54,32 @@ export const DelayedApi = group("delayed", {
   summary: "Delayed messages",
   description: "The messages to $delayed/SECONDS/TOPIC that wait for their time."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query, success: DelayedPage, error: Invalid }), {
+  HttpApiEndpoint.get("list", "/", { query, success: DelayedPage, error: Invalid }).pipe(declared({
     summary: "List the delayed messages",
     description:
       `The next one that is due comes first by default. filter is a topic filter. The name of a message is its topic. ${paging}`,
     combining: mergedPages
-  }),
-  endpoint(HttpApiEndpoint.get("show", "/:id", { params, success: ShownDelayed, error: [NotFound, Refused] }), {
+  })),
+  HttpApiEndpoint.get("show", "/:id", { params, success: ShownDelayed, error: [NotFound, Refused] }).pipe(declared({
     summary: "Show a delayed message",
     description: "Returns the payload as text, or in base64 if it is not valid UTF-8.",
     showsPayloads: true,
     combining: holder
-  }),
-  endpoint(HttpApiEndpoint.delete("cancel", "/:id", { params, ...changeOfOne }), {
+  })),
+  HttpApiEndpoint.delete("cancel", "/:id", { params, ...changeOfOne }).pipe(declared({
     summary: "Cancel a delayed message",
     description: "The message is deleted and will not be published.",
     combining: holder
-  }),
-  endpoint(
-    HttpApiEndpoint.delete("cancelAll", "/", {
-      query: DelayedFilter.fields,
-      success: DelayedCancelled,
-      error: [Invalid, Refused]
-    }),
-    {
-      summary: "Cancel all delayed messages that match",
-      description:
-        "The request needs a topic filter, a publisher or a user name. The nodes in missing may have kept their messages.",
-      exampleQuery: { filter: "pump/#" },
-      combining: merged<DelayedCancelled>("members", (all) => ({ cancelled: sumOf(all, (one) => one.cancelled) }))
-    }
-  )
+  })),
+  HttpApiEndpoint.delete("cancelAll", "/", {
+    query: DelayedFilter.fields,
+    success: DelayedCancelled,
+    error: [Invalid, Refused]
+  }).pipe(declared({
+    summary: "Cancel all delayed messages that match",
+    description:
+      "The request needs a topic filter, a publisher or a user name. The nodes in missing may have kept their messages.",
+    exampleQuery: { filter: "pump/#" },
+    combining: merged<DelayedCancelled>("members", (all) => ({ cancelled: sumOf(all, (one) => one.cancelled) }))
+  }))
 ])

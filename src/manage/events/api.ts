@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { eventNames } from "../../metrics/ClientEvents.ts"
 import { type All, merged } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 
 export const ClientEvent = Schema.Struct({
   /** The node of the event, if several nodes respond. */
@@ -85,28 +85,22 @@ export const EventsApi = group("events", {
   summary: "Events",
   description: "What happened to a client on this node."
 }, [
-  endpoint(
-    HttpApiEndpoint.get("ofClient", "/clients/:clientId/events", {
-      params: { clientId: Schema.String },
-      success: Events
-    }),
-    {
-      summary: "Show the latest events of a client",
-      description:
-        "Returns the reasons why the client was refused or disconnected, its subscriptions, and what was denied or dropped, oldest first. Also works for clients that are away or were never let in. The node keeps the events in memory, within the limits of [history].",
-      combining: merged("members", combinedEvents)
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.get("ofAddress", "/addresses/:address/events", {
-      params: { address: Schema.String },
-      success: Events
-    }),
-    {
-      summary: "Show the latest events of an address",
-      description:
-        "Returns the latest refusals of clients from this address, and its connections that ended before they had a client id: failed handshakes, bans, packets that are not MQTT.",
-      combining: merged("members", combinedEvents)
-    }
-  )
+  HttpApiEndpoint.get("ofClient", "/clients/:clientId/events", {
+    params: { clientId: Schema.String },
+    success: Events
+  }).pipe(declared({
+    summary: "Show the latest events of a client",
+    description:
+      "Returns the reasons why the client was refused or disconnected, its subscriptions, and what was denied or dropped, oldest first. Also works for clients that are away or were never let in. The node keeps the events in memory, within the limits of [history].",
+    combining: merged("members", combinedEvents)
+  })),
+  HttpApiEndpoint.get("ofAddress", "/addresses/:address/events", {
+    params: { address: Schema.String },
+    success: Events
+  }).pipe(declared({
+    summary: "Show the latest events of an address",
+    description:
+      "Returns the latest refusals of clients from this address, and its connections that ended before they had a client id: failed handshakes, bans, packets that are not MQTT.",
+    combining: merged("members", combinedEvents)
+  }))
 ])

@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { changeByName, endpoint, group } from "../endpoint.ts"
+import { changeByName, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 
 export const ListedFile = Schema.Struct({
@@ -53,25 +53,25 @@ export const FilesApi = group("files", {
   summary: "Files",
   description: "Certificates, keys and revocation lists for the stored settings."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { success: FilesList }), {
+  HttpApiEndpoint.get("list", "/", { success: FilesList }).pipe(declared({
     summary: "List the uploaded files",
     description: "Returns the kind of each file, and the settings that use it.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewFile, success: ListedFile, error: [Invalid, Refused] }), {
+  })),
+  HttpApiEndpoint.post("add", "/", { payload: NewFile, success: ListedFile, error: [Invalid, Refused] }).pipe(declared({
     summary: "Upload a certificate, a key or a revocation list",
     description:
       "Takes PEM, or a certificate in DER, of at most 128 KiB. The response has the name for the settings. It ends with a digest of the content, so a renewed certificate gets a new name.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.get("show", "/:name", { ...name, success: FileContent, error: [NotFound, Refused] }), {
+  })),
+  HttpApiEndpoint.get("show", "/:name", { ...name, success: FileContent, error: [NotFound, Refused] }).pipe(declared({
     summary: "Read an uploaded file",
     description: "Returns the PEM text. Nobody can read a file that has a private key.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
+  })),
+  HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({
     summary: "Delete an uploaded file",
     description: "A file that a setting uses cannot be deleted.",
     combining: alone
-  })
+  }))
 ])

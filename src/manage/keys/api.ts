@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { alone } from "../combining.ts"
-import { changeByName, changeOfOne, endpoint, group } from "../endpoint.ts"
+import { changeByName, changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -44,25 +44,25 @@ export const KeysApi = group("keys", {
   summary: "Keys",
   description: "The keys with which programs use this API."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query: pageQuery, success: KeysPage, error: Invalid }), {
+  HttpApiEndpoint.get("list", "/", { query: pageQuery, success: KeysPage, error: Invalid }).pipe(declared({
     summary: "List the API keys",
     description: `No response contains a secret. ${paging}`,
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewKey, success: AddedKey, error: Refused }), {
+  })),
+  HttpApiEndpoint.post("add", "/", { payload: NewKey, success: AddedKey, error: Refused }).pipe(declared({
     summary: "Make an API key",
     description:
       "Only this response contains the secret. role is administrator by default. topics are the filters to which a publisher may publish; without them it may publish to all topics.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.delete("remove", "/:name", changeByName), {
+  })),
+  HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({
     summary: "Delete an API key",
     description: "The key stops working at once.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String }, ...changeOfOne }), {
+  })),
+  HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String }, ...changeOfOne }).pipe(declared({
     summary: "Delete an API key that the query names",
     description: `Use it for the names "." and "..", which do not fit into a path.`,
     combining: alone
-  })
+  }))
 ])

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { type All, everyone, merged } from "../combining.ts"
-import { changeByName, endpoint, group } from "../endpoint.ts"
+import { changeByName, declared, group } from "../endpoint.ts"
 
 export const ListenerStatus = Schema.Struct({
   name: Schema.String,
@@ -33,19 +33,19 @@ export const ListenersApi = group("listeners", {
   summary: "Listeners",
   description: "The addresses on which MQTT clients connect."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListenerStatus) }), {
+  HttpApiEndpoint.get("list", "/", { success: Schema.Array(ListenerStatus) }).pipe(declared({
     summary: "List the MQTT listeners",
     description: "Returns address, state and number of clients of each listener.",
     combining: merged("workers", combinedListeners, { addsMissing: false })
-  }),
-  endpoint(HttpApiEndpoint.post("start", "/:name/start", changeByName), {
+  })),
+  HttpApiEndpoint.post("start", "/:name/start", changeByName).pipe(declared({
     summary: "Open a listener",
     description: "Also opens a listener that the settings disable.",
     combining: everyone("workers")
-  }),
-  endpoint(HttpApiEndpoint.post("stop", "/:name/stop", changeByName), {
+  })),
+  HttpApiEndpoint.post("stop", "/:name/stop", changeByName).pipe(declared({
     summary: "Close a listener",
     description: "Disconnects its clients. The listener stays closed until it is opened again or the node restarts.",
     combining: everyone("workers")
-  })
+  }))
 ])

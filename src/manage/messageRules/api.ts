@@ -5,7 +5,7 @@ import { JsonError, readJson } from "../../platform/json/readJson.ts"
 import { forStringify } from "../../platform/json/writeJson.ts"
 import { sumOf } from "../../std/collections.ts"
 import { type All, joinByName, merged, missing, sumByName } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
 
 export const UnreadablePayload = Schema.Struct({
@@ -142,45 +142,40 @@ export const MessageRulesApi = group("messageRules", {
   summary: "Message rules",
   description: "SQL that picks messages and events, and writes the results elsewhere."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { success: MessageRulesList }), {
+  HttpApiEndpoint.get("list", "/", { success: MessageRulesList }).pipe(declared({
     summary: "List the message rules",
     description: "Returns the state of each rule and what became of its results.",
     combining: merged("members", combinedMessageRules)
-  }),
-  endpoint(HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedMessageRule, error: NotFound }), {
+  })),
+  HttpApiEndpoint.get("show", "/:name", { ...name, success: ListedMessageRule, error: NotFound }).pipe(declared({
     summary: "Show a message rule",
     description: "Returns the same fields as the list.",
     combining: merged("members", combinedRule, { addsMissing: false })
-  }),
-  endpoint(
-    HttpApiEndpoint.get("setAside", "/:name/set-aside", {
-      ...name,
-      query: { skip: Schema.optional(Schema.FiniteFromString), last: Schema.optional(Schema.FiniteFromString) },
-      success: DeadLetterList,
-      error: NotFound
-    }),
-    {
-      summary: "List the refused results of a rule",
-      description:
-        "Returns the results that the sink refuses for good, at most 1,000 of each node. skip leaves out this number of the oldest on each node. last returns only this number of the latest on each node.",
-      showsPayloads: true,
-      combining: merged("members", combinedDeadLetters, { addsMissing: false })
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.post("retry", "/:name/set-aside/retry", { ...name, success: DeadLetterCount, error: NotFound }),
-    {
+  })),
+  HttpApiEndpoint.get("setAside", "/:name/set-aside", {
+    ...name,
+    query: { skip: Schema.optional(Schema.FiniteFromString), last: Schema.optional(Schema.FiniteFromString) },
+    success: DeadLetterList,
+    error: NotFound
+  }).pipe(declared({
+    summary: "List the refused results of a rule",
+    description:
+      "Returns the results that the sink refuses for good, at most 1,000 of each node. skip leaves out this number of the oldest on each node. last returns only this number of the latest on each node.",
+    showsPayloads: true,
+    combining: merged("members", combinedDeadLetters, { addsMissing: false })
+  })),
+  HttpApiEndpoint.post("retry", "/:name/set-aside/retry", { ...name, success: DeadLetterCount, error: NotFound }).pipe(
+    declared({
       summary: "Try the refused results of a rule again",
       description: "Use it after you have fixed the cause. Returns their number.",
       combining: merged("members", combinedCount, { addsMissing: false })
-    }
+    })
   ),
-  endpoint(
-    HttpApiEndpoint.delete("discard", "/:name/set-aside", { ...name, success: DeadLetterCount, error: NotFound }),
-    {
+  HttpApiEndpoint.delete("discard", "/:name/set-aside", { ...name, success: DeadLetterCount, error: NotFound }).pipe(
+    declared({
       summary: "Delete the refused results of a rule",
       description: "They are lost. Returns their number.",
       combining: merged("members", combinedCount, { addsMissing: false })
-    }
+    })
   )
 ])

@@ -4,7 +4,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import type { PrincipalRole } from "../Principal.ts"
 
 const Pair = Schema.Tuple([Schema.String, Schema.String])
@@ -82,36 +82,30 @@ export const MessagesApi = group("messages", {
   summary: "Messages",
   description: "Publishes and receives messages."
 }, [
-  endpoint(
-    HttpApiEndpoint.post("publish", "/publish", {
-      payload: Schema.Union([NewMessage, Schema.Array(NewMessage)]),
-      success: Schema.Union([PublishedMessage, PublishedList]),
-      error: [MessageInvalid, MessageDenied, TooFast, NotStored]
-    }),
-    {
-      summary: "Publish one message or a list",
-      description:
-        "The broker treats a message like a PUBLISH of an MQTT client with the rights of the principal. With QoS 1 and 2 the response comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
-      roles: publishers,
-      unaudited: "messages are traffic, and would displace the changes",
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.get("receive", "/messages", {
-      query: {
-        topic: Schema.Union([Schema.String, Schema.Array(Schema.String)]),
-        retained: Schema.optional(Schema.Literals(["true", "false"]))
-      },
-      success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
-      error: [MessageInvalid, MessageDenied, NotStored]
-    }),
-    {
-      summary: "Receive messages as a stream",
-      description:
-        "Subscribes to each topic filter with the rights of the principal and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream.",
-      roles: subscribers,
-      combining: alone
-    }
-  )
+  HttpApiEndpoint.post("publish", "/publish", {
+    payload: Schema.Union([NewMessage, Schema.Array(NewMessage)]),
+    success: Schema.Union([PublishedMessage, PublishedList]),
+    error: [MessageInvalid, MessageDenied, TooFast, NotStored]
+  }).pipe(declared({
+    summary: "Publish one message or a list",
+    description:
+      "The broker treats a message like a PUBLISH of an MQTT client with the rights of the principal. With QoS 1 and 2 the response comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
+    roles: publishers,
+    unaudited: "messages are traffic, and would displace the changes",
+    combining: alone
+  })),
+  HttpApiEndpoint.get("receive", "/messages", {
+    query: {
+      topic: Schema.Union([Schema.String, Schema.Array(Schema.String)]),
+      retained: Schema.optional(Schema.Literals(["true", "false"]))
+    },
+    success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
+    error: [MessageInvalid, MessageDenied, NotStored]
+  }).pipe(declared({
+    summary: "Receive messages as a stream",
+    description:
+      "Subscribes to each topic filter with the rights of the principal and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream.",
+    roles: subscribers,
+    combining: alone
+  }))
 ])

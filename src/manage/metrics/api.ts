@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 
 const Family = Schema.Struct({
   name: Schema.String,
@@ -32,9 +32,9 @@ export const MetricsApi = group("metrics", {
   summary: "Metrics",
   description: "Counters, times and limits of the node."
 }, [
-  endpoint(HttpApiEndpoint.get("metrics", "/", { success: ProcessMetrics }), {
+  HttpApiEndpoint.get("metrics", "/", { success: ProcessMetrics }).pipe(declared({
     summary: "Read the metrics as JSON",
     description: "Has the metrics of one process. Prometheus reads /metrics, which adds up all workers of the node.",
     combining: alone
-  })
+  }))
 ])

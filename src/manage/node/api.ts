@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 import { combinedListeners, ListenerStatus } from "../listeners/api.ts"
 
@@ -153,13 +153,13 @@ export const NodeApi = group("node", {
   summary: "Node",
   description: "The state of the node and its settings."
 }, [
-  endpoint(HttpApiEndpoint.get("status", "/status", { success: JointStatus }), {
+  HttpApiEndpoint.get("status", "/status", { success: JointStatus }).pipe(declared({
     summary: "Show the state of the node",
     description:
       "Returns version, health, clients, sessions, memory, reached limits and listeners. The status is 200 even if health.ok is false.",
     combining: merged<JointStatus>("members", (nodes) => ({ ...combinedStatus(nodes), nodes }))
-  }),
-  endpoint(HttpApiEndpoint.get("tree", "/tree", { query: { limit }, success: TreePart }), {
+  })),
+  HttpApiEndpoint.get("tree", "/tree", { query: { limit }, success: TreePart }).pipe(declared({
     summary: "Show the running parts of the node",
     description:
       "Returns the supervision tree and the number of restarts of each part. limit is the number of children of each part, 10 by default.",
@@ -168,24 +168,24 @@ export const NodeApi = group("node", {
       (all, byNode) => all.length === 1 ? all[0] : combinedTree(byNode.map(({ response, node }) => [node, response])),
       { addsMissing: false }
     )
-  }),
-  endpoint(HttpApiEndpoint.get("counters", "/counters", { success: Counts }), {
+  })),
+  HttpApiEndpoint.get("counters", "/counters", { success: Counts }).pipe(declared({
     summary: "Show all counters",
     description: "The counters start at 0 when the node starts.",
     combining: merged("members", combinedCounts, { addsMissing: false })
-  }),
-  endpoint(HttpApiEndpoint.post("reload", "/reload", { success: Reloaded, error: Refused }), {
+  })),
+  HttpApiEndpoint.post("reload", "/reload", { success: Reloaded, error: Refused }).pipe(declared({
     summary: "Read the settings again",
     description:
       "Reads settings, access rules and certificates from their files, like SIGHUP. A part with an error keeps its former settings.",
     combining: merged("workers", combinedReloads)
-  }),
+  })),
   // A node of an earlier release would ignore a parameter on its socket, and reload.
-  endpoint(HttpApiEndpoint.post("previewReload", "/reload/dry-run", { success: ReloadPreviews, error: Refused }), {
+  HttpApiEndpoint.post("previewReload", "/reload/dry-run", { success: ReloadPreviews, error: Refused }).pipe(declared({
     summary: "Say what a reload would do",
     description:
       "Reads the files and changes nothing. Returns their errors, the listeners that would close, and the clients that would be disconnected.",
     unaudited: "it changes nothing",
     combining: merged<ReloadPreviews>("workers", (all) => ({ nodes: all.flatMap(({ nodes }) => nodes) }))
-  })
+  }))
 ])

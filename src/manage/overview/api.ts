@@ -3,7 +3,7 @@ import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { curveNames, curveRanges, joinValues, rounded } from "./curveNames.ts"
 
 export const Load = Schema.Struct({
@@ -145,26 +145,26 @@ export const OverviewApi = group("overview", {
   summary: "Overview",
   description: "The load of the broker, and what needs attention."
 }, [
-  endpoint(HttpApiEndpoint.get("load", "/load", { success: CurrentLoad }), {
+  HttpApiEndpoint.get("load", "/load", { success: CurrentLoad }).pipe(declared({
     summary: "Show the load",
     description: "Returns the number of clients, and the rates of messages in the last five seconds.",
     combining: merged("members", combinedLoad)
-  }),
-  endpoint(HttpApiEndpoint.get("history", "/load/history", { success: LoadHistory }), {
+  })),
+  HttpApiEndpoint.get("history", "/load/history", { success: LoadHistory }).pipe(declared({
     summary: "Show the load of the last hour",
     description: "Returns a value for every ten seconds, the oldest first.",
     combining: merged("members", combinedHistory)
-  }),
-  endpoint(HttpApiEndpoint.get("curves", "/load/curves", { query: curvesQuery, success: CurvesResponse }), {
+  })),
+  HttpApiEndpoint.get("curves", "/load/curves", { query: curvesQuery, success: CurvesResponse }).pipe(declared({
     summary: "Show the curves of the last hour, day or week",
     description:
       "Returns the curves of the broker, or with kind and name those of a bridge, a message rule or a stream. They survive restarts. The default range is hour. An unknown name has no values.",
     combining: merged("members", combinedCurves)
-  }),
-  endpoint(HttpApiEndpoint.get("attention", "/attention", { success: Attention }), {
+  })),
+  HttpApiEndpoint.get("attention", "/attention", { success: Attention }).pipe(declared({
     summary: "List what needs attention",
     description:
       "Returns reached limits, errors of the store, members, stored settings, bridges, rules and plugins, certificates that expire within 30 days, dropped messages, long queues, clients that keep reconnecting, and refused addresses. Each node names at most five of a kind.",
     combining: merged("members", combinedAttention)
-  })
+  }))
 ])

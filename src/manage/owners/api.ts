@@ -3,7 +3,7 @@ import { Record, Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { ascending, sum, sumOf } from "../../std/collections.ts"
 import { type All, merged, missing } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { pageQuery } from "../pages.ts"
 import { amountNames, noAmounts } from "./amounts.ts"
 
@@ -74,16 +74,16 @@ export const OwnersApi = group("owners", {
   summary: "Owners",
   description: "The users, API keys and addresses that are charged for what the broker holds."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query, success: Owners }), {
+  HttpApiEndpoint.get("list", "/", { query, success: Owners }).pipe(declared({
     summary: "List the largest owners",
     description:
       `The owner with the most sessions comes first by default. limit is 1,000 by default and at most 10,000. Each node adds the amounts of its own first owners, so a sum can be too low if truncated is true. owner selects one owner, such as "user ann", with exact sums.`,
     combining: merged<Owners>("members", mergeOwners)
-  }),
-  endpoint(HttpApiEndpoint.get("queued", "/queued", { success: QueueOwners }), {
+  })),
+  HttpApiEndpoint.get("queued", "/queued", { success: QueueOwners }).pipe(declared({
     summary: "List the largest owners of queued data",
     description:
       "Returns the ten owners for whom most bytes wait, with their quotas. Each node adds the amounts of its own first ten.",
     combining: merged<QueueOwners>("members", mergeQueueOwners)
-  })
+  }))
 ])

@@ -3,7 +3,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { type All, everyone, joinByName, merged, missing, sumByName } from "../combining.ts"
-import { changeByName, endpoint, group } from "../endpoint.ts"
+import { changeByName, declared, group } from "../endpoint.ts"
 
 export const pluginStates = ["running", "unloaded", "off", "faulty"] as const
 
@@ -54,19 +54,19 @@ export const PluginsApi = group("plugins", {
   summary: "Plugins",
   description: "Code of the operator that changes or refuses messages."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { success: PluginsList }), {
+  HttpApiEndpoint.get("list", "/", { success: PluginsList }).pipe(declared({
     summary: "List the plugins",
     description: "Returns state, topics and number of calls of each plugin.",
     combining: merged("members", combinedPlugins)
-  }),
-  endpoint(HttpApiEndpoint.post("load", "/:name/load", changeByName), {
+  })),
+  HttpApiEndpoint.post("load", "/:name/load", changeByName).pipe(declared({
     summary: "Load a plugin",
     description: "Reads its file in plugins.directory. A plugin that runs is replaced by the new version.",
     combining: everyone("workers")
-  }),
-  endpoint(HttpApiEndpoint.post("unload", "/:name/unload", changeByName), {
+  })),
+  HttpApiEndpoint.post("unload", "/:name/unload", changeByName).pipe(declared({
     summary: "Unload a plugin",
     description: "It stays unloaded until it is loaded by its name.",
     combining: everyone("workers")
-  })
+  }))
 ])

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
-import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -66,34 +66,33 @@ export const RetainedApi = group("retained", {
   summary: "Retained messages",
   description: "The messages that new subscribers get at once."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query: RetainedQuery.fields, success: RetainedPage, error: Invalid }), {
-    summary: "List the retained messages",
-    description: `filter is a topic filter. Size, age and QoS narrow the list further. ${paging}`,
-    combining: alone
-  }),
-  endpoint(HttpApiEndpoint.get("show", "/:topic", { params, success: RetainedMessage, error: NotFound }), {
+  HttpApiEndpoint.get("list", "/", { query: RetainedQuery.fields, success: RetainedPage, error: Invalid }).pipe(
+    declared({
+      summary: "List the retained messages",
+      description: `filter is a topic filter. Size, age and QoS narrow the list further. ${paging}`,
+      combining: alone
+    })
+  ),
+  HttpApiEndpoint.get("show", "/:topic", { params, success: RetainedMessage, error: NotFound }).pipe(declared({
     summary: "Show a retained message",
     description: "Returns the payload as text, or in base64 if it is not valid UTF-8.",
     showsPayloads: true,
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.delete("remove", "/:topic", { params, ...changeOfOne }), {
+  })),
+  HttpApiEndpoint.delete("remove", "/:topic", { params, ...changeOfOne }).pipe(declared({
     summary: "Delete a retained message",
     description:
       "Publishes an empty retained message, as MQTT clients do it. Subscribers of the topic get that message.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.delete("removeAll", "/", {
-      query: { ...filters, confirm: Schema.optional(Schema.FiniteFromString) },
-      success: RetainedDeleted,
-      error: [Invalid, Refused]
-    }),
-    {
-      summary: "Delete all retained messages that match",
-      description:
-        "Without confirm it only counts them. Send the request again with confirm=NUMBER to delete them. Nothing is deleted if the number has changed.",
-      combining: alone
-    }
-  )
+  })),
+  HttpApiEndpoint.delete("removeAll", "/", {
+    query: { ...filters, confirm: Schema.optional(Schema.FiniteFromString) },
+    success: RetainedDeleted,
+    error: [Invalid, Refused]
+  }).pipe(declared({
+    summary: "Delete all retained messages that match",
+    description:
+      "Without confirm it only counts them. Send the request again with confirm=NUMBER to delete them. Nothing is deleted if the number has changed.",
+    combining: alone
+  }))
 ])

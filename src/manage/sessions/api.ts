@@ -4,7 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { ClientDetails } from "../clients/api.ts"
 import { holder, merged, mergedPages, missing } from "../combining.ts"
-import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -69,39 +69,38 @@ export const SessionsApi = group("sessions", {
   summary: "Sessions",
   description: "The sessions of this node. A session may outlive the connection of its client."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query: SessionsQuery.fields, success: SessionsPage, error: Invalid }), {
-    summary: "List the sessions",
-    description: `connected=false lists the sessions of clients that are away. ${paging}`,
-    combining: mergedPages
-  }),
-  endpoint(HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }), {
+  HttpApiEndpoint.get("list", "/", { query: SessionsQuery.fields, success: SessionsPage, error: Invalid }).pipe(
+    declared({
+      summary: "List the sessions",
+      description: `connected=false lists the sessions of clients that are away. ${paging}`,
+      combining: mergedPages
+    })
+  ),
+  HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).pipe(declared({
     summary: "Show a session",
     description: "Gives the same response as /api/v1/clients/ID.",
     combining: holder
-  }),
-  endpoint(HttpApiEndpoint.delete("end", "/:clientId", { params, ...changeOfOne }), {
+  })),
+  HttpApiEndpoint.delete("end", "/:clientId", { params, ...changeOfOne }).pipe(declared({
     summary: "End a session",
     description:
       "Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published.",
     combining: holder
-  }),
-  endpoint(
-    HttpApiEndpoint.delete("endAll", "/", {
-      query: DeletionQuery.fields,
-      success: SessionsDeleted,
-      error: [Invalid, Refused]
-    }),
-    {
-      summary: "End all sessions that match",
-      description:
-        "Needs at least one filter, and a session must match all of them. dry_run=true only counts, and dry_run=false deletes. The deletion goes on if the request is cancelled.",
-      exampleQuery: { offline_for_seconds: "604800", dry_run: "true" },
-      combining: merged<SessionsDeleted>("members", (all) => ({
-        dry_run: all[0].dry_run,
-        sessions: sumOf(all, ({ sessions }) => sessions),
-        connected: sumOf(all, ({ connected }) => connected),
-        messages: sumOf(all, ({ messages }) => messages)
-      }))
-    }
-  )
+  })),
+  HttpApiEndpoint.delete("endAll", "/", {
+    query: DeletionQuery.fields,
+    success: SessionsDeleted,
+    error: [Invalid, Refused]
+  }).pipe(declared({
+    summary: "End all sessions that match",
+    description:
+      "Needs at least one filter, and a session must match all of them. dry_run=true only counts, and dry_run=false deletes. The deletion goes on if the request is cancelled.",
+    exampleQuery: { offline_for_seconds: "604800", dry_run: "true" },
+    combining: merged<SessionsDeleted>("members", (all) => ({
+      dry_run: all[0].dry_run,
+      sessions: sumOf(all, ({ sessions }) => sessions),
+      connected: sumOf(all, ({ connected }) => connected),
+      messages: sumOf(all, ({ messages }) => messages)
+    }))
+  }))
 ])

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { merged, missing, sumByName } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 
 const ListedLoss = Schema.Struct({
@@ -37,7 +37,7 @@ export const StoreApi = group("store", {
   summary: "Store",
   description: "What the store of this node holds, and what damage has cost."
 }, [
-  endpoint(HttpApiEndpoint.get("status", "/", { success: StoreStatus, error: Refused }), {
+  HttpApiEndpoint.get("status", "/", { success: StoreStatus, error: Refused }).pipe(declared({
     summary: "Show the size of each kind of state, and the losses",
     description: "A loss is listed until an administrator accepts it, also after a restart.",
     combining: merged<StoreStatus>("workers", (all) => ({
@@ -46,10 +46,10 @@ export const StoreApi = group("store", {
       losses_total: sumOf(all, (one) => one.losses_total),
       losses: all.flatMap(({ losses }) => losses)
     }))
-  }),
-  endpoint(HttpApiEndpoint.delete("acceptLosses", "/losses", { success: Accepted, error: Refused }), {
+  })),
+  HttpApiEndpoint.delete("acceptLosses", "/losses", { success: Accepted, error: Refused }).pipe(declared({
     summary: "Accept the losses of this node",
     description: "The node forgets its losses. If it has lost security records, it admits clients again.",
     combining: merged<typeof Accepted.Type>("workers", (all) => ({ accepted: sumOf(all, (one) => one.accepted) }))
-  })
+  }))
 ])

@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { sumOf } from "../../std/collections.ts"
 import { type All, gathered, joinByName, merged, Missing, missing } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
 
@@ -196,64 +196,55 @@ export const StreamsApi = group("streams", {
   summary: "Streams",
   description: "The history of topics. Each table [streams.NAME] of the settings keeps the messages of its filters."
 }, [
-  endpoint(
-    HttpApiEndpoint.get("list", "/", {
-      query: { covering: Schema.optional(Schema.String) },
-      success: StreamsList,
-      error: Invalid
-    }),
-    {
-      summary: "List the streams",
-      description:
-        "Returns the filters, limits and size of each stream, and the part that each node keeps. covering is a topic or a topic filter. It selects the streams that keep all of its messages.",
-      combining: merged("members", combinedStreams)
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.get("messages", "/:name/messages", {
-      params,
-      query: MessagesQuery.fields,
-      success: MessagesPage,
-      error
-    }),
-    {
-      summary: "Read a range of messages",
-      description:
-        `Returns the messages of all nodes, the oldest first. filter is a topic filter. ${aboutRange} limit is 1,000 by default and at most 10,000. Large payloads end a page earlier. next in the response is the value of cursor for the next page. missing names the nodes that have not responded.`,
-      showsPayloads: true,
-      combining: gathered
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.get("export", "/:name/export", {
-      params,
-      query: ExportQuery.fields,
-      headers: { "emqttd-gaps": Schema.optional(Schema.String) },
-      success: HttpApiSchema.StreamUint8Array({ contentType: "application/x-ndjson" }),
-      error
-    }),
-    {
-      summary: "Export a range of messages",
-      description:
-        `Returns one line for each message. The header emqttd-missing names the nodes that do not respond. If the range has any other gap, the response breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. With bom=true a spreadsheet recognizes the CSV as UTF-8. filter is a topic filter. column is TOPIC or TOPIC#FIELD, and may be repeated. It makes a table for a spreadsheet, with one column for each field. decimal, separator and time_zone adapt that table to a country. ${aboutRange}`,
-      showsPayloads: true,
-      combining: gathered
-    }
-  ),
-  endpoint(HttpApiEndpoint.get("chart", "/:name/chart", { params, query: ChartQuery.fields, success: Chart, error }), {
-    summary: "Reduce a field for a chart",
+  HttpApiEndpoint.get("list", "/", {
+    query: { covering: Schema.optional(Schema.String) },
+    success: StreamsList,
+    error: Invalid
+  }).pipe(declared({
+    summary: "List the streams",
     description:
-      `Divides the range into intervals, and responds with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. For a field of booleans or short texts, states has the labels of each interval, and earlier_states those of the last 20 messages before the range. ${aboutRange}`,
+      "Returns the filters, limits and size of each stream, and the part that each node keeps. covering is a topic or a topic filter. It selects the streams that keep all of its messages.",
+    combining: merged("members", combinedStreams)
+  })),
+  HttpApiEndpoint.get("messages", "/:name/messages", {
+    params,
+    query: MessagesQuery.fields,
+    success: MessagesPage,
+    error
+  }).pipe(declared({
+    summary: "Read a range of messages",
+    description:
+      `Returns the messages of all nodes, the oldest first. filter is a topic filter. ${aboutRange} limit is 1,000 by default and at most 10,000. Large payloads end a page earlier. next in the response is the value of cursor for the next page. missing names the nodes that have not responded.`,
     showsPayloads: true,
     combining: gathered
-  }),
-  endpoint(
-    HttpApiEndpoint.delete("clear", "/:name/messages", { params, success: StreamCleared, error: [NotFound, Refused] }),
-    {
+  })),
+  HttpApiEndpoint.get("export", "/:name/export", {
+    params,
+    query: ExportQuery.fields,
+    headers: { "emqttd-gaps": Schema.optional(Schema.String) },
+    success: HttpApiSchema.StreamUint8Array({ contentType: "application/x-ndjson" }),
+    error
+  }).pipe(declared({
+    summary: "Export a range of messages",
+    description:
+      `Returns one line for each message. The header emqttd-missing names the nodes that do not respond. If the range has any other gap, the response breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. With bom=true a spreadsheet recognizes the CSV as UTF-8. filter is a topic filter. column is TOPIC or TOPIC#FIELD, and may be repeated. It makes a table for a spreadsheet, with one column for each field. decimal, separator and time_zone adapt that table to a country. ${aboutRange}`,
+    showsPayloads: true,
+    combining: gathered
+  })),
+  HttpApiEndpoint.get("chart", "/:name/chart", { params, query: ChartQuery.fields, success: Chart, error }).pipe(
+    declared({
+      summary: "Reduce a field for a chart",
+      description:
+        `Divides the range into intervals, and responds with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. For a field of booleans or short texts, states has the labels of each interval, and earlier_states those of the last 20 messages before the range. ${aboutRange}`,
+      showsPayloads: true,
+      combining: gathered
+    })
+  ),
+  HttpApiEndpoint.delete("clear", "/:name/messages", { params, success: StreamCleared, error: [NotFound, Refused] })
+    .pipe(declared({
       summary: "Delete the messages of a stream",
       description:
         "Each node deletes the messages that it keeps, and the stream goes on with new ones. Readers that are behind are told. A node in missing keeps its messages.",
       combining: merged<StreamCleared>("members", (all) => ({ deleted: sumOf(all, ({ deleted }) => deleted) }))
-    }
-  )
+    }))
 ])

@@ -3,7 +3,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { ClientSubscription } from "../clients/api.ts"
 import { holder, mergedPages } from "../combining.ts"
-import { changeOfOne, endpoint, group } from "../endpoint.ts"
+import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -58,45 +58,36 @@ export const SubscriptionsApi = group("subscriptions", {
   summary: "Subscriptions",
   description: "The subscriptions of the sessions on this node."
 }, [
-  endpoint(
-    HttpApiEndpoint.get("list", "/", { query: SubscriptionsQuery.fields, success: SubscriptionsPage, error: Invalid }),
-    {
+  HttpApiEndpoint.get("list", "/", { query: SubscriptionsQuery.fields, success: SubscriptionsPage, error: Invalid })
+    .pipe(declared({
       summary: "List the subscriptions",
       description:
         `Filters by client, topic filter, QoS and shared group. prefix and search apply to the topic filter. ${paging}`,
       combining: mergedPages
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.get("waiting", "/waiting", { query: pageQuery, success: WaitingGroupsPage, error: Invalid }),
-    {
+    })),
+  HttpApiEndpoint.get("waiting", "/waiting", { query: pageQuery, success: WaitingGroupsPage, error: Invalid }).pipe(
+    declared({
       summary: "List the shared groups for which messages wait",
       description: `In a cluster a group has one row for each node on which messages wait. ${paging}`,
       combining: mergedPages
-    }
+    })
   ),
-  endpoint(
-    HttpApiEndpoint.post("add", "/", {
-      payload: NewSubscription,
-      success: ListedSubscription,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Subscribe a client",
-      description:
-        "Adds a subscription as if the client had sent it. The access rules of the client do not apply at first. They apply when the client connects again or the rules change. The filter includes the mount point of the client.",
-      combining: holder
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.delete("remove", "/", {
-      query: { client_id: Schema.String, topic_filter: Schema.String },
-      ...changeOfOne
-    }),
-    {
-      summary: "Unsubscribe a client",
-      description: "Removes a subscription as if the client had sent UNSUBSCRIBE.",
-      combining: holder
-    }
-  )
+  HttpApiEndpoint.post("add", "/", {
+    payload: NewSubscription,
+    success: ListedSubscription,
+    error: [NotFound, Refused]
+  }).pipe(declared({
+    summary: "Subscribe a client",
+    description:
+      "Adds a subscription as if the client had sent it. The access rules of the client do not apply at first. They apply when the client connects again or the rules change. The filter includes the mount point of the client.",
+    combining: holder
+  })),
+  HttpApiEndpoint.delete("remove", "/", {
+    query: { client_id: Schema.String, topic_filter: Schema.String },
+    ...changeOfOne
+  }).pipe(declared({
+    summary: "Unsubscribe a client",
+    description: "Removes a subscription as if the client had sent UNSUBSCRIBE.",
+    combining: holder
+  }))
 ])

@@ -4,7 +4,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { logLevels } from "../../config/sections/log.ts"
 import { type All, alone, everyone, merged, missing } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Refused } from "../errors.ts"
 import { lastOfEachKind } from "./LogTail.ts"
 
@@ -103,46 +103,42 @@ export const SupportApi = group("support", {
   summary: "Support",
   description: "Log level, settings and diagnostics."
 }, [
-  endpoint(HttpApiEndpoint.get("log", "/log", { success: LogLines }), {
+  HttpApiEndpoint.get("log", "/log", { success: LogLines }).pipe(declared({
     summary: "Show the end of the log",
     description: "Returns the last 200 warnings and errors and the last 200 info lines, the oldest first.",
     combining: merged("members", combinedLog)
-  }),
-  endpoint(HttpApiEndpoint.get("audit", "/log/audit", { success: Audit, error: Refused }), {
+  })),
+  HttpApiEndpoint.get("audit", "/log/audit", { success: Audit, error: Refused }).pipe(declared({
     summary: "Show who has changed what",
     description:
       "Returns the last 1,000 changes through the API, the dashboard and emqttd ctl, the latest first. They survive a restart.",
     combining: merged("members", combinedAudit)
-  }),
-  endpoint(HttpApiEndpoint.get("logLevel", "/log/level", { success: LogLevelSetting }), {
+  })),
+  HttpApiEndpoint.get("logLevel", "/log/level", { success: LogLevelSetting }).pipe(declared({
     summary: "Show the log level",
     description: "The least important level that the node writes into its log.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.put("changeLogLevel", "/log/level", { payload: LogLevelSetting, success: LogLevelSetting }),
-    {
+  })),
+  HttpApiEndpoint.put("changeLogLevel", "/log/level", { payload: LogLevelSetting, success: LogLevelSetting }).pipe(
+    declared({
       summary: "Change the log level",
       description: "Takes effect at once, until the node restarts or reads its settings again.",
       combining: everyone("workers")
-    }
+    })
   ),
-  endpoint(HttpApiEndpoint.get("settings", "/settings", { success: Schema.Array(ListedSetting) }), {
+  HttpApiEndpoint.get("settings", "/settings", { success: Schema.Array(ListedSetting) }).pipe(declared({
     summary: "List the settings in force",
     description:
       "Returns every setting of the running node, and where it is set: file and line, environment variable, flag or default. Secrets are hidden.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.get("diagnostics", "/diagnostics", {
-      query: { names: Schema.optional(Schema.Literals(["true", "false"])) },
-      success: Diagnostics
-    }),
-    {
-      summary: "Collect what a bug report needs",
-      description:
-        "Returns version, system, status, counters, parts, settings without secrets, and the last 200 warnings and errors. Client ids, user names, addresses and topics are hidden unless names is true.",
-      combining: merged("workers", combinedDiagnostics)
-    }
-  )
+  })),
+  HttpApiEndpoint.get("diagnostics", "/diagnostics", {
+    query: { names: Schema.optional(Schema.Literals(["true", "false"])) },
+    success: Diagnostics
+  }).pipe(declared({
+    summary: "Collect what a bug report needs",
+    description:
+      "Returns version, system, status, counters, parts, settings without secrets, and the last 200 warnings and errors. Client ids, user names, addresses and topics are hidden unless names is true.",
+    combining: merged("workers", combinedDiagnostics)
+  }))
 ])

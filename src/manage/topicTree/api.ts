@@ -5,7 +5,7 @@ import { Schema } from "effect"
 import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { ascending, sumOf } from "../../std/collections.ts"
 import { type All, holder, merged, missing } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
 
 export const maxBranches = 200
@@ -154,44 +154,41 @@ export const TopicTreeApi = group("topicTree", {
   summary: "Topic tree",
   description: "The topics on which messages are published."
 }, [
-  endpoint(HttpApiEndpoint.get("branches", "/tree", { query: BranchesQuery.fields, success: Branches }), {
+  HttpApiEndpoint.get("branches", "/tree", { query: BranchesQuery.fields, success: Branches }).pipe(declared({
     summary: "List one level of the topic tree",
     description:
       "Returns at most 200 topics directly below parent. With search it responds with topics at any depth that contain this text. With loose=true, case and accents of the text do not matter. If search has + or #, it is a topic filter, and the response has the topics that match it. The node counts messages for two minutes after each request. Retained topics and those that a stream holds are always there.",
     combining: merged("members", combinedBranches)
-  }),
-  endpoint(HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues }), {
+  })),
+  HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues }).pipe(declared({
     summary: "Show the last values of a topic",
     description:
       "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It responds with the last 20 of them, and always with the latest one. That may come from a stream.",
     showsPayloads: true,
     combining: merged("members", combinedValues)
-  }),
-  endpoint(HttpApiEndpoint.get("nearMiss", "/near-miss", { query: { filter: Schema.String }, success: NearMiss }), {
+  })),
+  HttpApiEndpoint.get("nearMiss", "/near-miss", { query: { filter: Schema.String }, success: NearMiss }).pipe(declared({
     summary: "Suggest a topic filter for one that matches nothing",
     description:
       "Compares filter with the topics in the tree. The suggestion differs in case, in a slash at an end, by a missing level or by a typing error.",
     combining: merged("members", combinedNearMiss)
-  }),
-  endpoint(HttpApiEndpoint.get("birth", "/birth", { query: { topic: Schema.String }, success: KnownBirth }), {
+  })),
+  HttpApiEndpoint.get("birth", "/birth", { query: { topic: Schema.String }, success: KnownBirth }).pipe(declared({
     summary: "Show the names of the metrics of Sparkplug B",
     description:
       "topic is any topic of a node or device of Sparkplug B. The response has the names, aliases and types from its last birth.",
     showsPayloads: true,
     combining: merged("members", latestBirth)
-  }),
-  endpoint(
-    HttpApiEndpoint.get("payload", "/payload", {
-      query: { topic: Schema.String, id: Schema.String },
-      success: HttpApiSchema.StreamUint8Array({ contentType: "application/octet-stream" }),
-      error: NotFound
-    }),
-    {
-      summary: "Download a whole payload",
-      description:
-        "id names a value of the topic. The node has the retained message, the last one in a stream, and the latest message since the values were requested.",
-      showsPayloads: true,
-      combining: holder
-    }
-  )
+  })),
+  HttpApiEndpoint.get("payload", "/payload", {
+    query: { topic: Schema.String, id: Schema.String },
+    success: HttpApiSchema.StreamUint8Array({ contentType: "application/octet-stream" }),
+    error: NotFound
+  }).pipe(declared({
+    summary: "Download a whole payload",
+    description:
+      "id names a value of the topic. The node has the retained message, the last one in a stream, and the latest message since the values were requested.",
+    showsPayloads: true,
+    combining: holder
+  }))
 ])

@@ -2,7 +2,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { mergedPages } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid } from "../errors.ts"
 import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
 
@@ -42,19 +42,18 @@ export const TopicsApi = group("topics", {
   summary: "Topics",
   description: "The topic filters that clients have subscribed to."
 }, [
-  endpoint(HttpApiEndpoint.get("list", "/", { query: TopicsQuery.fields, success: TopicsPage, error: Invalid }), {
+  HttpApiEndpoint.get("list", "/", { query: TopicsQuery.fields, success: TopicsPage, error: Invalid }).pipe(declared({
     summary: "List the topic filters and their routes",
     description:
       `Returns the number of subscribers of each filter. In a cluster each row is a route: a filter and a node that gets its messages. ${paging}`,
     combining: mergedPages
-  }),
-  endpoint(
-    HttpApiEndpoint.get("match", "/match", { query: ReceiversQuery.fields, success: ReceiversPage, error: Invalid }),
-    {
+  })),
+  HttpApiEndpoint.get("match", "/match", { query: ReceiversQuery.fields, success: ReceiversPage, error: Invalid }).pipe(
+    declared({
       summary: "Show who gets a message on a topic",
       description:
         `Returns the subscribers that match. Access rules that check each message may still keep it from some of them. ${paging}`,
       combining: mergedPages
-    }
+    })
   )
 ])

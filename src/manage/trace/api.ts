@@ -5,7 +5,7 @@ import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { payloadForms } from "../../trace/PayloadForm.ts"
 import { aboutTrace } from "../../trace/TraceQueue.ts"
 import { mergedStreams } from "../combining.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, Refused } from "../errors.ts"
 import { Forbidden } from "../Principal.ts"
 
@@ -26,20 +26,17 @@ export const TraceApi = group("trace", {
   summary: "Trace",
   description: "Live view of what clients send and get."
 }, [
-  endpoint(
-    HttpApiEndpoint.get("follow", "/trace", {
-      query: TraceQuery.fields,
-      success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
-      error: [Invalid, Refused, Forbidden]
-    }),
-    {
-      summary: "Follow clients live",
-      description:
-        "Returns an event stream of the packets that clients send and get, and of what the broker denies and drops. Name one of client (an id), topic (a filter) and address (a network). The stream ends after seconds: 600 by default, at most 3,600. payload is size, text or hex; the last two are for administrators, and for viewers with http.viewer_payloads.",
-      exampleQuery: { client: "example-client" },
-      combining: mergedStreams(({ node, reason }) =>
-        aboutTrace(Date.now(), "node_missing", `the trace has ended on ${node}: ${reason}`)
-      )
-    }
-  )
+  HttpApiEndpoint.get("follow", "/trace", {
+    query: TraceQuery.fields,
+    success: HttpApiSchema.StreamUint8Array({ contentType: "text/event-stream" }),
+    error: [Invalid, Refused, Forbidden]
+  }).pipe(declared({
+    summary: "Follow clients live",
+    description:
+      "Returns an event stream of the packets that clients send and get, and of what the broker denies and drops. Name one of client (an id), topic (a filter) and address (a network). The stream ends after seconds: 600 by default, at most 3,600. payload is size, text or hex; the last two are for administrators, and for viewers with http.viewer_payloads.",
+    exampleQuery: { client: "example-client" },
+    combining: mergedStreams(({ node, reason }) =>
+      aboutTrace(Date.now(), "node_missing", `the trace has ended on ${node}: ${reason}`)
+    )
+  }))
 ])

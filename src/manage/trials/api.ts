@@ -6,7 +6,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { typesWithTables } from "../../config/sections/sinks.ts"
 import { type All, alone, merged } from "../combining.ts"
 import { ConfigChange } from "../config/api.ts"
-import { endpoint, group } from "../endpoint.ts"
+import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 
 const draft = { name: Schema.String, set: ConfigChange.fields.set, unset: ConfigChange.fields.unset }
@@ -154,34 +154,34 @@ export const TrialsApi = group("trials", {
   summary: "Dry runs",
   description: "Tests of bridges, message rules and sinks that need not be stored yet."
 }, [
-  endpoint(HttpApiEndpoint.post("bridge", "/bridge", { payload: BridgeDraft, success: BridgeDryRun, error }), {
+  HttpApiEndpoint.post("bridge", "/bridge", { payload: BridgeDraft, success: BridgeDryRun, error }).pipe(declared({
     summary: "Connect to the remote broker of a bridge step by step",
     description:
       "Does the same as emqttd bridge test, from this node. set and unset change the settings for this dry run only. A running bridge stays connected.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.post("sink", "/sink", { payload: SinkDraft, success: SinkDryRun, error }), {
+  })),
+  HttpApiEndpoint.post("sink", "/sink", { payload: SinkDraft, success: SinkDryRun, error }).pipe(declared({
     summary: "Connect to the target of a sink",
     description: "Writes no result. set and unset change the settings for this dry run only.",
     combining: alone
-  }),
-  endpoint(HttpApiEndpoint.post("rule", "/rule", { payload: RuleDraft, success: RuleDryRun, error }), {
+  })),
+  HttpApiEndpoint.post("rule", "/rule", { payload: RuleDraft, success: RuleDryRun, error }).pipe(declared({
     summary: "Run a message rule on recent messages",
     description:
       "Takes the messages from streams, the topic tree and the retained messages. Nothing is published or written. An error in the SQL is part of the response.",
     unaudited: "it changes nothing",
     combining: merged("members", combinedDryRun, { addsMissing: false })
-  }),
-  endpoint(HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }), {
+  })),
+  HttpApiEndpoint.post("table", "/table", { payload: TableDraft, success: ProposedTable, error }).pipe(declared({
     summary: "Propose a table for the results of a message rule",
     description: "Returns CREATE TABLE and the matching INSERT. The types follow from recent messages.",
     unaudited: "it changes nothing",
     combining: merged("members", bestTable, { addsMissing: false })
-  }),
-  endpoint(HttpApiEndpoint.post("createTable", "/create-table", { payload: NewTable, error }), {
+  })),
+  HttpApiEndpoint.post("createTable", "/create-table", { payload: NewTable, error }).pipe(declared({
     summary: "Create a proposed table in the database of a sink",
     description:
       "This is no dry run: the table stays. set and unset describe a sink that is not stored yet. The status is 409 if the table exists, or the database refuses.",
     combining: alone
-  })
+  }))
 ])

@@ -4,7 +4,7 @@
 import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, anyone, everyone } from "../combining.ts"
-import { changeByName, changeOfOne, endpoint, group } from "../endpoint.ts"
+import { changeByName, changeOfOne, declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
 
 export const KeptUser = Schema.Struct({
@@ -46,75 +46,62 @@ export const UsersApi = group("users", {
   summary: "Users",
   description: "MQTT users in the store of the node, with their passwords."
 }, [
-  endpoint(
-    HttpApiEndpoint.get("list", "/", {
-      query: { limit: Schema.optional(Schema.FiniteFromString), after: Schema.optional(Schema.String) },
-      success: UsersPage
-    }),
-    {
-      summary: "List the users",
-      description: "The users are in the order of their names. after is the last name of the page before.",
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.post("generate", "/generate", {
-      payload: UsersToGenerate,
-      success: Schema.Struct({ users: Schema.Array(UserWithPassword) }),
-      error: Refused
-    }),
-    {
-      summary: "Add users with generated passwords",
-      description:
-        "Only this response shows the passwords. They are random and have a fast hash, so thousands of devices can log in at once. A request adds all of its 1 to 1,000 names, or none. own_topics needs a single name.",
-      combining: alone
-    }
-  ),
-  endpoint(HttpApiEndpoint.post("add", "/", { payload: NewUser, error: Refused }), {
+  HttpApiEndpoint.get("list", "/", {
+    query: { limit: Schema.optional(Schema.FiniteFromString), after: Schema.optional(Schema.String) },
+    success: UsersPage
+  }).pipe(declared({
+    summary: "List the users",
+    description: "The users are in the order of their names. after is the last name of the page before.",
+    combining: alone
+  })),
+  HttpApiEndpoint.post("generate", "/generate", {
+    payload: UsersToGenerate,
+    success: Schema.Struct({ users: Schema.Array(UserWithPassword) }),
+    error: Refused
+  }).pipe(declared({
+    summary: "Add users with generated passwords",
+    description:
+      "Only this response shows the passwords. They are random and have a fast hash, so thousands of devices can log in at once. A request adds all of its 1 to 1,000 names, or none. own_topics needs a single name.",
+    combining: alone
+  })),
+  HttpApiEndpoint.post("add", "/", { payload: NewUser, error: Refused }).pipe(declared({
     summary: "Add a user",
     description:
       "A superuser may publish and subscribe to every topic. own_topics adds two access rules that limit the user to NAME/#. They stay if the user is deleted.",
     combining: alone
-  }),
-  endpoint(
-    HttpApiEndpoint.put("password", "/:name/password", {
-      payload: Schema.Struct({ password: Schema.String, kick: Schema.optional(Schema.Boolean) }),
-      ...changeByName
-    }),
-    {
-      summary: "Change the password of a user",
-      description: "Clients that are connected stay connected, unless kick is true.",
-      combining: anyone(({ body }) => kicks(body()))
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.post("generatePassword", "/:name/password/generate", {
-      params: changeByName.params,
-      success: UserWithPassword,
-      error: [NotFound, Refused]
-    }),
-    {
-      summary: "Generate a new password for a user",
-      description: "Only this response shows the password. Clients that are connected stay connected.",
-      combining: alone
-    }
-  ),
-  endpoint(
-    HttpApiEndpoint.post("kick", "/:name/kick", { params: changeByName.params, success: changeByName.success }),
-    {
+  })),
+  HttpApiEndpoint.put("password", "/:name/password", {
+    payload: Schema.Struct({ password: Schema.String, kick: Schema.optional(Schema.Boolean) }),
+    ...changeByName
+  }).pipe(declared({
+    summary: "Change the password of a user",
+    description: "Clients that are connected stay connected, unless kick is true.",
+    combining: anyone(({ body }) => kicks(body()))
+  })),
+  HttpApiEndpoint.post("generatePassword", "/:name/password/generate", {
+    params: changeByName.params,
+    success: UserWithPassword,
+    error: [NotFound, Refused]
+  }).pipe(declared({
+    summary: "Generate a new password for a user",
+    description: "Only this response shows the password. Clients that are connected stay connected.",
+    combining: alone
+  })),
+  HttpApiEndpoint.post("kick", "/:name/kick", { params: changeByName.params, success: changeByName.success }).pipe(
+    declared({
       summary: "Disconnect the clients of a user",
       description: "They can connect again if they have the present password.",
       combining: everyone("members")
-    }
+    })
   ),
-  endpoint(HttpApiEndpoint.delete("remove", "/:name", { query: { kick }, ...changeByName }), {
+  HttpApiEndpoint.delete("remove", "/:name", { query: { kick }, ...changeByName }).pipe(declared({
     summary: "Delete a user",
     description: "Clients that are connected stay connected, unless kick is true.",
     combining: withKick
-  }),
-  endpoint(HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String, kick }, ...changeOfOne }), {
+  })),
+  HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String, kick }, ...changeOfOne }).pipe(declared({
     summary: "Delete a user that the query names",
     description: `Use it for the names "." and "..", which do not fit into a path.`,
     combining: withKick
-  })
+  }))
 ])
