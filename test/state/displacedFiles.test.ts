@@ -74,7 +74,8 @@ describe("files of a running store", onlyIf(process.platform !== "win32"), () =>
   it("the broker continues when the file is back", async () => {
     const { file, node, publisher } = await start()
     fs.renameSync(file, `${file}-away`)
-    await untilHealth(node, false)
+    // Nobody asks, so the writer finds it when it reads the free space.
+    await eventually("an outage", () => node.broker.services.journal.failing !== null)
     fs.renameSync(`${file}-away`, file)
     await untilHealth(node, true)
     expect(await publishMany(publisher, "q", ["after"])).toEqual(["after"])

@@ -1,5 +1,6 @@
 // Shows the state of the node, and makes it read its settings again.
 import { Effect } from "effect"
+import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { withinLimit } from "../pages.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { nodeName } from "../server/ManagedNode.ts"
@@ -9,7 +10,7 @@ import { nodeStatus } from "./nodeStatus.ts"
 const defaultTreeLimit = 10
 
 export const handlers: Handlers<typeof NodeApi> = (node) => ({
-  status: () => Effect.succeed(nodeStatus(node)),
+  status: () => Effect.map(noticeDisplacedFiles(node.engine, node.services.journal), () => nodeStatus(node)),
   tree: ({ query }) => Effect.succeed(node.tree(withinLimit(query.limit, defaultTreeLimit))),
   counters: () => Effect.succeed({ ...node.services.counters.snapshot() }),
   reload: () => Effect.andThen(logChange(node, "reload of the settings requested"), node.reloadSettings),

@@ -8,6 +8,7 @@ import type { Settings } from "../../config/Settings.ts"
 import { serveOnSocket } from "../../http/serveOnSocket.ts"
 import type { Supervisor } from "../../otp/Supervisor.ts"
 import { hasPrivateSockets, probeSocket, removeSocket } from "../../platform/unixSocket.ts"
+import { noticeDisplacedFiles } from "../../store/noticeDisplacedFiles.ts"
 import { type ApiHandler, ctlPrincipal } from "../Principal.ts"
 import { lazyApi, loadDefinition } from "./lazyApi.ts"
 import type { ManagedNode } from "./ManagedNode.ts"
@@ -67,6 +68,7 @@ const asOwner = (node: ManagedNode) => {
     if (route === "POST /invite") return (await import("../cluster/invite.ts")).respondToInvite(node, request)
     // For cli/ctl/quickStatus.ts. A worker knows only a part of the status.
     if (route === "GET /quick-status" && node.services.settings.node.worker === 0) {
+      await Effect.runPromise(noticeDisplacedFiles(node.engine, node.services.journal))
       return Response.json((await import("../node/nodeStatus.ts")).nodeStatus(node))
     }
     return api(request, ctlPrincipal)

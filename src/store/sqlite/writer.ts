@@ -66,6 +66,7 @@ const watchLater = (): void => {
 const resultOf = (ask: Ask): StoreResult => {
   if (ask._tag === "Open") {
     opened = ask.options
+    isDisplaced = false
     watchLater()
     store = open(opened)
     return store.highest()
