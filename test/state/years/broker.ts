@@ -1,0 +1,47 @@
+// The broker of years.test.ts, with the defaults and one stream. Each line of standard input lets that many ms pass,
+// or asks for figures. Each response is a line of JSON. The log goes to stderr, as usual.
+import { Effect, Scope } from "effect"
+import { createInterface } from "node:readline"
+import { Broker } from "../../../src/app/Broker.ts"
+import { logLayer } from "../../../src/cli/logLayer.ts"
+import { defaultSettings } from "../../../src/config/Settings.ts"
+import { memoryLimit } from "../../../src/platform/memoryLimit.ts"
+import { usedMemory } from "../../../src/platform/usedMemory.ts"
+import { fromToml } from "../../support/fromToml.ts"
+import { liveBytes } from "../../support/liveBytes.ts"
+import { hurry, jump } from "./fastClock.ts"
+
+const loaded = fromToml(`[streams.home]\nfilters = ["home/#"]`, { "listeners.ws.enabled": "false" })({
+  ...defaultSettings,
+  node: { ...defaultSettings.node, dataDir: process.argv[2] ?? "" }
+})
+const broker = await Effect.runPromise(
+  Broker.start(loaded).pipe(
+    Effect.provideService(Scope.Scope, Scope.makeUnsafe()),
+    Effect.provide(logLayer({ ...defaultSettings.log, format: "logfmt" }))
+  )
+)
+const { budget, journal } = broker.services
+
+/** Time must not run away from a commit, or the store would seem to stall. */
+const committed = () => new Promise<void>((resolve) => journal.whenIdle(resolve))
+const keptUp = () => journal.oldestBatchMillis > 1_000 ? committed() : undefined
+
+const figures = () => ({
+  usedMemory: usedMemory(),
+  liveBytes: liveBytes(),
+  storeBytes: budget.usedBytes,
+  sessions: broker.sessions.clientCount
+})
+export type Figures = ReturnType<typeof figures>
+
+console.log(JSON.stringify({ port: broker.addresses[0]?.port, memoryLimit: memoryLimit() }))
+for await (const line of createInterface({ input: process.stdin })) {
+  if (line !== "figures") {
+    await committed()
+    jump(Number(line))
+    await hurry(3_000, keptUp)
+  }
+  console.log(JSON.stringify(line === "figures" ? figures() : { now: Date.now() }))
+}
+process.exit()
