@@ -19,6 +19,8 @@ const streamMargin = 1.5
 /** After a search without a result, the next one waits this long, unless the store grows by this part of `keepBytes`. */
 const pauseMillis = 1_000
 const pauseGrowth = 1 / 32
+/** A round does not wait longer for a queue, because a full one under a flood is always dropping. */
+const roundMillis = 60_000
 const reportMillis = 86_400_000
 
 interface Candidate extends QueueSize {
@@ -31,6 +33,7 @@ interface Round {
   readonly freedBytes: number
   readonly evictableBytes: number
   readonly unfinished: Array<() => boolean>
+  readonly deadline: number
   /** The batch with the last drop, once all queues are finished. */
   batch: number | undefined
 }
@@ -62,8 +65,9 @@ export class QueueEviction implements SpaceUser {
   }
 
   follow(committed: number): void {
-    const { round, services: { budget, journal, ledger } } = this
+    const { round, services: { budget, journal, ledger, scheduler } } = this
     if (round !== undefined) {
+      if (scheduler.now >= round.deadline) round.unfinished.length = 0
       while (round.unfinished.at(-1)?.() === true) round.unfinished.pop()
       if (round.unfinished.length > 0 || committed < (round.batch ??= journal.barrier())) return
       this.round = undefined
@@ -113,7 +117,8 @@ export class QueueEviction implements SpaceUser {
     if (largest === undefined || evictableBytes <= neededBytes) return 0
     const freedBytes = sumOf(counts, ([{ bytes, messages }, count]) => count * bytes / messages) / sharing
     const unfinished = counts.map(([queue, count]) => queue.evict(count))
-    this.round = { freedBytes, evictableBytes, unfinished, batch: undefined }
+    const deadline = this.services.scheduler.now + roundMillis
+    this.round = { freedBytes, evictableBytes, unfinished, deadline, batch: undefined }
     this.report(largest[0].clientId, counts.length, sumOf(counts, ([, count]) => count))
     return freedBytes
   }
