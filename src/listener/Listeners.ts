@@ -6,7 +6,7 @@ import { Effect, Exit, Scope, Semaphore } from "effect"
 import { defaultListener, defaultWebSocketListener, type ListenerSettings, type Settings } from "../config/Settings.ts"
 import { type ConnectionServices, zonedConnectionServices } from "../connection/ConnectionServices.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
-import { nextRound, quietMillis } from "../otp/beats.ts"
+import { nextQuietBeat } from "../otp/beats.ts"
 import { type CrashReport, Supervisor } from "../otp/Supervisor.ts"
 import type { Tcp, TcpListener } from "../platform/Tcp.ts"
 import { sumOf } from "../std/collections.ts"
@@ -87,7 +87,7 @@ export class Listeners {
   /** Polls the files instead of watching them. A poll also notices replaced links, which containers use. */
   private get watchCertificates(): Effect.Effect<never> {
     return Effect.forever(
-      Effect.andThen(nextRound(this.options.services.scheduler, quietMillis), this.reloadCertificates)
+      Effect.andThen(nextQuietBeat(this.options.services.scheduler), this.reloadCertificates)
     )
   }
 

@@ -19,3 +19,7 @@ export const untilNextRound = (now: number, period: number): number => period / 
 
 export const nextRound = (clock: { refresh(): number }, period: number): Effect.Effect<void> =>
   Effect.suspend(() => Effect.sleep(untilNextRound(clock.refresh(), period)))
+
+/** Waits for the next quiet beat, so never much longer than its period. */
+export const nextQuietBeat = (clock: { refresh(): number }): Effect.Effect<void> =>
+  Effect.suspend(() => Effect.sleep(untilBeat(clock.refresh(), quietMillis)))

@@ -10,6 +10,9 @@ import { Broker } from "../../src/app/Broker.ts"
 import { defaultListener, defaultSettings } from "../../src/config/Settings.ts"
 import { type CertificateName, certificates, opensslMissing } from "../support/certificates.ts"
 
+/** The files are checked on beats of five seconds, with a small margin. */
+const beatMillis = 5_010
+
 const nameShown = (port: number) =>
   Effect.promise(() =>
     new Promise<unknown>((resolve, reject) => {
@@ -51,16 +54,15 @@ it.effect.skipIf(opensslMissing !== undefined)(
       )
       const port = broker.addresses[0]?.port ?? 0
       put("other")
-      yield* TestClock.adjust("4 seconds")
       assert.strictEqual(yield* nameShown(port), "localhost")
-      yield* TestClock.adjust("2 seconds")
+      yield* TestClock.adjust(beatMillis)
       assert.strictEqual(yield* nameShown(port), "other.example")
       // A pair of which one half is there is left alone, and the whole one is taken.
       copyFileSync(certificates().file("server.crt"), join(folder, "live.crt"))
-      yield* TestClock.adjust("5 seconds")
+      yield* TestClock.adjust(beatMillis)
       assert.strictEqual(yield* nameShown(port), "other.example")
       put("server")
-      yield* TestClock.adjust("5 seconds")
+      yield* TestClock.adjust(beatMillis)
       assert.strictEqual(yield* nameShown(port), "localhost")
       yield* Scope.close(scope, Exit.void)
       rmSync(folder, { recursive: true, force: true })

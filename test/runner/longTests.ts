@@ -54,7 +54,7 @@ const groups = {
     "entrances/table",
     "greedy/table",
     "plugin/failures",
-    "e2e/{guessing,watchdog}",
+    "e2e/{guessing,wakeUps,watchdog}",
     "messageRules/outage",
     "state/*",
     "store/faults/*",

@@ -20,7 +20,7 @@ import { encryptedTransport, type ListenerFailed, plainTransport } from "../../l
 import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { nextRound, quietMillis } from "../../otp/beats.ts"
+import { nextQuietBeat } from "../../otp/beats.ts"
 import { admitsBy } from "../../platform/network.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
 import { markManagementPort } from "../../platform/outbound/addressGuard.ts"
@@ -200,7 +200,7 @@ export class HttpListeners {
 
   /** Polls the files, as Listeners.ts does for the MQTT listeners. */
   private get watchCertificates(): Effect.Effect<never> {
-    return Effect.forever(Effect.andThen(nextRound(this.foundation.scheduler, quietMillis), this.reloadCertificates))
+    return Effect.forever(Effect.andThen(nextQuietBeat(this.foundation.scheduler), this.reloadCertificates))
   }
 
   /** Takes the certificates whose files have changed. */
