@@ -1,6 +1,7 @@
 // The thread that uses the database. SQLite waits for the disk here and never on the event loop. This file is an entry
 // point of the build. It responds to every request once, in the order of arrival.
 import { parentPort } from "node:worker_threads"
+import { CompilerPacer } from "../../platform/compiler.ts"
 import type { Space } from "../Space.ts"
 import { StoreError, storeError } from "./failures.ts"
 import {
@@ -116,7 +117,10 @@ const claimSpaceWhenQuiet = (millis = 100): void => {
   quiet = setTimeout(() => store?.claimSpace() === true && claimSpaceWhenQuiet(1_000), millis)
 }
 
+const compiler = new CompilerPacer()
+
 parentPort?.on("message", ({ ask, id }: ToWriter) => {
+  compiler.look()
   try {
     const result = resultOf(ask)
     reportSpace()
