@@ -29,7 +29,7 @@ export interface RecordKind<A = unknown> {
   readonly deletion: "permanent" | "expires" | "never"
   /** A lost record is always reported. "lock" also locks the node. Use it if the loss could give someone a right. */
   readonly damage: "lock" | "report"
-  /** For a backup without secrets. `withoutSecrets` returns null to leave the record out. */
+  /** For a backup without secrets. `withoutSecrets` returns the same entry if it has none, or null to leave it out. */
   readonly backup: "whole" | { withoutSecrets(entry: A): A | null }
   /** An export has all records. With "warn" it counts them, because releases before `since` would ignore them. */
   readonly export: "warn" | "silent"

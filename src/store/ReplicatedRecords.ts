@@ -34,6 +34,14 @@ export abstract class ReplicatedRecords<A> {
     return this.limitInForce()
   }
 
+  /** The records that a backup without secrets changes or leaves out. */
+  get keysWithSecrets(): ReadonlyArray<string> {
+    const { backup } = this.kind
+    return backup === "whole"
+      ? []
+      : [...this.entries].flatMap(([key, one]) => backup.withoutSecrets(one) === one ? [] : key)
+  }
+
   hasRoomFor(key: string): boolean {
     return this.entries.has(key) || !this.isFull
   }

@@ -7,7 +7,6 @@ import { randomUUID } from "node:crypto"
 import * as path from "node:path"
 import { differenceOf, withoutSecrets } from "../../config/stored/shownValues.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { hasPrivateKey } from "../../platform/pem.ts"
 import { LiveCopy } from "./LiveCopy.ts"
 import { storeFile } from "../../store/openEngine.ts"
 import { possibleStores } from "../../store/workers/WorkerStore.ts"
@@ -47,7 +46,7 @@ export const handlers: Handlers<typeof BackupsApi> = (node) => {
 
 const secretsOf = ({ builtIn, nodeSettings: { revisions: { latest } } }: ManagedNode): ReadonlyArray<string> => [
   ...differenceOf(latest.values, withoutSecrets(latest.values)).map(({ key }) => key),
-  ...builtIn.uploads.all().filter(({ text }) => hasPrivateKey(text)).map(({ name }) => name)
+  ...builtIn.records.all.flatMap(({ keysWithSecrets }) => keysWithSecrets)
 ]
 
 const noCluster = refuse("this node is in no cluster. Use emqttd store backup.")
