@@ -59,7 +59,7 @@ export interface BrokerSettings {
     readonly ciphers?: string | undefined
     /** Origins of web pages that may use the API, such as "https://example.com". "*" = all. */
     readonly origins?: ReadonlyArray<string> | undefined
-    /** Browsers reach the API over plain HTTP only by an IP address, by localhost, or by a host name in this list. HTTPS and other programs need no entry. */
+    /** Host names that browsers may use over plain HTTP, such as ["broker.lan"]. IP addresses, localhost, HTTPS and other programs need no entry. */
     readonly hosts?: ReadonlyArray<string> | undefined
     /** A file with API keys, one a line, as key:secret or key:secret:role. The roles are administrator, viewer and publisher. A reload reads it again. `emqttd ctl keys` makes further keys. */
     readonly keys_file?: string | undefined
@@ -73,9 +73,9 @@ export interface BrokerSettings {
     readonly viewer_payloads?: boolean | undefined
     /** Origins of pages that may show the dashboard in a frame, such as "https://example.com". "self" is the origin of the dashboard, which Home Assistant needs. Empty = no page may. */
     readonly frame_ancestors?: ReadonlyArray<string> | undefined
-    /** Memory for the dashboard's topic tree and rates of clients, "64KiB" to "4GiB". The broker uses it only after the tree was opened. Above it new topics are left out, and the page says so. The topics of streams may take as much again, also while the tree is closed. */
+    /** Memory for the dashboard's topic tree and rates of clients, "64KiB" to "4GiB". The broker uses it only after the tree was opened. Above it new topics are left out, and the page says so. The topics of streams have a second limit of this size, and always use memory. */
     readonly topic_tree_memory?: string | number | undefined
-    /** The limit of connections of each HTTP listener. The following limits also apply to each. One principal may take nine tenths of the connections, requests and memory for bodies (docs/reference/http.md). Connections at the same time, 1 to 100,000. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
+    /** Connections of each HTTP listener, 1 to 100,000. Above it, the one that has waited longest for its client is closed. One key or user may take 90% of this limit, of max_requests and of max_body_memory (docs/reference/http.md). The limits below also apply to each listener. All HTTP listeners use at most an eighth of the files that the process may open (ulimit -n). */
     readonly max_connections?: number | undefined
     /** Requests that are served at the same time, 1 to 100,000. Others get status 503. */
     readonly max_requests?: number | undefined
@@ -89,7 +89,7 @@ export interface BrokerSettings {
     readonly max_publish_list?: number | undefined
     /** Messages that one API key may publish in a second, 0 to 10,000,000; 0 = no limit. Above it a request gets 429. MQTT users have the rates of [limits]. */
     readonly max_publish_rate?: number | undefined
-    /** Event streams (GET /api/v1/messages) at the same time, 0 to 100,000. Others get status 503. The same limit applies to open dashboards. A tenth more is reserved for principals that have few. */
+    /** Event streams (GET /api/v1/messages) at the same time, 0 to 100,000. Others get status 503. The same limit applies to open dashboards. Other callers have a reserve of 10% if one takes all. */
     readonly max_streams?: number | undefined
     /** Messages that wait for the reader of one event stream, "16KiB" to "1GiB". If there are more, new messages are dropped, and the stream says how many. They also count for queue.max_memory. */
     readonly stream_buffer?: string | number | undefined
@@ -172,7 +172,7 @@ export interface BrokerSettings {
     readonly allow?: ReadonlyArray<string> | undefined
     /** Networks whose clients are disconnected at once. It takes precedence over allow. */
     readonly deny?: ReadonlyArray<string> | undefined
-    /** A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those that they receive. So several groups of clients can share a broker without seeing each other's messages. %c or ${clientid} is the client id, %u or ${username} the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #. The same holds if the name begins with $ and the mount point begins with the name. */
+    /** A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those that they receive. So several groups of clients can share a broker without seeing each other's messages. %c or ${clientid} is the client id, %u or ${username} the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #, or would make the prefix begin with $, as the user $SYS would with "%u/". */
     readonly mountpoint?: string | undefined
     /** The zone whose limits apply to these clients; see [zones]. */
     readonly zone?: string | undefined
@@ -273,7 +273,7 @@ export interface BrokerSettings {
       readonly max_connect_size?: string | number | undefined
       /** Length of a client id in bytes, 23 to 65,535. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */
       readonly max_client_id_length?: number | undefined
-      /** After this number of keep alives without a packet, a client gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. */
+      /** A client that is silent for its Keep Alive times this factor (90 s for 60 s and 1.5) gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. */
       readonly keep_alive_multiplier?: number | undefined
       /** The longest Keep Alive in seconds, 0 to 65,535; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected if they are silent for longer than it allows. Set it to find dead connections behind NAT sooner. */
       readonly max_keep_alive?: number | undefined
@@ -307,13 +307,13 @@ export interface BrokerSettings {
       readonly maximum_qos?: 0 | 1 | 2 | undefined
     } | undefined
     readonly session?: {
-      /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. A new value also applies to existing sessions. A lower one counts from the change. */
+      /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. A new value also applies to existing sessions: after you lower it to "7d", offline ones have 7 more days at most. */
       readonly persistent_expiry?: string | number | undefined
       /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
       readonly max_expiry?: string | number | undefined
       /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. */
       readonly max_inflight?: number | undefined
-      /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. The exchanges of earlier connections do not count. If a session has more than this at a reconnect, those that its last connection has not resumed are dropped and counted. */
+      /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. Exchanges of earlier connections do not count. If a session has more than this at a reconnect, the broker forgets and counts those that its last connection left untouched. */
       readonly max_awaiting_pubrel?: number | undefined
       /** When a connection has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that repeat late. */
       readonly await_pubrel_timeout?: string | number | undefined
@@ -321,11 +321,11 @@ export interface BrokerSettings {
       readonly retry_interval?: string | number | undefined
       /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
       readonly max_subscriptions?: number | undefined
-      /** Messages that were passed to a session and not yet handled, 512 to 1,048,576. At this number the session runs before any further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive within one turn of the event loop. Raise the limit if the counter increases. */
+      /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. If twice as many arrive at once, further ones are dropped and counted. Raise it if that happens. */
       readonly mailbox_capacity?: number | undefined
     } | undefined
     readonly queue?: {
-      /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: a persistent session or a group stores up to 1,000,000 messages with QoS 1 and 2. If the disk is short, the longest queues of the longest-absent clients give way. Of other messages 1,000 fit, and up to 256 MiB while the client is connected and for 5 minutes after that (docs/reference/limits.md). */
+      /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: a persistent session or a group stores up to 1,000,000 messages with QoS 1 and 2. If the disk is short, long queues of long-absent clients lose their oldest ones. With QoS 0 or a clean session, a queue holds 1,000 messages, or 256 MiB while the client is connected and for 5 minutes after that (docs/reference/limits.md). */
       readonly capacity?: number | undefined
       /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
       readonly max_bytes?: string | number | undefined
@@ -343,7 +343,7 @@ export interface BrokerSettings {
     readonly max_age?: string | number | undefined
     /** The size of the stream on each node, "1MiB" to "16TiB". Above it, the oldest messages are deleted. The workers of a node share it. */
     readonly max_bytes?: string | number | undefined
-    /** Subscriptions that read the stream on one node or worker, 1 to 10,000,000, including those of absent clients. Further ones are refused with 0x97. A tenth more is reserved for users and addresses that have few. */
+    /** Subscriptions that read the stream on one node or worker, 1 to 10,000,000, including those of absent clients. Further ones are refused with 0x97. Other users and addresses have a reserve of 10% if one takes all. */
     readonly max_readers?: number | undefined
   }> | undefined
   /** A message rule picks messages and events with SQL, and writes the results to a sink or publishes them again (docs/concepts/message-rules.md). Each table [message_rules.NAME] is one rule. NAME has letters, digits, - and _. A reload applies changes. */
@@ -448,7 +448,7 @@ export interface BrokerSettings {
     readonly on_timeout?: "pass" | "drop" | "refuse" | undefined
     /** What happens when a plugin fails. The policy, as in on_timeout, for a plugin that throws, ends, returns an invalid value, or is switched off. With "pass" the log warns of each plugin that checks clients or subscriptions. */
     readonly on_failure?: "pass" | "drop" | "refuse" | undefined
-    /** A hook that fails or is late for this many different users or addresses in a row (at least two) is switched off, 1 to 1,000,000. The log has an error then. The hook comes on again by itself, after a second at first and a minute at most. */
+    /** A hook is switched off when it has failed or timed out for this many different users or addresses without a success in between, 1 to 1,000,000; 1 counts as 2. The log has an error then. The hook comes on again by itself, after a second at first and a minute at most. */
     readonly max_failures?: number | undefined
     /** The limit for the values that one plugin keeps in context.state, "1KiB" to "16MiB". */
     readonly max_state?: string | number | undefined
@@ -459,7 +459,7 @@ export interface BrokerSettings {
     readonly in_process?: boolean | undefined
     readonly [key: string]: unknown
   }> | undefined
-  /** Bridges connect this broker to others and carry messages between them (docs/concepts/bridges.md). Each table [bridges.NAME] is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the remote broker are on disk before their publisher gets its acknowledgement. They wait there while the remote broker cannot be reached. A reload starts, stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before these two headers too. */
+  /** Bridges connect this broker to others and carry messages between them (docs/concepts/bridges.md). Each table [bridges.NAME] is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the remote broker are on disk before their publisher gets its acknowledgement. They wait there while the remote broker cannot be reached. A reload starts, stops and changes the bridges that differ, and keeps their messages. In the sample config file, uncomment both headers of the bridge. */
   readonly bridges?: Named<{
     /** When the bridge connects to the remote broker. "automatic": always connected. "lazy": connected only while messages wait for the remote broker, so it receives nothing in between. "manual": connected after `emqttd ctl bridges start`. */
     readonly start?: "automatic" | "lazy" | "manual" | undefined
@@ -471,7 +471,7 @@ export interface BrokerSettings {
     readonly peer?: "" | "aws" | "azure-iot-hub" | "event-grid" | "hivemq-cloud" | undefined
     /** The version of MQTT that the bridge uses: "5" or "3.1.1". "auto" = 5, or 3.1.1 if the remote broker refuses 5. */
     readonly protocol?: "auto" | "5" | "3.1.1" | undefined
-    /** With MQTT 3.1.1, the bridge tells the remote broker that it is a bridge. false: it connects as an ordinary client. That broker then also sends the bridge its own messages, and RETAIN only with stored ones. */
+    /** With MQTT 3.1.1, the bridge tells the remote broker that it is a bridge. false: it connects as an ordinary client. That broker then echoes the bridge's own messages, and clears RETAIN on live ones. */
     readonly bridge_bit?: boolean | undefined
     /** The client id at the remote broker. No other client there may have it. "" = a name that stays the same for this bridge of this cluster. */
     readonly client_id?: string | undefined
@@ -574,7 +574,7 @@ export interface BrokerSettings {
     readonly max_handshakes_per_address?: number | undefined
     /** Delay of the event loop, averaged over about 400 ms: "10ms" to "1m"; "0s" = off. Above it: CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_event_loop_lag?: string | number | undefined
-    /** Whether an overloaded broker sends MQTT 5 clients to another server. The code that MQTT 5 clients get instead of 0x97 and 0x89 if connection.server_reference names another node: "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not redirected. */
+    /** How an overloaded broker sends MQTT 5 clients to connection.server_reference, if that is set. Instead of 0x97 or 0x89 they get "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not redirected. */
     readonly redirect?: "use_another_server" | "server_moved" | "none" | undefined
   } | undefined
   /** How clients prove their identity. The authenticators are asked in their order until one allows or denies. If no authenticator knows the client, it is rejected: CONNACK 0x86 with a user name, otherwise 0x87 (3.x: 4 and 5). See docs/reference/authentication.md. */
@@ -585,7 +585,7 @@ export interface BrokerSettings {
     readonly on_failure?: "deny" | "ignore" | undefined
     /** What happens to connected clients that could no longer connect after a reload: "disconnect" (MQTT 5: DISCONNECT 0x87 Not authorized) or "keep" (they stay until they disconnect). This concerns clients whose authenticator was removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients whose address their listener no longer allows. */
     readonly when_revoked?: "disconnect" | "keep" | undefined
-    /** Time limit for the response of one authenticator, "100ms" to "5m". Before that, a client may wait for its turn: for half of this time, and at most 5 s. If it would wait longer, it gets CONNACK 0x89 Server busy (3.x: 3) at once. listeners.*.connect_timeout limits all authenticators together. */
+    /** Time limit for the response of one authenticator, "100ms" to "5m". A busy authenticator may first queue a client for half of this time, at most 5 s. A client that would wait longer gets CONNACK 0x89 Server busy (3.x: 3) at once. listeners.*.connect_timeout limits all authenticators together. */
     readonly timeout?: string | number | undefined
     /** Clients that may wait for a response at the same time, 1 to 1,000,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_waiting?: number | undefined
@@ -593,7 +593,7 @@ export interface BrokerSettings {
     readonly hashes_at_a_time?: number | undefined
     /** Passwords that may wait for a check, 0 to 100,000. Fewer wait if they could not be checked in time. A further client gets CONNACK 0x89 Server busy (3.x: 3). A longer queue does not admit more clients per second. */
     readonly hashes_waiting?: number | undefined
-    /** The limit of waiting passwords for one address (IPv6: for one /64 network), 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When the queue is full, an address or user name with many waiting passwords loses one to another. */
+    /** The limit of waiting passwords for one address (IPv6: for one /64 network), 0 to 100,000. A further client gets CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. In a full queue, a newcomer displaces a client of an address or user name with many entries. */
     readonly hashes_waiting_per_address?: number | undefined
     /** Clients whose correct password is remembered, 0 to 1,000,000 (0 = none), about 300 bytes each. If such a client reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores only a keyed hash of the password, and forgets it at a reload. */
     readonly cache_size?: number | undefined
@@ -601,7 +601,7 @@ export interface BrokerSettings {
     readonly cache_ttl?: string | number | undefined
     /** How long the broker rejects the same wrong password without checking it again, "1s" to "1m", or "0s" (not at all). A password that was corrected in a database works after this time. */
     readonly refusal_ttl?: string | number | undefined
-    /** The number of wrong passwords after which an address has to pause. This number of different wrong passwords is allowed within failure_window from one address (IPv6: one /64 network), 0 to 10,000; 0 = any number. After that, its clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
+    /** Different wrong passwords that one address (IPv6: one /64 network) may send within failure_window, 0 to 10,000; 0 = any number. After that, its clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
     readonly failures_per_address?: number | undefined
     /** The limit of wrong passwords for one client id, from any address, 0 to 10,000. */
     readonly failures_per_client_id?: number | undefined
@@ -723,11 +723,11 @@ export interface BrokerSettings {
     /** Rounds of the hash for new passwords, 4,096 to 1,000,000. Each client must compute them. So must an attacker with a copy of the store, for each guess. */
     readonly iterations?: number | undefined
   } | undefined
-  /** The original's etc/clients.config: one client id a line, optionally with the address or network from which the client must connect: "sensor1", "sensor2 10.0.0.0/8". From another address it gets CONNACK 0x87 Not authorized (3.x: 5). SIGHUP reads the file again. */
+  /** etc/clients.config of the Erlang emqttd: one client id a line, optionally with the address or network from which the client must connect: "sensor1", "sensor2 10.0.0.0/8". From another address it gets CONNACK 0x87 Not authorized (3.x: 5). SIGHUP reads the file again. */
   readonly auth_client_id_file?: {
     /** The path of the file; "" = none. */
     readonly path?: string | undefined
-    /** What happens to a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in the original. */
+    /** What happens to a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny". */
     readonly unknown?: "ignore" | "deny" | undefined
   } | undefined
   /** Users and password hashes, one a line, as `emqttd passwd` and mosquitto_passwd write them: "user:hash". ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512), scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$. A wrong password gets CONNACK 0x86 (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an error, the old users stay. */
@@ -740,7 +740,7 @@ export interface BrokerSettings {
     /** The path of the file; "" = none. */
     readonly path?: string | undefined
   } | undefined
-  /** The authenticator and the rule source "postgres": users and rules in a PostgreSQL database, in the original's tables mqtt_user and mqtt_acl. The queries may have these placeholders, with or without quotes: %u user name, %c client id, %a address, %P password, %C common name and %d subject of the certificate. acl_query does not have %P and %d. Each is a parameter of the statement. %% is a percent sign. */
+  /** The authenticator and the rule source "postgres": users and rules in a PostgreSQL database, by default in the tables mqtt_user and mqtt_acl. The queries may have these placeholders, with or without quotes: %u user name, %c client id, %a address, %P password, %C common name and %d subject of the certificate. acl_query does not have %P and %d. Each is a parameter of the statement. %% is a percent sign. */
   readonly auth_postgres?: {
     /** The address of the PostgreSQL database. "postgres://user@host:5432/database", or "…?host=/run/postgresql" for a socket file. */
     readonly url?: string | undefined
@@ -772,7 +772,7 @@ export interface BrokerSettings {
     readonly password_hash?: string | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
-    /** The query for the access rules of a client. For { type = "postgres" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
+    /** The query for the access rules of a client. For { type = "postgres" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
     readonly acl_query?: string | undefined
     /** Access rules that one client may have, 1 to 100,000. If a client has more, acl_on_failure applies. */
     readonly max_rules?: number | undefined
@@ -813,7 +813,7 @@ export interface BrokerSettings {
     readonly password_hash?: string | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
-    /** The query for the access rules of a client. For { type = "mysql" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
+    /** The query for the access rules of a client. For { type = "mysql" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
     readonly acl_query?: string | undefined
     /** Access rules that one client may have, 1 to 100,000. If a client has more, acl_on_failure applies. */
     readonly max_rules?: number | undefined
@@ -822,7 +822,7 @@ export interface BrokerSettings {
     /** After this time the rules of a connected client are read again with its next packet, "1s" to "30d", or "never". SIGHUP does this too. If it fails, the old rules stay in force. */
     readonly acl_refresh?: string | number | undefined
   } | undefined
-  /** The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the original's keys. The commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument. */
+  /** The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the keys of the Erlang emqttd. The commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument. */
   readonly auth_redis?: {
     /** The address of the Redis server. "redis://user@host:6379/0", "rediss://…" with TLS, or "…?socket=/run/redis.sock" for a socket file. */
     readonly url?: string | undefined
@@ -903,7 +903,7 @@ export interface BrokerSettings {
     readonly super_group?: string | undefined
   } | undefined
   readonly authorization?: {
-    /** Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed), "acl_config" (the original's acl.config), "inline" (lines of such a file, in the list "rules"), "mosquitto" (its acl_file), "dynamic_security" (the roles in its dynamic-security.json), "toml" (docs/reference/access-rules.md), "built_in" (the rules of `emqttd ctl acl` in the store), "jwt" (rules from a token or from the response of an HTTP service; asked first if it is not in the list), "http", "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file with the default rules as a start: sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }] In the environment: "acl_config:/etc/emqttd/acl.config". If a file has errors, the broker lists all of them with their lines and exits with code 78. SIGHUP reads the files again. New rules apply from the next packet on, also for connected clients. If the new file has errors, the old rules stay in force. Topics in rules do not include the mount point of a listener. */
+    /** Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed), "acl_config" (acl.config of the Erlang emqttd), "inline" (lines of such a file, in the list "rules"), "mosquitto" (its acl_file), "dynamic_security" (the roles in its dynamic-security.json), "toml" (docs/reference/access-rules.md), "built_in" (the rules of `emqttd ctl acl` in the store), "jwt" (rules from a token or from the response of an HTTP service; asked first if it is not in the list), "http", "postgres", "mysql" and "redis" (see their tables). Files need a path. The packages have a file with the default rules as a start: sources = [{ type = "acl_config", path = "/etc/emqttd/acl.config" }] In the environment: "acl_config:/etc/emqttd/acl.config". If a file has errors, the broker lists all of them with their lines and exits with code 78. SIGHUP reads the files again. New rules apply from the next packet on, also for connected clients. If the new file has errors, the old rules stay in force. Topics in rules do not include the mount point of a listener. */
     readonly sources?: ReadonlyArray<{ readonly type: "default" | "inline" | "acl_config" | "mosquitto" | "dynamic_security" | "toml" | "built_in" | "jwt" | "http" | "postgres" | "mysql" | "redis"; readonly path?: string }> | undefined
     /** The decision if no rule matches: "allow" or "deny". The source "default" matches everything, so remove it from sources for "deny". */
     readonly no_match?: "allow" | "deny" | undefined
@@ -911,7 +911,7 @@ export interface BrokerSettings {
     readonly deny_action?: "ignore" | "disconnect" | undefined
     /** When rules change, the broker checks the subscriptions of connected clients again. "unsubscribe": the client loses the denied subscriptions without a notification, because MQTT has none. "disconnect": it is also disconnected (MQTT 5: DISCONNECT 0x87 Not authorized). The log has a line for each. */
     readonly when_revoked?: "unsubscribe" | "disconnect" | undefined
-    /** Whether a client that may not read a topic is also denied each filter that matches it. If "a/b" is denied, "a/+" and "#" are denied too. false: only the filters that the original denies, so a client can still read the topic through a wider filter. */
+    /** Whether a client that may not read a topic is also denied each filter that matches it. If "a/b" is denied, "a/+" and "#" are denied too. false: as in the Erlang emqttd, the client can still read "a/b" through such a wider filter. */
     readonly deny_covers?: boolean | undefined
     /** The number of access rules that the store may have: the limit for `emqttd ctl acl add`, 0 to 1,000,000. */
     readonly max_built_in_rules?: number | undefined
@@ -939,7 +939,7 @@ export interface BrokerSettings {
     /** Addresses whose rate is remembered, 16 to 10,000,000, about 200 bytes each. Above it the address that was inactive longest is forgotten. */
     readonly tracked_addresses?: number | undefined
   } | undefined
-  /** Limits for each owner: a verified user name, an API key, or else an address (docs/reference/limits.md). 0 = no quota. The workers of a node get equal parts of a quota for each node. A lower quota deletes nothing. */
+  /** Limits for each owner: a verified user name, an API key, or else an address (docs/reference/limits.md). 0 = no quota. Workers split subscriptions, queued_bytes, delayed_messages and message_rate equally. A lower quota deletes nothing. */
   readonly quotas?: {
     /** MQTT connections in the whole cluster, 0 to 100,000,000. Above it: CONNACK 0x97 (3.x: 3). */
     readonly connections?: number | undefined
@@ -961,7 +961,7 @@ export interface BrokerSettings {
     readonly users?: ReadonlyArray<{
       /** The name of the user. Required. The table applies only to clients whose name an authenticator has verified. */
       readonly name?: string | undefined
-      /** Whether this user is exempt from the default quotas. The values in this table still do. */
+      /** Whether this user is exempt from the default quotas. The values in this table still apply. */
       readonly exempt?: boolean | undefined
       /** The quota of this user: it replaces quotas.connections. 0 = no quota. */
       readonly connections?: string | number | undefined
@@ -1005,7 +1005,7 @@ export interface BrokerSettings {
     readonly max_connect_size?: string | number | undefined
     /** Length of a client id in bytes, 23 to 65,535. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2). */
     readonly max_client_id_length?: number | undefined
-    /** After this number of keep alives without a packet, a client gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. */
+    /** A client that is silent for its Keep Alive times this factor (90 s for 60 s and 1.5) gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed), and its will is published. 1 to 10; MQTT specifies 1.5. */
     readonly keep_alive_multiplier?: number | undefined
     /** The longest Keep Alive in seconds, 0 to 65,535; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected if they are silent for longer than it allows. Set it to find dead connections behind NAT sooner. */
     readonly max_keep_alive?: number | undefined
@@ -1039,13 +1039,13 @@ export interface BrokerSettings {
     readonly maximum_qos?: 0 | 1 | 2 | undefined
   } | undefined
   readonly session?: {
-    /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. A new value also applies to existing sessions. A lower one counts from the change. */
+    /** How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, "1s" to "3650d" or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time themselves. A new value also applies to existing sessions: after you lower it to "7d", offline ones have 7 more days at most. */
     readonly persistent_expiry?: string | number | undefined
     /** The longest Session Expiry Interval for an MQTT 5 client, "0s" to "3650d" or "never" (any). A client that requests more gets this value. */
     readonly max_expiry?: string | number | undefined
     /** QoS 1 and 2 messages sent to one client and not yet acknowledged, 0 to 65,535, or its own Receive Maximum if that is smaller. Others wait in the queue. Raise it for fast clients on slow links: throughput is at most max_inflight / round trip time. 0 = automatic: the Receive Maximum of an MQTT 5 client, up to 1,024. MQTT 3 clients get 32, and so do those that send no Receive Maximum, or 65,535. */
     readonly max_inflight?: number | undefined
-    /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. The exchanges of earlier connections do not count. If a session has more than this at a reconnect, those that its last connection has not resumed are dropped and counted. */
+    /** QoS 2 messages of one connection between PUBREC and PUBREL, 1 to 65,535. The default allows all. With a lower value, a client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot be higher than this. Exchanges of earlier connections do not count. If a session has more than this at a reconnect, the broker forgets and counts those that its last connection left untouched. */
     readonly max_awaiting_pubrel?: number | undefined
     /** When a connection has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for PUBREL longer than this time, "1s" to "1d". Each is counted. Short values weaken "exactly once" for clients that repeat late. */
     readonly await_pubrel_timeout?: string | number | undefined
@@ -1053,13 +1053,13 @@ export interface BrokerSettings {
     readonly retry_interval?: string | number | undefined
     /** Subscriptions of one session, 1 to 1,000,000. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). */
     readonly max_subscriptions?: number | undefined
-    /** Sessions of this node, with and without a connected client, 0 to 100,000,000. 0 = as many as fit into the memory that node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). A tenth more is reserved for owners that hold little (docs/reference/limits.md). */
+    /** Sessions of this node, with and without a connected client, 0 to 100,000,000. 0 = as many as fit into the memory that node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_sessions?: number | undefined
-    /** Messages that were passed to a session and not yet handled, 512 to 1,048,576. At this number the session runs before any further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive within one turn of the event loop. Raise the limit if the counter increases. */
+    /** Messages on their way from publishers to one session's queue, 512 to 1,048,576. If twice as many arrive at once, further ones are dropped and counted. Raise it if that happens. */
     readonly mailbox_capacity?: number | undefined
   } | undefined
   readonly queue?: {
-    /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: a persistent session or a group stores up to 1,000,000 messages with QoS 1 and 2. If the disk is short, the longest queues of the longest-absent clients give way. Of other messages 1,000 fit, and up to 256 MiB while the client is connected and for 5 minutes after that (docs/reference/limits.md). */
+    /** Messages that wait for one offline or slow client, 0 to 10,000,000, without those in flight. At this limit, when_full decides which message is dropped. Every drop is counted. 0 = automatic: a persistent session or a group stores up to 1,000,000 messages with QoS 1 and 2. If the disk is short, long queues of long-absent clients lose their oldest ones. With QoS 0 or a clean session, a queue holds 1,000 messages, or 256 MiB while the client is connected and for 5 minutes after that (docs/reference/limits.md). */
     readonly capacity?: number | undefined
     /** Bytes of the packets that wait for one session, in memory or on disk, "64KiB" to "1TiB". At this limit, when_full decides which message is dropped. Every drop is counted. A single message always fits. */
     readonly max_bytes?: string | number | undefined
@@ -1067,7 +1067,7 @@ export interface BrokerSettings {
     readonly when_full?: "drop_oldest_qos0_first" | "drop_oldest" | "drop_newest" | undefined
     /** Whether QoS 0 messages wait for offline clients. MQTT allows both. */
     readonly store_qos0?: boolean | undefined
-    /** Memory for the waiting messages of all sessions together, "0B" to "1TiB". "0B" = a third of the memory that node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for each of them. At this limit, the largest sessions of the largest owners leave their messages on disk and pause. If that is not enough, they drop messages according to when_full, and every drop is counted. There are two more limits, each half as high: one for packets that clients have not read yet, and one for packets that have not arrived completely (docs/reference/limits.md). */
+    /** Memory for the waiting messages of all sessions together, "0B" to "1TiB". "0B" = a third of the memory that node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for each of them. At this limit, the largest sessions of the largest owners leave their messages on disk and pause. If that is not enough, they drop messages according to when_full, and every drop is counted. Packets that clients have not read yet may take half of this size, and so may incomplete incoming packets (docs/reference/limits.md). */
     readonly max_memory?: string | number | undefined
   } | undefined
   readonly shared?: {
@@ -1075,21 +1075,21 @@ export interface BrokerSettings {
     readonly strategy?: "random" | "round_robin" | "sticky" | "hash_clientid" | "hash_topic" | "local" | undefined
   } | undefined
   readonly router?: {
-    /** Subscriptions of all sessions together, 0 to 1,000,000,000. 0 = as many as fit into half of the memory that node.memory_high_watermark allows, with 1 KiB each. A long filter counts as several. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). A tenth more is reserved for owners that hold little (docs/reference/limits.md). */
+    /** Subscriptions of all sessions together, 0 to 1,000,000,000. 0 = as many as fit into half of the memory that node.memory_high_watermark allows, with 1 KiB each. A long filter counts as several. Above it: SUBACK 0x97 Quota exceeded (3.1.1: 0x80). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_subscriptions?: number | undefined
     /** Topics whose subscribers are cached, 256 to 16,777,216 (rounded up to a power of two), about 300 bytes each. Other topics also work, but each message needs a new search. */
     readonly topic_cache?: number | undefined
     /** SUBSCRIBE and UNSUBSCRIBE requests of all clients that may wait, 16 to 1,048,576. Above it a SUBSCRIBE gets SUBACK 0x83 (3.1.1: 0x80). An UNSUBSCRIBE is always accepted. */
     readonly mailbox_capacity?: number | undefined
-    /** Messages of bridges that are remembered to recognise copies, 1,024 to 1,000,000,000, four bytes each. Above it, a copy of the oldest message counts as new. */
+    /** How many of the latest bridged messages the broker remembers to recognize duplicates, 1,024 to 1,000,000,000, four bytes each. A duplicate of an older one counts as new. */
     readonly bridged_messages?: number | undefined
   } | undefined
   readonly retain?: {
-    /** Retained messages of this node, 0 to 100,000,000. At this limit, a message for a new topic is rejected: MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but not retained, and counted. Existing retained messages can still be replaced and deleted. A tenth more is reserved for owners that hold little (docs/reference/limits.md). */
+    /** Retained messages of this node, 0 to 100,000,000. At this limit, a message for a new topic is rejected: MQTT 5 clients get PUBACK or PUBREC 0x97 Quota exceeded with QoS 1 or 2. If the client cannot be told, the message is delivered but not retained, and counted. Existing retained messages can still be replaced and deleted. Other owners have a reserve of 10% if one takes all (docs/reference/limits.md). */
     readonly max_messages?: number | undefined
     /** Bytes of one payload, "0B" to "256MiB". Larger messages are treated as with max_messages. */
     readonly max_payload?: string | number | undefined
-    /** Bytes of all retained messages together, with topics and properties, "0B" to "1TiB". Above it messages are treated as with max_messages. The same happens when they take half of the memory that node.memory_high_watermark allows. There each counts with 768 bytes more, and 96 for each level of its topic. */
+    /** Bytes of all retained messages together, with topics and properties, "0B" to "1TiB". Above it messages are treated as with max_messages. The same happens when they take half of the memory that node.memory_high_watermark allows. In memory, each takes 768 bytes more, plus 96 per topic level. */
     readonly max_total?: string | number | undefined
     /** How long a message without a Message Expiry Interval is retained, "1s" to "3650d" or "never" (for ever). A change applies to the messages that come after it, and to all after a restart. */
     readonly expiry?: string | number | undefined
@@ -1100,7 +1100,7 @@ export interface BrokerSettings {
     /** The longest Will Delay Interval, "0s" to "3650d" or "never" (any). A longer one is reduced to it. */
     readonly max_delay?: string | number | undefined
   } | undefined
-  /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/reference/topics.md). The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. Publishers that hold little may exceed max_messages and max_bytes by up to 15 % together (docs/reference/limits.md). */
+  /** The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time (docs/reference/topics.md). The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded, and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. If one publisher fills max_messages or max_bytes, the others have a reserve of up to 15% (docs/reference/limits.md). */
   readonly delayed?: {
     /** Whether clients may delay messages. false: topics that begin with $delayed/ are ordinary topics. Messages that wait already are still published. */
     readonly enabled?: boolean | undefined
@@ -1149,7 +1149,7 @@ export interface BrokerSettings {
   } | undefined
   /** A birth of Sparkplug B gives the metrics of a node or device their names and types. The broker remembers the last birth of each, for the dashboard and for message rules (docs/guides/sparkplug.md). */
   readonly sparkplug?: {
-    /** Memory for the births of Sparkplug nodes and devices, "64KiB" to "4GiB". Above it the largest publisher of the largest owner loses the birth that was not used for the longest time (sparkplug_births_forgotten_total). Its metrics then have only aliases. */
+    /** Memory for the births of Sparkplug nodes and devices, "64KiB" to "4GiB". Above it, the client and owner that use the most lose their least recently used birth (sparkplug_births_forgotten_total). Its metrics then show aliases instead of names. */
     readonly births_memory?: string | number | undefined
     /** Whether the broker retains a copy of each birth. It is under "$sparkplug/certificates/" and its topic. So clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a restart. Access rules check the copy by its own topic. */
     readonly retain_births?: boolean | undefined
@@ -1169,11 +1169,11 @@ export interface BrokerSettings {
     readonly retry_interval?: string | number | undefined
     /** The largest size of the SQLite database of each worker, "0B" to "1TiB"; "0B" = no limit but the disk. Near the limit, streams delete their oldest messages. At the limit, the broker rejects messages that must be stored (0x97 Quota exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones (docs/operate/store.md). */
     readonly max_size?: string | number | undefined
-    /** The time for which writes gather, to spare a memory card. A power cut or a crash loses the gathered changes, but no acknowledged message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 gather for five minutes, and only the last value of each topic is written. A new or deleted topic waits 2 s at most. With a time, "0s" to "10m", all retained messages with QoS 0 gather for that time. Other changes that nobody waits for gather too, for 10 s at most. "0s" writes each retained message at once. */
+    /** How long the broker delays writes, to spare a memory card. A crash loses the delayed changes, but no acknowledged message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 wait for five minutes, and only the last value of each topic is written. A new or deleted topic waits 2 s at most. With a time, "0s" to "10m", all retained messages with QoS 0 wait that long. So do subscribers' PUBACKs, wills and QoS 0 history, up to 10 s. "0s" writes each retained message at once. */
     readonly gather?: string | number | undefined
     /** Changes that wait in memory while the previous batch is written, "1MiB" to "1GiB". That batch may need the same amount again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that publish retained messages, or QoS 1 and 2 messages for durable sessions, until the next commit. If the store fails, retained messages with QoS 0 are delivered but not retained (retained_rejected_total). */
     readonly max_pending?: string | number | undefined
-    /** Acknowledgements to one client that may wait for the store, and acknowledgements from it that may wait until its session is loaded, 1 to 65,535. At this number the broker stops reading from the client, and its keep alive does not expire (connections_held_total). */
+    /** Acknowledgements to or from one client that may wait for the store, 1 to 65,535 each way. At this number the broker stops reading from the client, and its keep alive does not expire (connections_held_total). */
     readonly max_held_answers?: number | undefined
   } | undefined
   /** The node backs up the SQLite stores of all its workers on a schedule, and verifies each backup (docs/operate/backup.md). Backups contain payloads, password hashes and secrets. */
@@ -1203,7 +1203,7 @@ export interface BrokerSettings {
     readonly secret?: string | undefined
     /** A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another accepted secret, to change the secret node by node (docs/operate/cluster.md). SIGHUP reads the file again. */
     readonly secret_file?: string | undefined
-    /** The token that lets this node join: that of "emqttd ctl cluster invite". At its first start, the node gets the secret for it from one of its peers, and keeps that in its data directory. Later starts ignore the token. secret and secret_file win. */
+    /** A token from "emqttd ctl cluster invite". At its first start, the node trades it for the cluster's secret, which it keeps in its data directory. The token is ignored at later starts, and if secret or secret_file is set. */
     readonly token?: string | undefined
     /** A file with the token, instead of token. Later starts do not need the file. */
     readonly token_file?: string | undefined
@@ -1253,19 +1253,19 @@ export interface BrokerSettings {
     readonly wait_after_crash?: boolean | undefined
     /** The largest frame accepted from another node, "256KiB" to "512MiB". A larger one closes the link. It must be larger than connection.max_packet_size. */
     readonly max_frame?: string | number | undefined
-    /** Bytes that may wait for one node, "1MiB" to "4GiB". At this limit, QoS 0 messages for this node are dropped and counted. QoS 1 and 2 messages wait, and so do their publishers. */
+    /** Bytes that may wait for one node, "1MiB" to "4GiB". Above half of it, QoS 0 messages for that node are dropped and counted. QoS 1 and 2 messages wait, and so do their publishers. */
     readonly max_send_queue?: string | number | undefined
-    /** A publisher gets its acknowledgement for a QoS 1 or 2 message when all nodes with subscribers have the message. If a node does not confirm it within this time, the message is stored for the durable sessions of that node, and the publisher gets its acknowledgement. If the connection to the node is broken, this happens after 0.2 s, and if the node acknowledges nothing, after 0.3 s. "100ms" to "10m". */
+    /** A publisher gets its acknowledgement for a QoS 1 or 2 message when all nodes with subscribers have the message. If a node does not confirm it within this time, the message is stored for the durable sessions of that node, and the publisher gets its acknowledgement. That takes only about 0.3 s if the link is broken, and 0.5 s if the node confirms nothing. "100ms" to "10m". */
     readonly forward_timeout?: string | number | undefined
-    /** While a member is absent, each node keeps one connection record for each client that connects anywhere (docs/reference/cluster.md). Above this number it drops the oldest, and old wills and ended sessions can return. 1 to 10,000,000. */
+    /** While a member is absent, each node records where each client last connected. Above this number of records it drops the oldest. The returning member can then publish outdated wills, or revive ended sessions. 1 to 10,000,000. */
     readonly max_facts?: number | undefined
-    /** Blocks of deduplication windows, which record the messages that sessions of this node have received. Above this number the node drops old blocks, and a merge of two sessions can repeat messages. 1 to 10,000,000. */
+    /** While a member is absent, the node records which messages its sessions have received, in blocks of 256. Above this number it drops old blocks, and clients can later get duplicates. 1 to 10,000,000. */
     readonly max_receipt_blocks?: number | undefined
     /** Messages stored for one node that does not respond, 1 to 10,000,000. They also need memory. */
     readonly outbox_messages?: number | undefined
     /** The size of the messages stored for one node, "1MiB" to "64GiB". */
     readonly outbox_size?: string | number | undefined
-    /** The message to drop when the outbox is full: "drop_oldest" or "drop_newest". It is taken from the subscription that has the most. Drops are counted and logged. */
+    /** The message to drop when the outbox is full: "drop_oldest" or "drop_newest". It is one for the subscription with the most messages there. Drops are counted and logged. */
     readonly outbox_when_full?: "drop_oldest" | "drop_newest" | undefined
   } | undefined
   /** The broker publishes information about itself under "$SYS/brokers" (docs/reference/sys.md). No client can publish there. Access rules decide who may read it. Without a rule file, these are clients on this machine and the user "dashboard". */

@@ -68,8 +68,8 @@ export const authentication = section({
       removed or no longer knows them, as far as the broker can tell without their password. It also concerns clients
       whose address their listener no longer allows.`,
     timeoutMillis: setting("timeout", "Time limit", duration("100ms", "5m"), "5s")`
-      Time limit for the response of one authenticator, {range}. Before that, a client may wait for its turn: for half
-      of this time, and at most 5 s. If it would wait longer, it gets CONNACK 0x89 Server busy (3.x: 3) at once.
+      Time limit for the response of one authenticator, {range}. A busy authenticator may first queue a client for half
+      of this time, at most 5 s. A client that would wait longer gets CONNACK 0x89 Server busy (3.x: 3) at once.
       listeners.*.connect_timeout limits all authenticators together.`,
     maxWaiting: setting("max_waiting", "Maximum waiting clients", integer(1, 1_000_000), 10_000)`
       Clients that may wait for a response at the same time, {range}. A further client gets CONNACK 0x89 Server busy
@@ -87,8 +87,8 @@ export const authentication = section({
       128
     )`
       The limit of waiting passwords for one address (IPv6: for one /64 network), {range}. A further client gets
-      CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. When the queue is full, an address or user name with
-      many waiting passwords loses one to another.`,
+      CONNACK 0x89 Server busy (3.x: 3). Addresses take turns. In a full queue, a newcomer displaces a client of an
+      address or user name with many entries.`,
     cacheSize: setting("cache_size", "Remembered logins", integer(0, 1_000_000), 10_000)`
       Clients whose correct password is remembered, {range} (0 = none), about 300 bytes each. If such a client
       reconnects with the same password from the same address, the broker needs neither a hash nor a database. It stores
@@ -100,11 +100,10 @@ export const authentication = section({
       How long the broker rejects the same wrong password without checking it again, {range}, or "0s" (not at all). A
       password that was corrected in a database works after this time.`,
     failuresPerAddress: setting("failures_per_address", "Wrong passwords per address", integer(0, 10_000), 20)`
-      The number of wrong passwords after which an address has to pause. This number of different wrong passwords is
-      allowed within failure_window from one address (IPv6: one /64 network), {range}; 0 = any number. After that, its
-      clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct
-      password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without
-      proxy_protocol.`,
+      Different wrong passwords that one address (IPv6: one /64 network) may send within failure_window, {range}; 0 =
+      any number. After that, its clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one
+      line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address,
+      as behind a proxy without proxy_protocol.`,
     failuresPerClientId: setting("failures_per_client_id", "Wrong passwords per client id", integer(0, 10_000), 20)`
       The limit of wrong passwords for one client id, from any address, {range}.`,
     failureWindowMillis: setting("failure_window", "Window for wrong passwords", duration("1s", "1d"), "1m")`

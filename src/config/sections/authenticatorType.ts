@@ -101,7 +101,7 @@ export const sqlFields = (type: string) => ({
   aclQuery: setting("acl_query", "Query for access rules", template, "")`
     The query for the access rules of a client. For { type = "${type}" } in authorization.sources. Sent once, when a
     client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid,
-    access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = the original's query:
+    access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query:
       select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a'
       or username = '%u' or username = '$all' or clientid = '%c' order by id
     The first matching row decides.`,

@@ -85,9 +85,9 @@ export const authorization = section({
     sources: setting("sources", "Sources of access rules", ruleSources, [{ type: "default" }])`
       Sources of access rules, asked in this order. The first source with a matching rule decides. Types: "default" (the
       rules of etc/acl.config, built in: clients on other machines may not read $SYS, everything else is allowed),
-      "acl_config" (the original's acl.config), "inline" (lines of such a file, in the list "rules"),
-      "mosquitto" (its acl_file), "dynamic_security" (the roles in its
-      dynamic-security.json), "toml" (docs/reference/access-rules.md), "built_in" (the rules of \`emqttd ctl acl\` in
+      "acl_config" (acl.config of the Erlang emqttd), "inline" (lines of such a file, in the list "rules"), "mosquitto"
+      (its acl_file), "dynamic_security" (the roles in its dynamic-security.json), "toml"
+      (docs/reference/access-rules.md), "built_in" (the rules of \`emqttd ctl acl\` in
       the store), "jwt" (rules from a token or from the response of an HTTP service; asked first if it is not in the
       list), ${quotedList(backendTypes, "and")} (see their tables). Files need a path. The packages have a file
       with the default rules as a start:
@@ -121,8 +121,8 @@ export const authorization = section({
       (MQTT 5: DISCONNECT 0x87 Not authorized). The log has a line for each.`,
     denyCovers: setting("deny_covers", "Deny overlapping filters", trueOrFalse, true, "uniform")`
       Whether a client that may not read a topic is also denied each filter that matches it. If "a/b" is denied, "a/+"
-      and "#" are denied too. false: only the filters that the original denies, so a client can still read the topic
-      through a wider filter.`,
+      and "#" are denied too. false: as in the Erlang emqttd, the client can still read "a/b" through such a wider
+      filter.`,
     maxBuiltInRules: setting("max_built_in_rules", "Maximum access rules", integer(0, 1_000_000), 10_000)`
       The number of access rules that the store may have: the limit for \`emqttd ctl acl add\`, {range}.`,
     cacheSize: setting("cache_size", "Cached decisions", integer(0, 65_536), 32)`

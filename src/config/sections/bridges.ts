@@ -78,7 +78,7 @@ const fields = {
     The version of MQTT that the bridge uses: "5" or "3.1.1". "auto" = 5, or 3.1.1 if the remote broker refuses 5.`,
   bridgeBit: setting("bridge_bit", "Announce as a bridge", trueOrFalse, true)`
     With MQTT 3.1.1, the bridge tells the remote broker that it is a bridge. false: it connects as an ordinary client.
-    That broker then also sends the bridge its own messages, and RETAIN only with stored ones.`,
+    That broker then echoes the bridge's own messages, and clears RETAIN on live ones.`,
   clientId: setting("client_id", "Client id", mqttText, "")`
     The client id at the remote broker. No other client there may have it. "" = a name that stays the same for this
     bridge of this cluster.`,
@@ -167,8 +167,8 @@ export const bridges = namedSection({
     Bridges connect this broker to others and carry messages between them (docs/concepts/bridges.md). Each table
     [bridges.NAME] is one bridge. NAME has 1 to 64 letters, digits, - and _. Messages for the remote broker are on disk
     before their publisher gets its acknowledgement. They wait there while the remote broker cannot be reached. A reload
-    starts, stops and changes the bridges that differ, and keeps their messages. For a bridge, remove the "#" before
-    these two headers too.`,
+    starts, stops and changes the bridges that differ, and keeps their messages. In the sample config file, uncomment
+    both headers of the bridge.`,
   conditions: [
     onlyIf(fields.start, ["lazy"], fields.lazyMessages, fields.lazyIdleMillis),
     onlyIf(fields.protocol, ["auto", "5"], fields.sessionExpiryMillis, fields.maxHops),

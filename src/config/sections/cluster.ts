@@ -66,9 +66,8 @@ export const cluster = section({
       accepted secret, to change the secret node by node (docs/operate/cluster.md). SIGHUP reads the file
       again.`,
     token: setting("token", "Invitation token", sharedSecret, "", "live")`
-      The token that lets this node join: that of "emqttd ctl cluster invite". At its first start, the node gets the
-      secret for it from one of its peers, and keeps that in its data directory. Later starts ignore the token. secret
-      and secret_file win.`,
+      A token from "emqttd ctl cluster invite". At its first start, the node trades it for the cluster's secret, which
+      it keeps in its data directory. The token is ignored at later starts, and if secret or secret_file is set.`,
     tokenFile: setting("token_file", "Token file", file, "", "live")`
       A file with the token, instead of token. Later starts do not need the file.`,
     allowProtocol1: setting("allow_protocol_1", "Accept nodes of release 0.1.0", trueOrFalse, false, "live")`
@@ -174,20 +173,19 @@ export const cluster = section({
       The largest frame accepted from another node, {range}. A larger one closes the link. It must be larger than
       connection.max_packet_size.`,
     maxSendQueueBytes: setting("max_send_queue", "Maximum send queue", size("1MiB", "4GiB"), "64MiB")`
-      Bytes that may wait for one node, {range}. At this limit, QoS 0 messages for this node are dropped and counted.
+      Bytes that may wait for one node, {range}. Above half of it, QoS 0 messages for that node are dropped and counted.
       QoS 1 and 2 messages wait, and so do their publishers.`,
     forwardTimeoutMillis: setting("forward_timeout", "Time limit for forwarding", duration("100ms", "10m"), "5s")`
       A publisher gets its acknowledgement for a QoS 1 or 2 message when all nodes with subscribers have the message. If
       a node does not confirm it within this time, the message is stored for the durable sessions of that node, and the
-      publisher gets its acknowledgement. If the connection to the node is broken, this happens after 0.2 s, and if the
-      node acknowledges nothing, after 0.3 s. {range}.`,
+      publisher gets its acknowledgement. That takes only about 0.3 s if the link is broken, and 0.5 s if the node
+      confirms nothing. {range}.`,
     maxFacts: setting("max_facts", "Maximum connection records", integer(1, 10_000_000), 100_000)`
-      While a member is absent, each node keeps one connection record for each client that connects anywhere
-      (docs/reference/cluster.md). Above this number it drops the oldest, and old wills and ended sessions can return.
-      {range}.`,
+      While a member is absent, each node records where each client last connected. Above this number of records it
+      drops the oldest. The returning member can then publish outdated wills, or revive ended sessions. {range}.`,
     maxReceiptBlocks: setting("max_receipt_blocks", "Maximum deduplication blocks", integer(1, 10_000_000), 100_000)`
-      Blocks of deduplication windows, which record the messages that sessions of this node have received.
-      Above this number the node drops old blocks, and a merge of two sessions can repeat messages. {range}.`,
+      While a member is absent, the node records which messages its sessions have received, in blocks of 256. Above this
+      number it drops old blocks, and clients can later get duplicates. {range}.`,
     outboxMessages: setting("outbox_messages", "Maximum outbox messages", integer(1, 10_000_000), 100_000)`
       Messages stored for one node that does not respond, {range}. They also need memory.`,
     outboxBytes: setting("outbox_size", "Maximum outbox size", size("1MiB", "64GiB"), "128MiB")`
@@ -198,8 +196,8 @@ export const cluster = section({
       choice(["drop_oldest", "drop_newest"]),
       "drop_oldest"
     )`
-      The message to drop when the outbox is full: "drop_oldest" or "drop_newest". It is taken from the subscription
-      that has the most. Drops are counted and logged.`
+      The message to drop when the outbox is full: "drop_oldest" or "drop_newest". It is one for the subscription with
+      the most messages there. Drops are counted and logged.`
   }
 })
 

@@ -26,8 +26,8 @@ export const connection = section({
     )`
       Length of a client id in bytes, {range}. A longer one gets CONNACK 0x85 Client Identifier not valid (3.x: 2).`,
     keepAliveMultiplier: setting("keep_alive_multiplier", "Keep alive tolerance", decimal(1, 10), 1.5)`
-      After this number of keep alives without a packet, a client gets DISCONNECT 0x8D Keep Alive timeout (3.x: closed),
-      and its will is published. {range}; MQTT specifies 1.5.`,
+      A client that is silent for its Keep Alive times this factor (90 s for 60 s and 1.5) gets DISCONNECT 0x8D Keep
+      Alive timeout (3.x: closed), and its will is published. {range}; MQTT specifies 1.5.`,
     maxKeepAliveSeconds: setting("max_keep_alive", "Maximum keep alive", integer(0, 65_535), 0)`
       The longest Keep Alive in seconds, {range}; 0 = any. It replaces a longer or missing Keep Alive. MQTT 5 clients
       are told (Server Keep Alive); 3.x clients cannot be told, but the value applies to them too: they are disconnected

@@ -71,8 +71,8 @@ export const http = section({
       wordList("host names without port", (value) => /^[\w.-]+$/.test(value)),
       []
     )`
-      Browsers reach the API over plain HTTP only by an IP address, by localhost, or by a host name in this list. HTTPS
-      and other programs need no entry.`,
+      Host names that browsers may use over plain HTTP, such as ["broker.lan"]. IP addresses, localhost, HTTPS and other
+      programs need no entry.`,
     keysFile: setting(
       "keys_file",
       "File with API keys",
@@ -98,13 +98,13 @@ export const http = section({
       the dashboard, which Home Assistant needs. Empty = no page may.`,
     topicTreeMemory: setting("topic_tree_memory", "Memory for the topic tree", size("64KiB", "4GiB"), "64MiB")`
       Memory for the dashboard's topic tree and rates of clients, {range}. The broker uses it only after the tree was
-      opened. Above it new topics are left out, and the page says so. The topics of streams may take as much again,
-      also while the tree is closed.`,
+      opened. Above it new topics are left out, and the page says so. The topics of streams have a second limit of this
+      size, and always use memory.`,
     maxConnections: setting("max_connections", "Maximum connections", integer(1, 100_000), 1_000)`
-      The limit of connections of each HTTP listener. The following limits also apply to each. One principal may take
-      nine tenths of the connections, requests and memory for bodies (docs/reference/http.md). Connections at the same
-      time, {range}. Above it the connection that has waited longest for its client is closed. All HTTP listeners use at
-      most an eighth of the files that the process may open (ulimit -n).`,
+      Connections of each HTTP listener, {range}. Above it, the one that has waited longest for its client is closed.
+      One key or user may take 90% of this limit, of max_requests and of max_body_memory (docs/reference/http.md). The
+      limits below also apply to each listener. All HTTP listeners use at most an eighth of the files that the process
+      may open (ulimit -n).`,
     maxRequests: setting("max_requests", "Maximum concurrent requests", integer(1, 100_000), 400)`
       Requests that are served at the same time, {range}. Others get status 503.`,
     maxHeader: setting("max_header", "Maximum header size", size("1KiB", "1MiB"), "16KiB")`
@@ -120,7 +120,7 @@ export const http = section({
       have the rates of [limits].`,
     maxStreams: setting("max_streams", "Maximum event streams", integer(0, 100_000), 200)`
       Event streams (GET /api/v1/messages) at the same time, {range}. Others get status 503. The same limit applies to
-      open dashboards. A tenth more is reserved for principals that have few.`,
+      open dashboards. Other callers have a reserve of 10% if one takes all.`,
     streamBuffer: setting("stream_buffer", "Buffer of an event stream", size("16KiB", "1GiB"), "64MiB")`
       Messages that wait for the reader of one event stream, {range}. If there are more, new messages are dropped, and
       the stream says how many. They also count for queue.max_memory.`,

@@ -156,9 +156,9 @@ const fields = {
   mountpoint: setting("mountpoint", "Mount point", mountPoint, "")`
     A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those
     that they receive. So several groups of clients can share a broker without seeing each other's messages. %c or
-    \${clientid} is the client id, %u or \${username} the user name; a "/" must follow, as in "users/%u/". A client
-    is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #. The same holds if the name begins
-    with $ and the mount point begins with the name.`,
+    \${clientid} is the client id, %u or \${username} the user name; a "/" must follow, as in "users/%u/". A client is
+    rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #, or would make the prefix begin with $,
+    as the user $SYS would with "%u/".`,
   zone: setting("zone", "Zone", anyText, "")`
     The zone whose limits apply to these clients; see [zones].`,
   authentication: setting("authentication", "Authenticators", listenerLinks, [])`

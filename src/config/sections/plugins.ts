@@ -36,9 +36,9 @@ export const plugins = section({
       invalid value, or is switched off. With "pass" the log warns of each plugin that checks clients or
       subscriptions.`,
     maxFailures: setting("max_failures", "Failures until a hook is off", integer(1, 1_000_000), 5)`
-      A hook that fails or is late for this many different users or addresses in a row (at least two) is switched off,
-      {range}. The log has an error then. The hook comes on again by itself, after a second at first and a minute at
-      most.`,
+      A hook is switched off when it has failed or timed out for this many different users or addresses without a
+      success in between, {range}; 1 counts as 2. The log has an error then. The hook comes on again by itself, after a
+      second at first and a minute at most.`,
     maxStateBytes: setting("max_state", "Maximum size of the state", size("1KiB", "16MiB"), "64KiB")`
       The limit for the values that one plugin keeps in context.state, {range}.`
   }

@@ -18,9 +18,9 @@ export const sessionQueue = {
   capacity: setting("capacity", "Maximum queued messages", integer(0, 10_000_000), 0, "uniform")`
     Messages that wait for one offline or slow client, {range}, without those in flight. At this limit, when_full
     decides which message is dropped. Every drop is counted. 0 = automatic: a persistent session or a group stores up to
-    1,000,000 messages with QoS 1 and 2. If the disk is short, the longest queues of the longest-absent clients give
-    way. Of other messages 1,000 fit, and up to 256 MiB while the client is connected and for 5 minutes after that
-    (docs/reference/limits.md).`,
+    1,000,000 messages with QoS 1 and 2. If the disk is short, long queues of long-absent clients lose their oldest
+    ones. With QoS 0 or a clean session, a queue holds 1,000 messages, or 256 MiB while the client is connected and for
+    5 minutes after that (docs/reference/limits.md).`,
   maxBytes: setting("max_bytes", "Maximum queue size", size("64KiB", "1TiB"), "1GiB", "uniform")`
     Bytes of the packets that wait for one session, in memory or on disk, {range}. At this limit, when_full decides
     which message is dropped. Every drop is counted. A single message always fits.`,
@@ -40,8 +40,7 @@ export const queue = section({
       Memory for the waiting messages of all sessions together, {range}. "0B" = a third of the memory that
       node.memory_high_watermark allows. A message counts once, however many sessions wait for it, plus 200 bytes for
       each of them. At this limit, the largest sessions of the largest owners leave their messages on disk and pause. If
-      that is not enough, they drop messages according to when_full, and every drop is counted. There are two more
-      limits, each half as high: one for packets that clients have not read yet, and one for packets that have not
-      arrived completely (docs/reference/limits.md).`
+      that is not enough, they drop messages according to when_full, and every drop is counted. Packets that clients
+      have not read yet may take half of this size, and so may incomplete incoming packets (docs/reference/limits.md).`
   }
 })

@@ -43,7 +43,7 @@ const userFields = {
   name: setting("name", "User name", mqttText, "")`
     The name of the user. Required. The table applies only to clients whose name an authenticator has verified.`,
   exempt: setting("exempt", "Exempt", trueOrFalse, false)`
-    Whether this user is exempt from the default quotas. The values in this table still do.`,
+    Whether this user is exempt from the default quotas. The values in this table still apply.`,
   connections: countOfUser("connections"),
   sessions: countOfUser("sessions"),
   subscriptions: countOfUser("subscriptions"),
@@ -58,7 +58,8 @@ export const quotas = section({
   isLive: true,
   explanation: `
     Limits for each owner: a verified user name, an API key, or else an address (docs/reference/limits.md). 0 = no
-    quota. The workers of a node get equal parts of a quota for each node. A lower quota deletes nothing.`,
+    quota. Workers split subscriptions, queued_bytes, delayed_messages and message_rate equally. A lower quota deletes
+    nothing.`,
   fields: {
     ...amounts,
     users: tableList("users", "Quotas of single users", "a list of tables with name and quotas", userFields)`

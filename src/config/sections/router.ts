@@ -7,7 +7,7 @@ export const router = section({
     maxSubscriptions: setting("max_subscriptions", "Maximum subscriptions", integer(0, 1_000_000_000), 0, "live")`
       Subscriptions of all sessions together, {range}. 0 = as many as fit into half of the memory that
       node.memory_high_watermark allows, with 1 KiB each. A long filter counts as several. Above it: SUBACK 0x97 Quota
-      exceeded (3.1.1: 0x80). A tenth more is reserved for owners that hold little (docs/reference/limits.md).`,
+      exceeded (3.1.1: 0x80). Other owners have a reserve of 10% if one takes all (docs/reference/limits.md).`,
     topicCache: setting("topic_cache", "Cached topics", integer(256, 16_777_216), 65_536)`
       Topics whose subscribers are cached, {range} (rounded up to a power of two), about 300 bytes each. Other topics
       also work, but each message needs a new search.`,
@@ -20,8 +20,8 @@ export const router = section({
       integer(1_024, 1_000_000_000),
       4_194_304
     )`
-      Messages of bridges that are remembered to recognise copies, {range}, four bytes each. Above it, a copy of the
-      oldest message counts as new.`
+      How many of the latest bridged messages the broker remembers to recognize duplicates, {range}, four bytes each. A
+      duplicate of an older one counts as new.`
   }
 })
 

@@ -14,7 +14,8 @@ export const session = section({
     )`
       How long the session of an MQTT 3.1 or 3.1.1 client (clean session 0) is kept after the connection ends, {range}
       or "never", and at most max_expiry. After it, subscriptions and queue are deleted. MQTT 5 clients choose this time
-      themselves. A new value also applies to existing sessions. A lower one counts from the change.`,
+      themselves. A new value also applies to existing sessions: after you lower it to "7d", offline ones have 7 more
+      days at most.`,
     maxExpiryMillis: setting(
       "max_expiry",
       "Maximum session expiry",
@@ -32,8 +33,8 @@ export const session = section({
     maxAwaitingPubrel: setting("max_awaiting_pubrel", "Maximum open QoS 2 messages", integer(1, 65_535), 65_535)`
       QoS 2 messages of one connection between PUBREC and PUBREL, {range}. The default allows all. With a lower value, a
       client that exceeds it is disconnected (MQTT 5: 0x93 Receive Maximum exceeded). connection.receive_maximum cannot
-      be higher than this. The exchanges of earlier connections do not count. If a session has more than this at a
-      reconnect, those that its last connection has not resumed are dropped and counted.`,
+      be higher than this. Exchanges of earlier connections do not count. If a session has more than this at a
+      reconnect, the broker forgets and counts those that its last connection left untouched.`,
     awaitPubrelTimeoutMillis: setting("await_pubrel_timeout", "Time limit for PUBREL", duration("1s", "24h"), "5m")`
       When a connection has reached that limit, the broker drops those of its QoS 2 exchanges that have waited for
       PUBREL longer than this time, {range}. Each is counted. Short values weaken "exactly once" for clients that repeat
@@ -53,12 +54,11 @@ export const session = section({
     maxSessions: setting("max_sessions", "Maximum sessions", integer(0, 100_000_000), 0)`
       Sessions of this node, with and without a connected client, {range}. 0 = as many as fit into the memory that
       node.memory_high_watermark allows, with 9 KiB each beyond the first 64 MiB, and at least 1,000. At this limit, a
-      client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). A tenth more is reserved for owners
-      that hold little (docs/reference/limits.md).`,
+      client that needs a new session gets CONNACK 0x97 Quota exceeded (3.x: 3). Other owners have a reserve of 10% if
+      one takes all (docs/reference/limits.md).`,
     mailboxCapacity: setting("mailbox_capacity", "Mailbox capacity", integer(512, 1_048_576), 4_096)`
-      Messages that were passed to a session and not yet handled, {range}. At this number the session runs before any
-      further sender. At twice this number new messages are dropped and counted. That happens only if all of them arrive
-      within one turn of the event loop. Raise the limit if the counter increases.`
+      Messages on their way from publishers to one session's queue, {range}. If twice as many arrive at once, further
+      ones are dropped and counted. Raise it if that happens.`
   }
 })
 

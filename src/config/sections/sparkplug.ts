@@ -9,9 +9,9 @@ export const sparkplug = section({
   isLive: true,
   fields: {
     birthsMemory: setting("births_memory", "Memory for births", size("64KiB", "4GiB"), "64MiB")`
-      Memory for the births of Sparkplug nodes and devices, {range}. Above it the largest publisher of the largest
-      owner loses the birth that was not used for the longest time (sparkplug_births_forgotten_total). Its metrics
-      then have only aliases.`,
+      Memory for the births of Sparkplug nodes and devices, {range}. Above it, the client and owner that use the most
+      lose their least recently used birth (sparkplug_births_forgotten_total). Its metrics then show aliases instead of
+      names.`,
     retainBirths: setting("retain_births", "Retain births", trueOrFalse, false)`
       Whether the broker retains a copy of each birth. It is under "$sparkplug/certificates/" and its topic. So
       clients that have missed a birth get it, such as "emqttd sub --sparkplug", and message rules know it after a

@@ -32,20 +32,19 @@ export const store = section({
       exceeded; MQTT 3 clients are disconnected) until clients have received enough stored ones
       (docs/operate/store.md).`,
     gatherMillis: setting("gather", "Time to gather writes", durationOrAuto("0s", "10m"), "auto")`
-      The time for which writes gather, to spare a memory card. A power cut or a crash loses the gathered changes, but
-      no acknowledged message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 gather
-      for five minutes, and only the last value of each topic is written. A new or deleted topic waits 2 s at most.
-      With a time, {range}, all retained messages with QoS 0 gather for that time. Other changes that nobody waits for
-      gather too, for 10 s at most. "0s" writes each retained message at once.`,
+      How long the broker delays writes, to spare a memory card. A crash loses the delayed changes, but no acknowledged
+      message (docs/concepts/durability.md). With "auto", frequent retained messages with QoS 0 wait for five minutes,
+      and only the last value of each topic is written. A new or deleted topic waits 2 s at most. With a time, {range},
+      all retained messages with QoS 0 wait that long. So do subscribers' PUBACKs, wills and QoS 0 history, up to 10 s.
+      "0s" writes each retained message at once.`,
     maxPendingBytes: setting("max_pending", "Maximum pending changes", size("1MiB", "1GiB"), "8MiB")`
       Changes that wait in memory while the previous batch is written, {range}. That batch may need the same amount
       again, and 8 MiB block the event loop for about 10 ms. At this limit, the broker stops reading from clients that
       publish retained messages, or QoS 1 and 2 messages for durable sessions, until the next commit. If the store
       fails, retained messages with QoS 0 are delivered but not retained (retained_rejected_total).`,
     maxHeldAnswers: setting("max_held_answers", "Maximum held acknowledgements", integer(1, 65_535), 1_024)`
-      Acknowledgements to one client that may wait for the store, and acknowledgements from it that may wait until its
-      session is loaded, {range}. At this number the broker stops reading from the client, and its keep alive does not
-      expire (connections_held_total).`
+      Acknowledgements to or from one client that may wait for the store, {range} each way. At this number the broker
+      stops reading from the client, and its keep alive does not expire (connections_held_total).`
   }
 })
 

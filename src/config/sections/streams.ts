@@ -18,7 +18,7 @@ const fields = {
     share it.`,
   maxReaders: setting("max_readers", "Maximum readers", integer(1, 10_000_000), 20_000)`
     Subscriptions that read the stream on one node or worker, {range}, including those of absent clients. Further ones
-    are refused with 0x97. A tenth more is reserved for users and addresses that have few.`
+    are refused with 0x97. Other users and addresses have a reserve of 10% if one takes all.`
 }
 
 export const streamDefaults = defaultsOf(fields)

@@ -7,8 +7,8 @@ const delayed = section({
   explanation: `
     The broker keeps a message to $delayed/SECONDS/TOPIC, and publishes it to TOPIC after that time
     (docs/reference/topics.md). The messages wait on disk. Above a limit a new one is refused with 0x97 Quota exceeded,
-    and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. Publishers that
-    hold little may exceed max_messages and max_bytes by up to 15 % together (docs/reference/limits.md).`,
+    and an MQTT 3 client is disconnected. The limits hold for each node, or for each of its workers. If one publisher
+    fills max_messages or max_bytes, the others have a reserve of up to 15% (docs/reference/limits.md).`,
   fields: {
     enabled: setting("enabled", "Allow delayed messages", trueOrFalse, true, "uniform")`
       Whether clients may delay messages. false: topics that begin with $delayed/ are ordinary topics. Messages that

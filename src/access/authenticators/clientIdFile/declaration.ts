@@ -5,15 +5,14 @@ import { setting } from "../../../config/table.ts"
 
 export const declaration = authenticatorType({
   explanation: `
-    The original's etc/clients.config: one client id a line, optionally with the address or network from which the
+    etc/clients.config of the Erlang emqttd: one client id a line, optionally with the address or network from which the
     client must connect: "sensor1", "sensor2 10.0.0.0/8". From another address it gets CONNACK 0x87 Not authorized (3.x:
     5). SIGHUP reads the file again.`,
   fields: {
     path: setting("path", "Client id file", filePath("a path"), "")`
       The path of the file; "" = none.`,
     unknown: setting("unknown", "Unknown client ids", choice(["ignore", "deny"]), "ignore")`
-      What happens to a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny", as in
-      the original.`
+      What happens to a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny".`
   }
 })
 

@@ -6,7 +6,7 @@ export const declaration = authenticatorType({
   database: "postgres",
   hasRules: true,
   explanation: `
-    The authenticator and the rule source "postgres": users and rules in a PostgreSQL database, in the original's tables
+    The authenticator and the rule source "postgres": users and rules in a PostgreSQL database, by default in the tables
     mqtt_user and mqtt_acl. The queries may have these placeholders, with or without quotes: %u user name, %c client id,
     %a address, %P password, %C common name and %d subject of the certificate. acl_query does not have %P and %d. Each
     is a parameter of the statement. %% is a percent sign.`,

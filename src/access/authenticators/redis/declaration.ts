@@ -13,8 +13,8 @@ export const declaration = authenticatorType({
   database: "redis",
   hasRules: true,
   explanation: `
-    The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the original's keys. The
-    commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument.`,
+    The authenticator and the rule source "redis": users and rules in Redis or Valkey, under the keys of the Erlang
+    emqttd. The commands may have %u, %c, %a, %C and %d as in [auth_postgres]. Each is one argument.`,
   fields: {
     url: setting("url", "URL", address(["redis", "rediss"], "redis://host:6379/0"), "")`
       The address of the Redis server. "redis://user@host:6379/0", "rediss://…" with TLS, or
