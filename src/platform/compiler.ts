@@ -12,7 +12,7 @@ export const resumeCompiler = (): void => setPolicy(1)
 /** On a quiet node a function has to run this many times as often. Its compiled code would take 10 MiB. */
 const quietScale = 300
 /** The shortest time over which the load is measured, in ms. */
-export const loadWindowMillis = 250
+export const loadWindowMillis = 50
 /** A quiet process uses at most this share of one core, and this much CPU time more in a burst, in ms. */
 const quietShare = 0.05
 const burstMillis = 200
