@@ -346,7 +346,7 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
       return this.refuse(message, record, isLong ? "queue.capacity" : "queue.max_bytes")
     }
     if (isLong) {
-      this.drops.queueFull(message, "queue.capacity")
+      this.drops.queueFull(message, "queue.capacity", this.owner)
       const oldest = queue.shift()
       if (oldest === undefined) backlog.excess++
       else this.forget(oldest.record)
