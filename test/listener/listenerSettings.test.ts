@@ -111,7 +111,8 @@ describe("the PROXY header", () => {
     assert.strictEqual(await untilClosed(port), "")
     assert.isTrue(broker.lines.some((line) => line.includes("too many connections are waiting for their PROXY header")))
     assert.isTrue(waiting.every((one) => !one.ended && !one.closed))
-    for (const one of waiting) one.socket.destroy()
+    // Without a byte they would be health checks, which are not counted.
+    for (const one of waiting) one.socket.end("PROXY")
     // Their slots are free again.
     while (broker.broker.counters.proxy_headers_failed_total < 3) await new Promise((resolve) => setImmediate(resolve))
     assert.strictEqual(await untilClosed(port, "PROXY nonsense\r\n"), "")

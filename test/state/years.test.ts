@@ -10,6 +10,7 @@
 //   topic filter makes each stored delivery as large as many real ones. No queue reaches a million messages.
 // The messages of three days come in one burst, and the app starts once in that time. A power cut is a kill:
 // test/crash/ covers writes that were not synced. YEARS_DISK=real takes 1 GB, a daily app and many more events.
+// That form is slow, and its bursts can reach the memory watermark, which fails the test.
 import { execFile, spawn } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
@@ -20,7 +21,6 @@ import { createInterface } from "node:readline"
 import { promisify } from "node:util"
 import { expect, it, onTestFinished } from "vitest"
 import { threads } from "../../scripts/release/threads.ts"
-import { runtime } from "../../src/platform/runtimeName.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 import { eventually } from "../support/eventually.ts"
@@ -29,6 +29,7 @@ import { TestClient } from "../support/TestClient.ts"
 import { publishMany, receiveAll } from "./publishMany.ts"
 import type { Figures } from "./years/broker.ts"
 
+const bun = path.join(projectRoot, "node_modules/.bin/bun")
 const dayMillis = 86_400_000
 const [months, roundsPerMonth, daysPerRound, devices] = [24, 10, 3, 60]
 /** The counts are those of one round. */
@@ -50,14 +51,14 @@ const bundle = async (): Promise<string> => {
   const outdir = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd-years-"))
   onTestFinished(() => fs.rmSync(outdir, { recursive: true }))
   const options = ["--target=bun", "--splitting", "--entry-naming=[name].js", `--outdir=${outdir}`]
-  await promisify(execFile)(process.execPath, ["build", ...options, "test/state/years/start.ts", ...threads], {
+  await promisify(execFile)(bun, ["build", ...options, "test/state/years/start.ts", ...threads], {
     cwd: projectRoot
   })
   return path.join(outdir, "start.js")
 }
 
 const boot = async (program: string, data: string, bootedAt: number) => {
-  const child = spawn(process.execPath, [program, data], { env: { ...process.env, BOOTED_AT: String(bootedAt) } })
+  const child = spawn(bun, [program, data], { env: { ...process.env, BOOTED_AT: String(bootedAt) } })
   const ended = once(child, "close")
   const cutPower = async () => void (child.kill("SIGKILL"), await ended)
   onTestFinished(cutPower)
@@ -121,7 +122,7 @@ class Home {
 
 it(
   "a small machine levels off in two years",
-  { ...onlyIf(canMount && runtime === "bun"), timeout: 3_600_000 },
+  { ...onlyIf(canMount), timeout: 3_600_000 },
   async () => {
     const disk = new SmallDisk(diskBytes)
     onTestFinished(() => disk.remove())
