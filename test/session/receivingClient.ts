@@ -30,7 +30,8 @@ export interface ClientOptions {
 /** A client that reads everything that a session sends, and acknowledges only what the test says. */
 export const receivingClient = (options: ClientOptions = {}) => {
   const { version = 5, receiveMaximum = 65_535, maximumPacketSize = noMaximumPacketSize } = options
-  const scheduler = new Scheduler({ clock: () => 0 })
+  let time = 0
+  const scheduler = new Scheduler({ clock: () => time })
   const counters = new Counters()
   const memory = new QueuedMemory(Infinity)
   const services = {
@@ -87,7 +88,10 @@ export const receivingClient = (options: ClientOptions = {}) => {
     outgoing,
     connect,
     disconnect,
-    setTime: (now: number) => void (scheduler.now = now),
+    setTime: (now: number) => {
+      time = now
+      scheduler.refresh()
+    },
     /** The socket is full, or has room again. */
     setCongested: (congested: boolean) => {
       if (outlet !== undefined) outlet.congested = congested
