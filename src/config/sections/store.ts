@@ -49,4 +49,3 @@ export const store = section({
 })
 
 export type StoreSettings = typeof store.defaults
-export const storeDefaults = store.defaults
