@@ -3,6 +3,7 @@
 // The first worker uses the data directory itself, so a node keeps its data when it gets workers. Each worker can
 // compute the addresses of the others.
 import * as path from "node:path"
+import { hostPort } from "../platform/hostPort.ts"
 import { isWindows } from "../platform/windows/isWindows.ts"
 import { withPatience } from "./crowding.ts"
 import { clusterListensOn, isOnNetwork, nodeNameOf } from "./nodeAddresses.ts"
@@ -42,7 +43,7 @@ export const otherWorkers = ({ node: { name, worker, workers } }: Pick<Settings,
 /** Worker n uses the port of the first worker plus n - 1, or its own socket file next to the first one. */
 const addressOfWorker = ({ host, port }: NodeAddress, worker: number): string => {
   if (host.startsWith("unix:")) return worker === 1 ? host : `${host}-${worker}`
-  return `${host.includes(":") ? `[${host}]` : host}:${port + worker - 1}`
+  return hostPort(host, port + worker - 1)
 }
 
 /** If the cluster uses the network, each worker has its own port. Otherwise it uses a socket in its data directory. */

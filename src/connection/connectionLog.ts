@@ -5,6 +5,7 @@ import { ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
+import { withoutPort } from "../platform/hostPort.ts"
 import type { ClientConnection } from "../session/ClientConnection.ts"
 import type { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 import type { ConnectionServices, PresentClient } from "./ConnectionServices.ts"
@@ -143,7 +144,7 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
   if (connection.accepting) return `keep alive timeout: no packet for ${seconds} s`
   const what = phase === Phase.AwaitingConnect ? "no CONNECT in time" : "CONNECT not acknowledged in time"
   log.about(
-    hostOf(connection.remoteAddress),
+    withoutPort(connection.remoteAddress),
     "info",
     what,
     () => ({
@@ -156,8 +157,6 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
   return what
 }
 
-const hostOf = (peer: string): string => peer.slice(0, peer.lastIndexOf(":"))
-
 const longestRecordedName = 256
 
 /** Records the end of a connection without CONNACK. The names are those of its CONNECT; "" = no client id. */
@@ -167,7 +166,7 @@ const notAccepted = (
   claimedId: string,
   claimedName: string | undefined
 ): void => {
-  const address = hostOf(peer)
+  const address = withoutPort(peer)
   if (ending === withoutDisconnect) {
     history.recordByAddress(claimedId, address, { event: "disconnected", peer, reason: goneEarly })
   } else if (ending === afterHttpCheck) {

@@ -3,6 +3,7 @@
 // no follower, so its events cost nothing.
 import { isOfClient, shownId } from "../config/sessionIds.ts"
 import type { EventFollower, EventFollowers, FollowedClientInfo } from "../metrics/EventFollower.ts"
+import { withoutPort } from "../platform/hostPort.ts"
 import { shown } from "../plugin/readOutcome.ts"
 import type { Calls } from "./Calls.ts"
 import type { BrokerEvents, ConnectedClient } from "./LibraryApi.ts"
@@ -13,7 +14,7 @@ type Listener<Name extends EventName> = (event: BrokerEvents[Name]) => unknown
 const clientOf = ({ clientId, remoteAddress, userName }: FollowedClientInfo): ConnectedClient => ({
   clientId,
   userName,
-  address: remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
+  address: withoutPort(remoteAddress)
 })
 
 export class ClientListeners implements EventFollower {

@@ -3,6 +3,7 @@
 import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.ts"
 import type { EventFollower, FollowedClientInfo } from "../metrics/EventFollower.ts"
 import type { Message } from "../mqtt/Message.ts"
+import { withoutPort } from "../platform/hostPort.ts"
 import { connectFields } from "./MessageColumns.ts"
 import type { RuleRunner } from "./RuleRunner.ts"
 import type { EventName } from "./sources.ts"
@@ -17,8 +18,6 @@ export interface RuleEventsParts {
   readonly infoOf: (sessionId: string) => ValueMap
   readonly tell: (event: EventName, columns: Columns, json: JsonMemo) => void
 }
-
-const hostOf = (remoteAddress: string): string => remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
 
 export class RuleEvents implements EventFollower {
   private readonly parts: RuleEventsParts
@@ -108,7 +107,7 @@ const infoOf = (
   username: userName ?? null,
   peername: remoteAddress,
   sockname: listenerAddress,
-  peerhost: hostOf(remoteAddress),
+  peerhost: withoutPort(remoteAddress),
   proto_name: version === 3 ? "MQIsdp" : "MQTT",
   proto_ver: version
 })

@@ -7,3 +7,6 @@ export const unixPath = (address: string): string | undefined =>
 /** 127.0.0.1:1883, [::1]:1883, unix:/run/mqtt.sock */
 export const hostPort = (address: string, port: number): string =>
   unixPath(address) !== undefined ? address : address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`
+
+/** The address of a peer such as 127.0.0.1:50412 or ::1:50412. */
+export const withoutPort = (peer: string): string => peer.slice(0, peer.lastIndexOf(":"))

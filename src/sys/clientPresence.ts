@@ -9,6 +9,7 @@ import type { QoS } from "../mqtt/Packet.ts"
 import { levelsOf, validateTopicName } from "../mqtt/Topic.ts"
 import { TopicName } from "../mqtt/TopicTable.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
+import { withoutPort } from "../platform/hostPort.ts"
 import { PublishQueue, type PublishQueueParts } from "../publish/PublishQueue.ts"
 import { brokerSource } from "../publish/Source.ts"
 import type { Router } from "../router/Router.ts"
@@ -84,7 +85,7 @@ export const presenceTopic = (prefix: string, clientId: string, event: string): 
 const whoItIs = ({ clientId, remoteAddress, userName }: PresentClient) => ({
   clientid: clientId,
   username: userName ?? null,
-  ipaddress: remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
+  ipaddress: withoutPort(remoteAddress)
 })
 
 export const connectedJson = (client: PresentClient, terms: PresentTerms, now: number): string =>

@@ -11,6 +11,7 @@ import { describeEvent } from "../metrics/describeEvent.ts"
 import { PacketType } from "../mqtt/Packet.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
+import { withoutPort } from "../platform/hostPort.ts"
 import type { Arena, FollowedClient, PacketFollower } from "../session/outgoing/Outlet.ts"
 import { getOrInsert } from "../std/collections.ts"
 import { type Described, describePacket, type Fields } from "./describePacket.ts"
@@ -173,7 +174,7 @@ export class Tracer implements PacketFollower, EventFollower {
         if (type !== PacketType.Publish || !filter.followsPublish(client, buffer, bodyOf(buffer, start), alias)) {
           continue
         }
-      } else if (!filter.followsClient(clientId, addressOf(client.remoteAddress))) continue
+      } else if (!filter.followsClient(clientId, withoutPort(client.remoteAddress))) continue
       mayFollow = true
       if (filter.subject === "address" && knownIds.size < maxKnownIds) knownIds.add(clientId)
       if (queue.refuses) continue
@@ -190,7 +191,7 @@ export class Tracer implements PacketFollower, EventFollower {
       const { event, peer = "", topic } = info
       const follows = filter.subject === "topic"
         ? topic !== undefined && filter.followsTopic(topic)
-        : filter.followsClient(clientId, address === "" ? addressOf(peer) : address) ||
+        : filter.followsClient(clientId, address === "" ? withoutPort(peer) : address) ||
           (peer === "" && clientId !== "" && knownIds.has(clientId))
       if (!follows || queue.refuses) continue
       const text = describeEvent(info)
@@ -199,8 +200,6 @@ export class Tracer implements PacketFollower, EventFollower {
     }
   }
 }
-
-const addressOf = (remoteAddress: string): string => remoteAddress.slice(0, remoteAddress.lastIndexOf(":"))
 
 /** Returns the offset after the remaining length, which has at most four bytes. */
 const bodyOf = (buffer: Buffer, start: number): number => {

@@ -2,6 +2,7 @@
 import { Effect } from "effect"
 import type { EventInfo, RecordedEvent } from "../../metrics/ClientEvents.ts"
 import { describeEvent } from "../../metrics/describeEvent.ts"
+import { withoutPort } from "../../platform/hostPort.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
@@ -29,7 +30,7 @@ export const addressEvents = (node: ManagedNode, address: string): ReadonlyArray
   const refusals = new Map<string, Listed>()
   for (const { address: known, at, clientId, info } of recordersOf(node).lost.since(-Infinity)) {
     const { event, peer = "" } = info
-    if (event !== "refused" || (known || peer.slice(0, peer.lastIndexOf(":"))) !== address) continue
+    if (event !== "refused" || (known || withoutPort(peer)) !== address) continue
     const merged = getOrInsert(refusals, keyOf(info, clientId), () => ({ info, clientId, at, until: at, times: 0 }))
     merged.until = at
     merged.times++

@@ -7,6 +7,7 @@ import { shownId } from "../../config/sessionIds.ts"
 import { expiresWithin } from "../../listener/expiring.ts"
 import { briefRefusal, describeRefusal } from "../../metrics/describeEvent.ts"
 import type { Work } from "../../otp/inSlices.ts"
+import { withoutPort } from "../../platform/hostPort.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import { counted } from "../../std/text.ts"
 import { lockAdvice, lockReason } from "../../store/Losses.ts"
@@ -316,8 +317,7 @@ function* ofControlCharacters({ currentSettings, services }: ManagedNode): Itera
   }
 }
 
-const addressOf = ({ address, info: { peer = "" } }: LostConnection): string =>
-  address || peer.slice(0, peer.lastIndexOf(":"))
+const addressOf = ({ address, info: { peer = "" } }: LostConnection): string => address || withoutPort(peer)
 
 const reasonOf = (lost: LostConnection | undefined): string => lost === undefined ? "" : describeRefusal(lost.info)
 
