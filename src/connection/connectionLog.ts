@@ -38,8 +38,8 @@ const refused = (
   }))
 }
 
-/** Some clients send a token as their user name. It must not get into the log, whether it is valid or not. */
-const shownName = (userName: string | undefined): string | undefined =>
+/** Some clients send a token as their user name. It must not get into a log or a trace, whether it is valid or not. */
+export const shownName = (userName: string | undefined): string | undefined =>
   userName !== undefined && /^ey[\w-]*\.[\w-]*\.[\w-]*$/.test(userName) ? "(a token)" : userName
 
 /** `claimed` is the user name that the client or its certificate gives. */

@@ -6,7 +6,7 @@ import {
   type Authenticator,
   type AuthResult,
   type Credentials as Claims,
-  type Deny,
+  deny,
   ignore
 } from "../access/authentication/Authenticator.ts"
 import { type AskedSource, awaited, type FetchedDecision, type RuleQuestion } from "../access/rules/AskedRules.ts"
@@ -41,8 +41,6 @@ export const functionAuthenticator = (
     return result instanceof Promise ? Effect.promise(() => result) : result
   }
 })
-
-const deny = (reasonCode: number, reason: string): Deny => ({ _tag: "Deny", reasonCode, reason })
 
 const credentialsOf = ({ address, certificateName, clientId, listener, password, userName }: Claims): Credentials => {
   const passwordBytes = password === undefined ? undefined : Buffer.from(password)

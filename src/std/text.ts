@@ -1,4 +1,4 @@
-// Formats amounts for people. Pure.
+// Formats amounts and characters for people. Pure.
 
 /** As in "1 session" and "2 sessions". */
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`
@@ -10,3 +10,7 @@ export const bytesText = (count: number): string => {
   const value = count / 1024 ** power
   return `${power > 0 && value < 10 ? value.toFixed(1) : Math.round(value)} ${units[power] ?? ""}`
 }
+
+/** The escape of JSON for one UTF-16 code unit, as in `\u001b`. */
+export const unicodeEscape = (character: string): string =>
+  `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`

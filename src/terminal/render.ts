@@ -1,11 +1,11 @@
 // Formats values and tables as text, for the subcommands of `emqttd ctl` and other commands. Plain functions. Text from
 // clients, such as a client id, cannot control the terminal.
+import { unicodeEscape } from "../std/text.ts"
 
 export { bytesText } from "../std/text.ts"
 
 /** Escapes control characters. */
-export const plain = (text: string): string =>
-  text.replace(/\p{Cc}/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`)
+export const plain = (text: string): string => text.replace(/\p{Cc}/gu, unicodeEscape)
 
 /** Pads each column to its widest cell. */
 export const aligned = (rows: ReadonlyArray<ReadonlyArray<string>>): ReadonlyArray<string> => {

@@ -3,6 +3,7 @@
 // if the trace asks for payloads. Every text has a limit.
 import { Buffer } from "node:buffer"
 import type { Packet } from "mqtt-packet"
+import { shownName } from "../connection/connectionLog.ts"
 import { packetNames, PacketType, type ProtocolVersion } from "../mqtt/Packet.ts"
 import { parsePacket } from "../mqtt/PacketParser.ts"
 import { reasonName } from "../mqtt/ReasonCode.ts"
@@ -120,10 +121,6 @@ const payloadText = (payload: string | Buffer, form: PayloadForm): string | unde
   const text = form === "hex" ? bytes.toString("hex") : bytes.toString()
   return payload.length > shownPayload ? `${text}…` : text
 }
-
-/** Some clients send a token as their user name. */
-const shownName = (name: string | undefined): string | undefined =>
-  name !== undefined && /^ey[\w-]*\.[\w-]*\.[\w-]*$/.test(name) ? "(a token)" : name
 
 /** These properties may contain a secret, or data as private as a payload. */
 const hidden: ReadonlySet<string> = new Set(["authenticationData", "correlationData", "userProperties"])

@@ -1,4 +1,5 @@
 // Names the fields of a payload as the broker's charts do, and finds their values.
+import { keysOf } from "../../manage/streams/fieldTable.ts"
 import { valueAt } from "../../mqtt/sparkplug/decodeSparkplug.ts"
 import { sparkplugTopic } from "../../mqtt/sparkplug/sparkplugTopic.ts"
 import { tryOr } from "../../std/errors.ts"
@@ -6,12 +7,6 @@ import type { Content } from "../format/payload.ts"
 import type { ChartedField } from "./address.ts"
 
 const isSparkplug = (topic: string): boolean => sparkplugTopic(topic) !== undefined
-
-/** Reads a JSON pointer [RFC6901]. A person may have written a path with dots into the address instead. */
-const keysOf = (field: string): ReadonlyArray<string> =>
-  field.startsWith("/")
-    ? field.slice(1).split("/").map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"))
-    : field.split(".")
 
 export const fieldAt = (topic: string, path: ReadonlyArray<string>): ChartedField => ({
   topic,

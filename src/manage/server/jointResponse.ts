@@ -5,6 +5,7 @@ import type { ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { sumOf } from "../../std/collections.ts"
 import { errorMessage } from "../../std/errors.ts"
+import { unicodeEscape } from "../../std/text.ts"
 import type { All, Combining, Merged, Missing, NodeResponse, RequestParts } from "../combining.ts"
 import { comparePositions, type PageHead, type Position, readCursor, withinLimit } from "../pages.ts"
 import { bytesResponse } from "./bytesResponse.ts"
@@ -206,11 +207,7 @@ export const responseOf = (
 }
 
 /** Escapes all characters outside ASCII, because headers cannot contain them. */
-export const asciiJson = (value: unknown): string =>
-  JSON.stringify(value).replace(
-    /[^ -~]/g,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
-  )
+export const asciiJson = (value: unknown): string => JSON.stringify(value).replace(/[^ -~]/g, unicodeEscape)
 
 interface WantedPage {
   readonly limit: number

@@ -1,6 +1,7 @@
 // Writes the values of fields as CSV for a spreadsheet, one column for each field. The broker uses it for streams, and
 // the page for live values. Pure. No cell is a formula, and a number keeps all its digits.
 import { startsAsFormula, withoutInnerFormulas } from "../../platform/spreadsheetText.ts"
+import { unicodeEscape } from "../../std/text.ts"
 import { isDecimal } from "../topicTree/chartedNumber.ts"
 import type { ExportQuery } from "./api.ts"
 
@@ -25,6 +26,12 @@ export const columnOf = (key: string): Column => {
   return { topic, field: rest.join("#") }
 }
 
+/** `field` is a JSON pointer [RFC6901] if it begins with a slash. Otherwise dots separate its keys. */
+export const keysOf = (field: string): ReadonlyArray<string> =>
+  field.startsWith("/")
+    ? field.slice(1).split("/").map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"))
+    : field.split(".")
+
 /** Returns a narrow topic filter that matches all that these topics or filters match. "#" stands for any topic. */
 export const commonFilter = (filters: ReadonlyArray<string>): string => {
   const [first = [], ...others] = filters.map((filter) => filter.split("/"))
@@ -44,8 +51,6 @@ export type TableStyle = Pick<ExportQuery, "decimal" | "separator" | "time_zone"
 export const controlCharacter = /[^\P{Cc}\t\r\n]/u
 
 const controlCharacters = new RegExp(controlCharacter, "gu")
-
-const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`
 
 export class FieldTable {
   readonly separator: string
@@ -106,7 +111,7 @@ export class FieldTable {
   }
 
   private text(text: string): string {
-    return textCell(text.replace(controlCharacters, escaped), this.separator)
+    return textCell(text.replace(controlCharacters, unicodeEscape), this.separator)
   }
 
   private localTime(time: number): string {

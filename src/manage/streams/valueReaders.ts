@@ -17,6 +17,7 @@ import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ChartQuery } from "./api.ts"
+import { keysOf } from "./fieldTable.ts"
 import { openCursor } from "./openRange.ts"
 
 /** A payload is read in one step, which must stay short. A larger one is skipped. */
@@ -56,12 +57,6 @@ export interface ValueReader {
 
 /** Above this length, it is faster to read only the parts on the path. */
 const shortText = 4_096
-
-/** `field` is a JSON pointer [RFC6901] if it begins with a slash. Otherwise dots separate its keys. */
-const keysOf = (field: string): ReadonlyArray<string> =>
-  field.startsWith("/")
-    ? field.slice(1).split("/").map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"))
-    : field.split(".")
 
 const partOf = (value: Json | undefined, key: string): Json | undefined => {
   if (typeof value !== "object" || value === null || value instanceof Decimal) return undefined
