@@ -25,8 +25,7 @@ export interface Assignment {
 }
 
 /** True for a table, but not for a list or a date. */
-export const isTree = (value: unknown): value is Tree =>
-  Predicate.isObject(value) && !Array.isArray(value) && !(value instanceof Date)
+export const isTree = (value: unknown): value is Tree => Predicate.isObject(value) && !(value instanceof Date)
 
 const emptyTree = (): Tree => Object.create(null)
 

@@ -62,7 +62,7 @@ const isAddress = (value: unknown): value is string => typeof value === "string"
 export const describeValue = (value: unknown): string => {
   if (value === null || value === undefined) return "nothing"
   if (value instanceof Date) return "a date"
-  if (Predicate.isObject(value) && !Array.isArray(value)) return "a table"
+  if (Predicate.isObject(value)) return "a table"
   const text = typeof value === "string" || Array.isArray(value)
     ? JSON.stringify(value, (_, one: unknown) => isAddress(one) ? shownAddress(one) : isTree(one) ? {} : one)
     : String(value)

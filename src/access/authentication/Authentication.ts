@@ -5,6 +5,7 @@
 import { Effect } from "effect"
 import { createHmac, randomBytes } from "node:crypto"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
+import { increment } from "../../std/collections.ts"
 import type { AuthUsersSettings } from "../authenticators/users/declaration.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
@@ -222,7 +223,7 @@ export class Authentication {
     const { clientId } = credentials
     const { forgotten } = this
     this.withdraw(inquiry)
-    this.waitingFor.set(clientId, (this.waitingFor.get(clientId) ?? 0) + 1)
+    increment(this.waitingFor, clientId)
     const leave = (): void => {
       inquiry.done = undefined
       const left = (this.waitingFor.get(clientId) ?? 1) - 1

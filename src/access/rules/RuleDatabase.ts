@@ -5,6 +5,7 @@
 // erased, because other nodes take the records one by one.
 import { Result, Schema } from "effect"
 import { randomBytes } from "node:crypto"
+import { increment } from "../../std/collections.ts"
 import { Signal } from "../../std/hooks.ts"
 import { InputError } from "../../std/InputError.ts"
 import type { RecordRow } from "../../store/Engine.ts"
@@ -94,7 +95,7 @@ export class RuleDatabase extends ReplicatedRecords<Ranked> {
   /** Later changes do not affect the result. */
   get list(): ReadonlyArray<KeptRule> {
     const counts = new Map<number, number>()
-    for (const { number } of this.rules) counts.set(number, (counts.get(number) ?? 0) + 1)
+    for (const { number } of this.rules) increment(counts, number)
     return this.rules.map((one) => counts.get(one.number) === 1 ? one : { ...one, number: aliasOf(one) })
   }
 

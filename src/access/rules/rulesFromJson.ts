@@ -58,7 +58,7 @@ const fromRules = (file: string, value: ReadonlyArray<unknown>): RuleFile | Inpu
   const rules: Array<Rule> = []
   let topics = 0
   for (const [index, one] of value.entries()) {
-    if (!Predicate.isObject(one) || Array.isArray(one)) {
+    if (!Predicate.isObject(one)) {
       return new InputError(`rule ${index + 1}: expected an object, got ${showValue(one)}`)
     }
     if (Object.keys(one).length > keysAtMost) return new InputError(`rule ${index + 1}: more than ${keysAtMost} keys`)

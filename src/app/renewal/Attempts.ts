@@ -4,6 +4,7 @@ import { Result, Schema } from "effect"
 import * as path from "node:path"
 import { readDataFile, replaceDataFile } from "../../platform/dataFiles.ts"
 import { readRoundedJson } from "../../platform/json/readJson.ts"
+import { backoffMillis } from "../../std/backoff.ts"
 import { tryOr } from "../../std/errors.ts"
 
 /** The attempts since the last success. Nodes send this to each other, so it may only gain fields. */
@@ -43,7 +44,7 @@ export const begun = (before: Attempts, now: number): Attempts => ({
   count: before.count + 1,
   since: before.count === 0 ? now : before.since,
   at: now,
-  waitMillis: Math.min(5_000 * 2 ** before.count, longestRetryMillis),
+  waitMillis: backoffMillis(5_000, longestRetryMillis, before.count),
   leastMillis: 0
 })
 

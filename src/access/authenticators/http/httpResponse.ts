@@ -37,7 +37,7 @@ export const verdictOf = ({ body: given, isJson, status }: HttpResponse): HttpVe
       // A damaged JSON object might have said "deny". A plain word counts, whatever its content type is.
       return /^[{["]/.test(body) ? new InputError("the response is no JSON") : plain(wordOf(body))
     }
-    if (Predicate.isObject(json) && !Array.isArray(json) && modernKeys.some((key) => Object.hasOwn(json, key))) {
+    if (Predicate.isObject(json) && modernKeys.some((key) => Object.hasOwn(json, key))) {
       return ofJson(json)
     }
     return plain(wordOf(typeof json === "string" ? json : ""))

@@ -175,8 +175,6 @@ const reasonOf = (error: unknown): string => {
 
 type Claims = { readonly [name: string]: unknown }
 
-const isClaims = (value: unknown): value is Claims => Predicate.isObject(value) && !Array.isArray(value)
-
 /**
  * `name` is a claim, or a path such as "/realm_access/acl". Returns undefined if the name is "" or the token has no
  * such claim.
@@ -186,7 +184,7 @@ const claimAt = (claims: Claims, name: string): unknown => {
   if (!name.startsWith("/")) return own(claims, name)
   let at: unknown = claims
   for (const key of name.slice(1).split("/")) {
-    if (!isClaims(at)) return undefined
+    if (!Predicate.isObject(at)) return undefined
     at = own(at, key)
   }
   return at
