@@ -3,8 +3,7 @@
 import { Console, Data, Effect } from "effect"
 import * as fs from "node:fs"
 import { AddressRange } from "../access/rules/AddressRange.ts"
-import { awaited } from "../access/rules/AskedRules.ts"
-import { brokersOwn } from "../access/rules/Authorization.ts"
+import { decideAccess } from "../access/rules/decideAccess.ts"
 import { makeRulesReaderAlone } from "../access/rules/makeRulesReader.ts"
 import { Permissions } from "../access/rules/Permissions.ts"
 import type { Action } from "../access/rules/Rule.ts"
@@ -12,7 +11,7 @@ import { type KeptRule, keptRuleOf, ruleFileOf, ruleKind } from "../access/rules
 import { RuleTexts } from "../access/rules/RuleTexts.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
-import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
+import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { eachRecord } from "../store/eachRecord.ts"
 import { storeFailure } from "../store/Engine.ts"
 import { storeFile } from "../store/openEngine.ts"
@@ -65,18 +64,7 @@ export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings
     certificateName: question.certificateName,
     superuser: false
   }, 0)
-  const ask = () =>
-    question.action === "publish" && isSystemTopic(question.topic)
-      ? brokersOwn
-      : question.action === "publish"
-      ? permissions.publish(question.topic, question.qos, question.retain)
-      : permissions.subscribe(question.topic, question.qos)
-  let decision = ask()
-  while (decision === awaited) {
-    yield* Effect.callback<void>((resume) => Effect.sync(permissions.fetch(() => resume(Effect.void))))
-    decision = ask()
-  }
-  const { allowed, by } = decision
+  const { allowed, by } = yield* decideAccess(permissions, question)
   yield* Console.log(`${allowed ? "allow" : "deny"}: ${by}`)
   const texts = new RuleTexts()
   for (const rule of kept) texts.add(rule)

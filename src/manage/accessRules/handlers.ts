@@ -2,13 +2,12 @@
 import { Effect } from "effect"
 import { isIP } from "node:net"
 import { isDeepStrictEqual } from "node:util"
-import { awaited } from "../../access/rules/AskedRules.ts"
-import { brokersOwn } from "../../access/rules/Authorization.ts"
+import { decideAccess } from "../../access/rules/decideAccess.ts"
 import { findCovered } from "../../access/rules/findCovered.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
-import { isSystemTopic, parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
+import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { inTimeSlices } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
 import { asRefused, Invalid, refuse, Refused } from "../errors.ts"
@@ -156,15 +155,7 @@ const testAccess = Effect.fnUntraced(function* (node: ManagedNode, question: Acc
     node.builtIn.users.find(auth_users.key === "client_id" ? clientId : userName ?? "")?.superuser === true
   const subject = { clientId, userName, address, listener, certificateName: undefined, superuser }
   const permissions = new Permissions(node.services.rules, subject, 0)
-  const ask = () => {
-    if (action === "subscribe") return permissions.subscribe(topic, Number(qos))
-    return isSystemTopic(topic) ? brokersOwn : permissions.publish(topic, Number(qos), retain === "true")
-  }
-  let decision = ask()
-  while (decision === awaited) {
-    yield* Effect.callback<void>((resume) => Effect.sync(permissions.fetch(() => resume(Effect.void))))
-    decision = ask()
-  }
+  const decision = yield* decideAccess(permissions, { action, qos: Number(qos), retain: retain === "true", topic })
   const text = node.builtIn.rules.texts.explain(decision.by)
   return { allowed: decision.allowed, by: decision.by, ...text === undefined ? {} : { by_text: text } }
 })
