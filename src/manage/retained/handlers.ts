@@ -78,14 +78,20 @@ export const removeAllRetained = Effect.fnUntraced(
       return yield* refuse(`${count} messages match, not ${confirm}. Nothing was deleted. Confirm the present number.`)
     }
     let deleted = 0
-    while (!deleting.done) {
-      const found = yield* runInSlices(node, () => nextMessages(deleting, matches))
-      // If a new message has replaced a counted one, the new message is not deleted.
-      const topics = found.filter((one) => retainer.get(one.topic) === one).map(({ topic }) => topic)
-      if (topics.length > 0) yield* publishEmpty(node, topics)
-      deleted += topics.length
-    }
-    yield* logChange(node, "retained messages deleted by the administrator", { filter, messages: deleted })
+    const deleteAll = Effect.gen(function* () {
+      while (!deleting.done) {
+        const found = yield* runInSlices(node, () => nextMessages(deleting, matches))
+        // If a new message has replaced a counted one, the new message is not deleted.
+        const topics = found.filter((one) => retainer.get(one.topic) === one).map(({ topic }) => topic)
+        if (topics.length > 0) yield* publishEmpty(node, topics)
+        deleted += topics.length
+      }
+    })
+    // A deletion that ends halfway needs its entry too.
+    yield* Effect.onExit(
+      deleteAll,
+      () => logChange(node, "retained messages deleted by the administrator", { filter, messages: deleted })
+    )
     return { matching: count, deleted }
   }
 )
