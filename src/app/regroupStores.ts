@@ -115,7 +115,7 @@ interface Member extends StoreOwner {
 
 const pollMillis = 20
 /** A wait ends when nothing has advanced for this time. */
-const patienceMillis = 15_000
+const timeoutMillis = 15_000
 
 /**
  * Runs a broker without listeners on each store of a regrouping, all in this process and under their former names. They
@@ -152,7 +152,7 @@ const exchange = Effect.fnUntraced(function* (
   leaving: ReadonlyArray<Member>
 ) {
   const all = [...staying, ...leaving]
-  if (!(yield* untilNone(() => unfinishedPairs(all), patienceMillis))) {
+  if (!(yield* untilNone(() => unfinishedPairs(all), timeoutMillis))) {
     return yield* new BrokerStartFailed({
       message: "the stores of former workers cannot be taken over: their members do not reach each other, see the log",
       exitCode: 69
@@ -243,7 +243,7 @@ const forgetNames = Effect.fnUntraced(function* (
     )
   for (const { node } of staying) node.lifecycle.isStopping = true
   for (const { node } of renamed) node.cluster.post(() => node.membership.leave())
-  yield* untilNone(countPairs(({ membership }, name) => membership.status(name) !== undefined), patienceMillis)
+  yield* untilNone(countPairs(({ membership }, name) => membership.status(name) !== undefined), timeoutMillis)
   for (const { node } of renamed) node.cluster.post(() => node.links.withdraw("this worker gets another name"))
-  yield* untilNone(countPairs(({ links }, name) => links.peers.has(name)), patienceMillis)
+  yield* untilNone(countPairs(({ links }, name) => links.peers.has(name)), timeoutMillis)
 })

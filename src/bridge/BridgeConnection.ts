@@ -28,7 +28,7 @@ import type { BridgeTally } from "./BridgeTally.ts"
 import { BridgeTranslation } from "./BridgeTranslation.ts"
 import { type RemoteAccess, remoteAccess } from "./remoteAccess.ts"
 import { RemoteConnection, type RemoteEnding, type RemoteOwner } from "./RemoteConnection.ts"
-import { loginOf, protocolsFor, RemoteHabits, sendsRetain, statusPayload } from "./remoteLogin.ts"
+import { loginOf, protocolsFor, RemoteCapabilities, sendsRetain, statusPayload } from "./remoteLogin.ts"
 import type { RemoteFilters } from "./RemoteSubscriptions.ts"
 import type { LoopWatch } from "./topics/LoopWatch.ts"
 import type { TopicMappings } from "./topics/TopicMappings.ts"
@@ -72,8 +72,8 @@ const lookMillis = 1_000
  * If this many connections in a row end without an acknowledgement, the bridge sends one message at a time. If as many
  * connections then end at the same message, the bridge drops it.
  */
-const barrenAllowed = 2
-const strikesAllowed = 3
+const maxUnacknowledgedConnections = 2
+const maxFailuresPerMessage = 3
 /** Limit of remembered topics whose messages were dropped. The next message with such a topic is dropped sooner. */
 const maxRefusedTopics = 1_000
 /** Limit of messages for `local_status_topic` that wait for a plugin. */
@@ -129,9 +129,9 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private tls: RemoteAccess["tls"] | undefined
   /** The subscriptions at each remote broker, by its address. */
   private readonly filtersAtRemotes = new Map<string, RemoteFilters>()
-  private readonly habitsOfRemotes = new Map<string, RemoteHabits>()
-  private barren = 0
-  private strikes = 0
+  private readonly capabilitiesOfRemotes = new Map<string, RemoteCapabilities>()
+  private unacknowledgedConnections = 0
+  private messageFailures = 0
   private readonly refusedTopics = new Set<string>()
 
   constructor(parts: ConnectionParts) {
@@ -165,7 +165,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     this.protocols = protocolsFor(parts.settings)
     this.protocolIndex = 0
     this.accepted.clear()
-    this.habitsOfRemotes.clear()
+    this.capabilitiesOfRemotes.clear()
     this.retryAt = 0
     this.stopAttempt()
     this.connection?.disconnect("the settings of the bridge have changed")
@@ -232,8 +232,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     return this.parts.settings.addresses[this.address] ?? ""
   }
 
-  private get habits(): RemoteHabits {
-    return getOrInsert(this.habitsOfRemotes, this.addressInUse, () => new RemoteHabits())
+  private get capabilities(): RemoteCapabilities {
+    return getOrInsert(this.capabilitiesOfRemotes, this.addressInUse, () => new RemoteCapabilities())
   }
 
   private get isLazy(): boolean {
@@ -249,8 +249,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     if (connection.isAccepted && now - connection.connectedAt >= goodAfterMillis) {
       this.backoffMillis = 0
       if (connection.isCautious) {
-        this.barren = 0
-        this.strikes = 0
+        this.unacknowledgedConnections = 0
+        this.messageFailures = 0
         return connection.disconnect("no message is in doubt any more")
       }
     }
@@ -356,9 +356,9 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   private connectionParts(access: RemoteAccess) {
     const { identity, loops, mappings, remoteClientId, settings, tally, ...consumer } = this.parts
     const { scheduler, settings: { connection }, topics } = consumer.services
-    const { habits } = this
+    const { capabilities } = this
     const limits = remoteLimits(settings.peer)
-    const login = habits.fitted(
+    const login = capabilities.fitted(
       loginOf(settings, this.protocols[this.protocolIndex], {
         ...access,
         clientId: remoteClientId,
@@ -369,7 +369,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     return {
       ...consumer,
       login,
-      habits,
+      capabilities,
       translation: new BridgeTranslation({
         mappings,
         tally,
@@ -386,7 +386,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
       remoteLimits: limits,
       connectTimeoutMillis: settings.connectTimeoutMillis,
       answerTimeoutMillis: settings.answerTimeoutMillis,
-      isCautious: this.barren >= barrenAllowed,
+      isCautious: this.unacknowledgedConnections >= maxUnacknowledgedConnections,
       atRemote: getOrInsert(this.filtersAtRemotes, this.addressInUse, () => new Map())
     }
   }
@@ -401,7 +401,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
   connectionReady(connection: RemoteConnection): void {
     this.tried = 0
     this.usedAt = this.scheduler.now
-    this.habits.mayHaveNewSession = false
+    this.capabilities.mayHaveNewSession = false
     if (this.isGuess) {
       this.protocolIndex = 0
       this.isGuess = false
@@ -423,8 +423,8 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
     if (this.connection !== connection) return
     this.connection = null
     this.detectPoisonMessage(connection, ending)
-    if (ending.step === "connack" && ending.reasonCode !== undefined) this.habits.refused(ending.reasonCode)
-    else if (ending.step !== "connected") this.habits.mayHaveNewSession = true
+    if (ending.step === "connack" && ending.reasonCode !== undefined) this.capabilities.refused(ending.reasonCode)
+    else if (ending.step !== "connected") this.capabilities.mayHaveNewSession = true
     if (!ending.isByRemote) {
       if (ending.step === "session") this.retryAt = this.scheduler.now + sessionRetryMillis
       this.enter("connecting", ending.reason)
@@ -486,20 +486,20 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
    */
   private detectPoisonMessage(connection: RemoteConnection, { mayBlameMessage, step }: RemoteEnding): void {
     if (connection.acknowledged > 0) {
-      this.barren = 0
-      this.strikes = 0
+      this.unacknowledgedConnections = 0
+      this.messageFailures = 0
       return
     }
     const { session } = this
     const sent = session?.details.outgoing?.inflight.inOrder().find(({ written }) => written)
     if (step !== "connected" || !mayBlameMessage || sent === undefined) return
     if (!connection.isCautious) {
-      this.barren++
+      this.unacknowledgedConnections++
       return
     }
     const topic = sent.message?.topic ?? ""
-    if (++this.strikes < strikesAllowed && !this.refusedTopics.has(topic)) return
-    this.strikes = 0
+    if (++this.messageFailures < maxFailuresPerMessage && !this.refusedTopics.has(topic)) return
+    this.messageFailures = 0
     if (this.refusedTopics.size < maxRefusedTopics) this.refusedTopics.add(topic)
     this.parts.tally.drop("refused", topic, "the remote broker closes the connection whenever it gets this message")
     const ack = sent.qos === 2 ? PacketType.Pubrec : PacketType.Puback

@@ -20,7 +20,7 @@ export class PacedOutlet extends Outlet {
   private usedMillis = 0
 
   /**
-   * `pausing` gets the time at which the next message may be sent. The owner of the outlet calls `goOn` at that time.
+   * `pausing` gets the time at which the next message may be sent. The owner of the outlet calls `resume` at that time.
    */
   constructor(
     socket: OutletSocket,
@@ -65,7 +65,7 @@ export class PacedOutlet extends Outlet {
   }
 
   /** The pause is over. */
-  goOn(): void {
+  resume(): void {
     if (!this.isPaused) this.drained()
   }
 }

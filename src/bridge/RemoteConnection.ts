@@ -343,7 +343,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     for (const packet of this.subscriptions.requests(connack)) this.outlet.appendBytes(packet)
     this.warnOf(this.subscriptions.unsupported(connack))
     const session = this.present
-    const isLost = !connack.sessionPresent || this.parts.habits.mayHaveNewSession
+    const isLost = !connack.sessionPresent || this.parts.capabilities.mayHaveNewSession
     if (session instanceof BridgeSession) session.command({ _tag: "Step", run: () => session.resendRetained(isLost) })
     // A message that may have ended earlier connections is sent only after this connection has proved to work.
     // Otherwise the message would be blamed for a network failure.
@@ -414,7 +414,7 @@ export class RemoteConnection extends SessionClient implements Publisher, Timed 
     }
     if (now >= this.pausedUntil) {
       this.pausedUntil = Infinity
-      this.paced?.goOn()
+      this.paced?.resume()
       this.session?.wake()
     }
     if (this.pingedAt !== 0 && now - this.pingedAt >= answerTimeoutMillis) {

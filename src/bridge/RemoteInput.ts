@@ -11,13 +11,13 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import type { TcpSocket } from "../platform/Tcp.ts"
 import { invariant } from "../std/invariant.ts"
 import type { BridgeTally } from "./BridgeTally.ts"
-import type { RemoteHabits, RemoteLogin } from "./remoteLogin.ts"
+import type { RemoteCapabilities, RemoteLogin } from "./remoteLogin.ts"
 
 export interface InputParts {
   readonly services: Pick<ConnectionServices, "counters" | "settings">
   readonly login: RemoteLogin
   readonly tally: BridgeTally
-  readonly habits: RemoteHabits
+  readonly capabilities: RemoteCapabilities
 }
 
 export class RemoteInput {
@@ -64,12 +64,12 @@ export class RemoteInput {
    * bring the same retained message.
    */
   private onOversized(topic: string, bytes: number): void {
-    const { habits, login: { maximumPacketSize, version }, tally } = this.parts
+    const { capabilities, login: { maximumPacketSize, version }, tally } = this.parts
     const error =
       `the remote broker sent a packet of ${bytes} bytes, and connection.max_packet_size is ${maximumPacketSize}`
     tally.drop("too_large", topic, error)
-    if (version !== 5 || habits.ignoresPacketSize) return
-    habits.ignoresPacketSize = true
+    if (version !== 5 || capabilities.ignoresPacketSize) return
+    capabilities.ignoresPacketSize = true
     this.breach = error
   }
 }

@@ -120,7 +120,7 @@ export const connectPacket = (login: RemoteLogin): Buffer => {
  * limits of a server only from CONNACK, and the will is in CONNECT already. Plain state of one BridgeConnection, for
  * one address.
  */
-export class RemoteHabits {
+export class RemoteCapabilities {
   /** The remote broker has sent a message above the Maximum Packet Size of the bridge. */
   ignoresPacketSize = false
   /** A CONNECT got no response. It may have begun a new session, which the next CONNACK calls present. */

@@ -20,7 +20,7 @@ import { keepsNothing, openReader } from "../store/workers/workerStores.ts"
 import { ExitCode, exitWith, orExit } from "../terminal/Exit.ts"
 import { plain } from "../terminal/render.ts"
 
-export interface Question {
+export interface AccessQuery {
   readonly client: string
   readonly user: string | undefined
   readonly address: string
@@ -35,7 +35,7 @@ export interface Question {
 /** No client could send this request, for example because the topic is invalid. */
 export class QuestionInvalid extends Data.TaggedError("QuestionInvalid")<{ readonly error: string }> {}
 
-const errorOf = ({ action, address, topic }: Question): string | undefined => {
+const errorOf = ({ action, address, topic }: AccessQuery): string | undefined => {
   if (AddressRange.parse(address) === undefined || address.includes("/")) {
     return `--address: expected an IP address, got ${address}`
   }
@@ -48,7 +48,7 @@ const errorOf = ({ action, address, topic }: Question): string | undefined => {
     : `expected a topic filter, got ${topic}`
 }
 
-export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings, question: Question) {
+export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings, question: AccessQuery) {
   const error = errorOf(question)
   if (error !== undefined) return yield* new QuestionInvalid({ error })
   const readRules = yield* makeRulesReaderAlone

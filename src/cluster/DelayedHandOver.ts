@@ -48,7 +48,7 @@ const keepAcks = requestKind<ReadonlyArray<Ack>, void>("delayed receipts")
 const chunkSize = { messages: 500, bytes: 256 * 1024 }
 /** A chunk without a response is sent again after the first time, and taken back after the second one, in ms. */
 const repeatMillis = 2_000
-const patienceMillis = 60_000
+const timeoutMillis = 60_000
 
 export class DelayedHandOver implements BusPart {
   readonly kinds = [FrameKind.TakesDelayed, FrameKind.DelayedChunk, FrameKind.DelayedAck]
@@ -111,7 +111,7 @@ export class DelayedHandOver implements BusPart {
     const { journal, log, now } = this.options
     const chunk = this.chunk ??= this.pack()
     if (chunk === undefined) return
-    if (now() - chunk.packedAt >= patienceMillis && !this.awaitsSuccessor(chunk)) {
+    if (now() - chunk.packedAt >= timeoutMillis && !this.awaitsSuccessor(chunk)) {
       const fields = { node: chunk.successor, messages: chunk.messages.length }
       log.warning("cluster: a node has not confirmed delayed messages, so both nodes may publish them", fields)
       this.takeBack(chunk)

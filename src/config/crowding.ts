@@ -17,7 +17,7 @@ export const slowdownOf = (settings: Settings, cores = availableParallelism()): 
 export const tickMillisAt = (slowdown: number): number => Math.min(longestTickMillis, tickMillis * slowdown)
 
 /** Without longer time limits, a busy worker would count as lost, and the repair would make all others busy too. */
-export const withPatience = (settings: Settings): Settings => {
+export const withLongerTimeouts = (settings: Settings): Settings => {
   const slowdown = slowdownOf(settings)
   const { cluster, overload } = settings
   return slowdown === 1 ? settings : {

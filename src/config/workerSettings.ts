@@ -5,7 +5,7 @@
 import * as path from "node:path"
 import { hostPort } from "../platform/hostPort.ts"
 import { isWindows } from "../platform/windows/isWindows.ts"
-import { withPatience } from "./crowding.ts"
+import { withLongerTimeouts } from "./crowding.ts"
 import { clusterListensOn, isOnNetwork, nodeNameOf } from "./nodeAddresses.ts"
 import { type NodeAddress, nodeAddressOf } from "./sections/cluster.ts"
 import type { ClusterSettings, Settings } from "./Settings.ts"
@@ -90,7 +90,7 @@ export const workerSettings = (settings: Settings): Settings => {
   const { worker, workers } = node
   if (worker === 0) return settings
   const others = Array.from({ length: workers }, (_, index) => index + 1).filter((one) => one !== worker)
-  return withPatience({
+  return withLongerTimeouts({
     ...settings,
     // In a cluster on the network the name comes from the address, as without workers. So it differs between machines.
     node: { ...node, name: nameOf(nodeNameOf(settings), worker), dataDir: workerDirectory(node.dataDir, worker) },

@@ -23,7 +23,7 @@ import { OutgoingAliases } from "../session/outgoing/OutgoingAliases.ts"
 import type { FollowedClient, Outlet } from "../session/outgoing/Outlet.ts"
 import { BridgeClientTranslation, type Translation } from "../session/Translation.ts"
 import { invariant } from "../std/invariant.ts"
-import { type ConnectingClient, goOnConnecting, validateFirstByte } from "./connect/checks.ts"
+import { type ConnectingClient, resumeConnecting, validateFirstByte } from "./connect/checks.ts"
 import { ConnectAttempt } from "./connect/ConnectAttempt.ts"
 import { type EnhancedAuth, type EnhancedStep, onlyAuth, withoutMethod } from "./connect/EnhancedAuth.ts"
 import { connectionLog } from "./connectionLog.ts"
@@ -255,7 +255,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   // --- one turn ----------------------------------------------------------------------------------------------------
 
   protected receive(): void {
-    if (this.phase === Phase.Closed) return this.isDraining ? this.goOnDraining() : this.stop()
+    if (this.phase === Phase.Closed) return this.isDraining ? this.resumeDraining() : this.stop()
     if (this.events.length > 0) this.takeEvents()
     if (this.attempt !== null) this.awaitAuthentication(this.attempt)
     for (; this.pings > 0; this.pings--) this.outlet.appendBytes(pingrespBuffer)
@@ -271,8 +271,8 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     }
     let isAllRead: boolean
     try {
-      this.ruleAsking?.goOn()
-      this.request?.goOn()
+      this.ruleAsking?.resume()
+      this.request?.resume()
       isAllRead = takeFrames(this, this.scheduler)
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error
@@ -393,7 +393,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.request = new FilterRequest(this, session, this.incoming, new RequestDecoder(this.reader, this.version, tag))
     if (!this.hasRequested) this.request.joinBatch()
     this.hasRequested = true
-    this.request.goOn()
+    this.request.resume()
   }
 
   private publishing(session: SessionHandle): Incoming {
@@ -437,11 +437,11 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     this.maximumPacketSize = packet.maximumPacketSize
     this.phase = Phase.Opening
     this.attempt = new ConnectAttempt(packet, this.listener.settings, this)
-    goOnConnecting(this, this.attempt, this.listener.sessions)
+    resumeConnecting(this, this.attempt, this.listener.sessions)
   }
 
   private awaitAuthentication(attempt: ConnectAttempt): void {
-    if (attempt.hasResult) goOnConnecting(this, attempt, this.listener.sessions)
+    if (attempt.hasResult) resumeConnecting(this, attempt, this.listener.sessions)
     else if (attempt.isAwaited && this.socketGone) this.finish()
   }
 
@@ -503,7 +503,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   private onAuth(packet: Auth): void {
     if (this.attempt !== null) {
       this.attempt.onAuth(packet)
-      return goOnConnecting(this, this.attempt, this.listener.sessions)
+      return resumeConnecting(this, this.attempt, this.listener.sessions)
     }
     if (this.enhanced === null) throw withoutMethod()
     this.reauthenticate(this.enhanced.onAuth(packet))
@@ -620,7 +620,7 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
     return this.incoming !== null && this.incoming.farewell !== null
   }
 
-  private goOnDraining(): void {
+  private resumeDraining(): void {
     if (!this.socketGone && this.incoming?.drain() === true && !this.idle.hasFired) return
     this.endDraining()
     this.wakeLast()

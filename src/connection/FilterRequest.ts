@@ -77,7 +77,7 @@ export class FilterRequest {
   }
 
   /** The connection calls this in each turn until the whole packet is read. Throws ProtocolError. */
-  goOn(): void {
+  resume(): void {
     if (this.isRead || this.awaitsBatch) return
     this.isRead = this.decoder.read(filtersRead)
     if (this.isRead) this.ask()
@@ -128,9 +128,9 @@ export class FilterRequest {
       refused = result
       wake?.()
     })
-    const goOn = (): void => this.subscribe(without(allowed, refused))
-    if (refused !== undefined) return goOn()
-    connection.asking.wait(goOn, (done) => {
+    const resume = (): void => this.subscribe(without(allowed, refused))
+    if (refused !== undefined) return resume()
+    connection.asking.wait(resume, (done) => {
       wake = done
       return () => {
         wake = undefined
@@ -187,11 +187,11 @@ const rewriting = (packet: Request, client: Requester, session: SessionHandle): 
   const { authorization } = client.services.rules
   if (packet._tag === "Subscribe") {
     const rewrite = (one: SubscriptionRequest) => toSubscribe(one, client)
-    const subscriptions = subscribes.goOn(packet, authorization, () => packet.subscriptions, rewrite)
+    const subscriptions = subscribes.resume(packet, authorization, () => packet.subscriptions, rewrite)
     return subscriptions && { ...packet, subscriptions }
   }
   const rewrite = (one: string) => toUnsubscribe(one, client, session)
-  const topicFilters = unsubscribes.goOn(packet, authorization, () => packet.topicFilters, rewrite)
+  const topicFilters = unsubscribes.resume(packet, authorization, () => packet.topicFilters, rewrite)
   return topicFilters && { ...packet, topicFilters }
 }
 

@@ -50,7 +50,7 @@ export class RuleAsking {
   }
 
   /** The connection calls it in each of its turns. */
-  goOn(): void {
+  resume(): void {
     const { responded, next } = this
     if (next === null || !responded) return
     this.next = null
@@ -88,7 +88,7 @@ export const permitted = (
 ): Subscribe | undefined => {
   const { mountpoint, services: { rules: { authorization }, settings }, subject } = asker
   const permissions = authorization.awaits ? asker.asking.permissions : known?.permissions ?? permissionsOf(asker)
-  const decisions = checks.goOn(
+  const decisions = checks.resume(
     packet,
     authorization,
     () => packet.subscriptions,

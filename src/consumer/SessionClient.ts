@@ -127,7 +127,7 @@ export abstract class SessionClient extends Actor implements ClientConnection {
     const { events } = this
     if (events.length > 0) this.events = []
     for (const event of events) this.take(event)
-    this.ruleAsking?.goOn()
+    this.ruleAsking?.resume()
   }
 
   private take(event: ConnectionEvent): void {

@@ -65,7 +65,7 @@ export interface ConnectionHost {
 type State = "waiting" | "responding" | "ending"
 
 const nothing = Buffer.alloc(0)
-const goOn = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n")
+const continueResponse = Buffer.from("HTTP/1.1 100 Continue\r\n\r\n")
 
 /** The time limit applies to each part of a response, not to the whole response, so a slow client can finish. */
 const partBytes = 256 * 1024
@@ -207,7 +207,7 @@ export class HttpConnection {
     this.request = request
     this.body = body
     if (body !== undefined && request.version === "1.1" && request.header("expect")?.toLowerCase() === "100-continue") {
-      this.socket.write(goOn, 0, goOn.length)
+      this.socket.write(continueResponse, 0, continueResponse.length)
     }
     return true
   }

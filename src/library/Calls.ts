@@ -11,7 +11,7 @@ import type { BrokerError, BrokerFunctions } from "./LibraryApi.ts"
 const warningWindowMillis = 10_000
 
 /** A function whose result the broker waits for. */
-export interface Question<A> {
+export interface AwaitedCall<A> {
   readonly name: string
   readonly call: () => unknown
   /** Throws if the result has no meaning. */
@@ -36,7 +36,7 @@ export class Calls {
   }
 
   /** Returns at once if the function does. The promise never rejects. */
-  ask<A>({ call, name, otherwise, read }: Question<A>): A | Promise<A> {
+  ask<A>({ call, name, otherwise, read }: AwaitedCall<A>): A | Promise<A> {
     const failed = (cause: unknown): A => {
       this.report(functionFailed(name, cause))
       return otherwise

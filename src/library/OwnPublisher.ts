@@ -67,7 +67,7 @@ export class OwnPublisher implements Task {
         if (services.scheduler.spend(stepsPerMessage)) return
       }
     } finally {
-      this.goOn()
+      this.resume()
     }
   }
 
@@ -81,7 +81,7 @@ export class OwnPublisher implements Task {
     this.pending.clear()
   }
 
-  private goOn(): void {
+  private resume(): void {
     if (this.taken * 2 >= this.waiting.length) {
       this.waiting = this.waiting.slice(this.taken)
       this.taken = 0

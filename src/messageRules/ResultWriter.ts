@@ -79,7 +79,7 @@ class Partition {
     this.waiting.push(taken)
     this.isHeldDue = true
     if (this.parent.settings.batchMillis === 0) this.go()
-    else if (this.waiting.length >= this.parent.fullBatch) this.goOn()
+    else if (this.waiting.length >= this.parent.fullBatch) this.resume()
     else this.startTimer()
   }
 
@@ -87,7 +87,7 @@ class Partition {
   go(): void {
     this.stopTimer()
     this.overdue = this.waiting.length
-    this.goOn()
+    this.resume()
   }
 
   private startTimer(): void {
@@ -100,7 +100,7 @@ class Partition {
   }
 
   /** Writes the next batch that is due, unless one is under way or the writer backs off after a failure. */
-  private goOn(): void {
+  private resume(): void {
     while (this.fiber === undefined && this.parent.mayWrite(this)) {
       const isHeld = this.hasDue
       const next = isHeld ? this.held.splice(0, 1) : this.cut.shift() ?? this.nextBatch()
@@ -155,7 +155,7 @@ class Partition {
       this.cut.unshift(batch.slice(0, middle), batch.slice(middle))
     } else this.settle(attempt, result.refused ?? new Map([[0, result]]))
     this.parent.responded()
-    this.goOn()
+    this.resume()
   }
 
   private settle(attempt: Attempt, refused: Refusals = new Map()): void {

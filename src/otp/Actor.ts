@@ -24,7 +24,7 @@ const parked = Effect.callback<void>((resume) => {
 type Life = Fiber.Fiber<unknown, unknown> & { actor?: Actor }
 
 const idle = 0
-const patient = 1
+const lowPriority = 1
 const queued = 2
 const urgent = 3
 
@@ -37,7 +37,7 @@ export abstract class Actor implements Task {
 
   readonly name: string
   protected readonly scheduler: Scheduler
-  private queueing: typeof idle | typeof patient | typeof queued | typeof urgent = idle
+  private queueing: typeof idle | typeof lowPriority | typeof queued | typeof urgent = idle
   private over = false
   /** Ends the fiber of the present life. */
   private resume: Resume | undefined = undefined
@@ -75,7 +75,7 @@ export abstract class Actor implements Task {
   /** Like `wake`, but the actor runs after all work that clients wait for. */
   wakeLast(): void {
     if (this.queueing !== idle || this.over) return
-    this.queueing = patient
+    this.queueing = lowPriority
     this.scheduler.enqueueLast(this)
   }
 

@@ -79,7 +79,7 @@ export class AdmissionQueue {
   /** The moving average of duration times weight. It is 0 until the first work has ended. */
   private workMillis = 0
   /** Clients with short time-outs lower it, until the queue has run empty. */
-  private patienceMillis = Infinity
+  private clientTimeoutMillis = Infinity
   private isBeginning = false
   private sweeper: ReturnType<typeof setTimeout> | undefined
 
@@ -132,7 +132,7 @@ export class AdmissionQueue {
     if (length >= maxWaiting) return "busy"
     // One waiter for each slot keeps the slots busy, however slow the work is.
     if (length < slots || maxWaitMillis === Infinity) return undefined
-    const mayWaitMillis = Math.min(this.patienceMillis, (maxWaitMillis - pastWaitMillis) * plannedPart)
+    const mayWaitMillis = Math.min(this.clientTimeoutMillis, (maxWaitMillis - pastWaitMillis) * plannedPart)
     return (length + 1) * this.workMillis / slots > mayWaitMillis ? "busy" : undefined
   }
 
@@ -191,7 +191,7 @@ export class AdmissionQueue {
   private leave(waiter: Waiter): void {
     const millis = performance.now() - waiter.since
     if (!this.remove(waiter) || millis < shortestTimeoutMillis) return
-    this.patienceMillis = Math.min(this.patienceMillis, millis / 2)
+    this.clientTimeoutMillis = Math.min(this.clientTimeoutMillis, millis / 2)
   }
 
   /** Refuses the waiters whose time is over: others have overtaken them, or the work has become slower. */
@@ -234,7 +234,7 @@ export class AdmissionQueue {
     try {
       while (this.running < this.limits.slots) {
         const next = this.takeTurn()
-        if (next === undefined) return void (this.patienceMillis = Infinity)
+        if (next === undefined) return void (this.clientTimeoutMillis = Infinity)
         this.remove(next)
         this.begin(next.request)
       }

@@ -68,7 +68,7 @@ export class Scheduler {
   private queued: Array<Task> = []
   private urgent: Array<Task> = []
   private urgentCursor = 0
-  private patient: Array<Task> = []
+  private lowPriority: Array<Task> = []
   private tidying: Array<Task> = []
   private tidyingCursor = 0
   private flushing: Array<Task> = []
@@ -130,7 +130,7 @@ export class Scheduler {
    * these tasks, so that none waits for ever.
    */
   enqueueLast(task: Task): void {
-    this.patient.push(task)
+    this.lowPriority.push(task)
     if (this.scheduled === undefined && !this.inTurn) this.schedule()
   }
 
@@ -191,8 +191,8 @@ export class Scheduler {
   }
 
   private clear(): void {
-    const { flushes, flushing, patient, queued, running, tidying, urgent } = this
-    for (const tasks of [queued, running, urgent, patient, tidying, flushes, flushing]) tasks.length = 0
+    const { flushes, flushing, lowPriority, queued, running, tidying, urgent } = this
+    for (const tasks of [queued, running, urgent, lowPriority, tidying, flushes, flushing]) tasks.length = 0
     this.cursor =
       this.urgentCursor =
       this.tidyingCursor =
@@ -213,7 +213,7 @@ export class Scheduler {
         while (this.runGeneration(deadline) && --generations > 0);
         // Limited to a tenth of a turn, because sockets with new data are more important.
         const end = this.readAt + this.turnMillis / 10
-        while (this.runPatient(end) && --generations > 0) this.runGeneration(end)
+        while (this.runLowPriority(end) && --generations > 0) this.runGeneration(end)
         break
       } catch (defect) {
         this.report(defect)
@@ -272,14 +272,14 @@ export class Scheduler {
   }
 
   /** Returns true if one of these tasks queued other tasks. */
-  private runPatient(end: number): boolean {
+  private runLowPriority(end: number): boolean {
     if (this.tidyingCursor === this.tidying.length) {
-      if (this.patient.length === 0) return false
+      if (this.lowPriority.length === 0) return false
       const spare = this.tidying
       spare.length = 0
-      this.tidying = this.patient
+      this.tidying = this.lowPriority
       this.tidyingCursor = 0
-      this.patient = spare
+      this.lowPriority = spare
     }
     while (this.tidyingCursor < this.tidying.length && this.readAt < end) {
       const task = this.tidying[this.tidyingCursor++]
@@ -325,7 +325,7 @@ export class Scheduler {
 
   private hasWork(): boolean {
     return this.cursor < this.running.length || this.queued.length > 0 || this.urgent.length > 0 ||
-      this.patient.length > 0 || this.tidyingCursor < this.tidying.length || this.flushes.length > 0
+      this.lowPriority.length > 0 || this.tidyingCursor < this.tidying.length || this.flushes.length > 0
   }
 
   private schedule(): void {

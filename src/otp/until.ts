@@ -6,10 +6,10 @@ const pollMillis = 20
 export const until = (holds: () => boolean, everyMillis = pollMillis): Effect.Effect<void> =>
   Effect.whileLoop({ while: () => !holds(), body: () => Effect.sleep(everyMillis), step: () => {} })
 
-/** Waits until the count is 0. Returns false if it has not reached a new low for `patienceMillis`. */
-export const untilNone = Effect.fnUntraced(function* (count: () => number, patienceMillis: number) {
+/** Waits until the count is 0. Returns false if it has not reached a new low for `stallMillis`. */
+export const untilNone = Effect.fnUntraced(function* (count: () => number, stallMillis: number) {
   let least = Infinity
-  for (let idleMillis = 0; idleMillis < patienceMillis; idleMillis += pollMillis) {
+  for (let idleMillis = 0; idleMillis < stallMillis; idleMillis += pollMillis) {
     const left = count()
     if (left === 0) return true
     if (left < least) [least, idleMillis] = [left, 0]

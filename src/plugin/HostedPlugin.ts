@@ -6,7 +6,7 @@ import type { EventLog } from "../metrics/EventLog.ts"
 import type { Origin } from "../mqtt/Message.ts"
 import { networkKey } from "../platform/addresses.ts"
 import { backoffMillis } from "../std/backoff.ts"
-import { type Deed, type Hook, type Outcome, pass, type PluginInfo, type Question } from "./calls.ts"
+import { type Hook, type HookCall, type Outcome, pass, type PluginInfo, type SideEffect } from "./calls.ts"
 import type { PluginResult, PluginTally } from "./PluginStatus.ts"
 
 /**
@@ -18,7 +18,7 @@ export interface PluginHost {
   /** True if many calls at once cost much less than each of them alone. */
   readonly takesBatches: boolean
   /** Calls `done` exactly once, either immediately or later. `origin` is the publisher or the client. */
-  ask(question: Question, done: (outcome: Outcome) => void, origin: Origin): void
+  ask(question: HookCall, done: (outcome: Outcome) => void, origin: Origin): void
   /** The calls of this hook that have not begun fail. */
   cancel(hook: Hook): void
   /** Waits until every call has its result. */
@@ -26,7 +26,7 @@ export interface PluginHost {
 }
 
 export interface HostEvents {
-  readonly deed: (deed: Deed) => void
+  readonly sideEffect: (sideEffect: SideEffect) => void
   /** The plugin has ended, and no call is known to be the cause. The host starts it again. */
   readonly crashed: (reason: string) => void
   /** The plugin has ended and cannot be started again. The host goes on trying. */
@@ -101,7 +101,7 @@ export class HostedPlugin {
   }
 
   /** Calls `done` exactly once, either immediately or later. `origin` is the publisher or the client. */
-  ask(question: Question, origin: Origin, done: (verdict: Verdict) => void): void {
+  ask(question: HookCall, origin: Origin, done: (verdict: Verdict) => void): void {
     if (this.successor !== undefined) return this.successor.ask(question, origin, done)
     const { hook } = question
     if (this.goneBecause !== undefined || this.failures[hook].isOff) {

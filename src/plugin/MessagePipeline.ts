@@ -98,7 +98,7 @@ export class MessagePipeline implements MessageHooks {
   }
 
   runAll(messages: ReadonlyArray<Message>, done: (results: ReadonlyArray<HookResult>) => void): void {
-    this.goOn([...messages], "", done)
+    this.resume([...messages], "", done)
   }
 
   whenDecided(source: object, done: () => void): (() => void) | undefined {
@@ -112,7 +112,7 @@ export class MessagePipeline implements MessageHooks {
 
   private runOne(message: Message, source: object): MaybeResult {
     const waiting: Waiting = { asked: message, result: undefined, wake: undefined }
-    this.goOn([message], "", (results) => {
+    this.resume([message], "", (results) => {
       waiting.result = results[0]
       waiting.wake?.()
     })
@@ -131,12 +131,12 @@ export class MessagePipeline implements MessageHooks {
    * Gives the messages to the plugin that follows the name `after`, and puts its results in their places. The plugin is
    * found by name, because a new version may have replaced it while an earlier plugin worked.
    */
-  private goOn(results: Array<HookResult>, after: string, done: (results: Array<HookResult>) => void): void {
+  private resume(results: Array<HookResult>, after: string, done: (results: Array<HookResult>) => void): void {
     const plugin = this.all.find(({ parts }) => parts.name > after)
     if (plugin === undefined) return done(results)
     let open = 1
     const onResult = (): void => {
-      if (--open === 0) this.goOn(results, plugin.parts.name, done)
+      if (--open === 0) this.resume(results, plugin.parts.name, done)
     }
     results.forEach((message, index) => {
       if (typeof message === "number" || !this.hookedBy(message.topicName).plugins.includes(plugin)) return

@@ -5,7 +5,7 @@
 import type { Origin } from "../mqtt/Message.ts"
 import { increment } from "../std/collections.ts"
 import type { Call } from "./batch.ts"
-import type { Hook, Outcome, Question } from "./calls.ts"
+import type { Hook, HookCall, Outcome } from "./calls.ts"
 import { senderOf } from "./HostedPlugin.ts"
 
 /** Further calls wait for the next batch. Unpacking a much larger one would look like a thread that hangs. */
@@ -54,7 +54,7 @@ export class OpenCalls {
   }
 
   /** Returns true if no other call waits to be sent. */
-  add(question: Question, origin: Origin, done: OpenCall["done"]): boolean {
+  add(question: HookCall, origin: Origin, done: OpenCall["done"]): boolean {
     if (this.calls.size === 0 && this.suspects.size > 0) this.suspects.clear()
     const id = this.lastId = this.lastId % 0x3fff_ffff + 1
     const call = { id, question, origin, done, isSent: false, company: callsPerBatch }

@@ -4,14 +4,22 @@
 // last one, or is late.
 import { Buffer } from "node:buffer"
 import { sumOf } from "../std/collections.ts"
-import { type Deed, failed, late, type MessageInput, type Outcome, type PluginStart, type Question } from "./calls.ts"
+import {
+  failed,
+  type HookCall,
+  late,
+  type MessageInput,
+  type Outcome,
+  type PluginStart,
+  type SideEffect
+} from "./calls.ts"
 import { HookMessage } from "./HookMessage.ts"
 import { type LoadedPlugin, loadPlugin, reasonOf } from "./loadPlugin.ts"
 import type { Context, NewMessage } from "./PluginApi.ts"
 import { isPromise, isQoS, payloadOf, readOutcome, shown, topicError } from "./readOutcome.ts"
 
 interface Call {
-  readonly question: Question
+  readonly question: HookCall
   readonly done: (outcome: Outcome) => void
   readonly id: number
 }
@@ -34,12 +42,16 @@ export class PluginRunner {
   }
 
   /** Rejects with PluginError. `file` is an absolute path. */
-  static async load(start: PluginStart, deed: (deed: Deed) => void): Promise<PluginRunner> {
-    return new PluginRunner(await loadPlugin(start.file, start.name), contextOf(start, deed), start.timeLimitMillis)
+  static async load(start: PluginStart, sideEffect: (sideEffect: SideEffect) => void): Promise<PluginRunner> {
+    return new PluginRunner(
+      await loadPlugin(start.file, start.name),
+      contextOf(start, sideEffect),
+      start.timeLimitMillis
+    )
   }
 
   /** Calls `done` at once if the hook returns at once. */
-  ask(question: Question, done: (outcome: Outcome) => void, id = 0): void {
+  ask(question: HookCall, done: (outcome: Outcome) => void, id = 0): void {
     const call = { question, done, id }
     if (question.hook !== "onMessage") return void this.run(call)
     const { clientId } = question.input
@@ -90,18 +102,21 @@ export class PluginRunner {
   }
 }
 
-const contextOf = ({ maxStateBytes, node, settings, state }: PluginStart, deed: (deed: Deed) => void): Context => {
-  const log = (level: "info" | "warning") => (text: string) => deed({ _tag: "Log", level, text: String(text) })
+const contextOf = (
+  { maxStateBytes, node, settings, state }: PluginStart,
+  sideEffect: (sideEffect: SideEffect) => void
+): Context => {
+  const log = (level: "info" | "warning") => (text: string) => sideEffect({ _tag: "Log", level, text: String(text) })
   return {
     node,
     settings,
-    publish: (message) => deed(publication(message)),
+    publish: (message) => sideEffect(publication(message)),
     log: { info: log("info"), warning: log("warning") },
-    state: stateOf(new Map(state), maxStateBytes, deed)
+    state: stateOf(new Map(state), maxStateBytes, sideEffect)
   }
 }
 
-const publication = ({ payload, qos = 0, retain = false, topic }: NewMessage): Deed => {
+const publication = ({ payload, qos = 0, retain = false, topic }: NewMessage): SideEffect => {
   const error = topicError(topic)
   const bytes = payloadOf(payload)
   if (error !== undefined) throw new TypeError(`publish: ${error}`)
@@ -110,7 +125,11 @@ const publication = ({ payload, qos = 0, retain = false, topic }: NewMessage): D
   return { _tag: "Publish", topic, payload: bytes, qos, retain: retain === true }
 }
 
-const stateOf = (values: Map<string, string>, maxBytes: number, deed: (deed: Deed) => void): Context["state"] => {
+const stateOf = (
+  values: Map<string, string>,
+  maxBytes: number,
+  sideEffect: (sideEffect: SideEffect) => void
+): Context["state"] => {
   const sizeOf = (key: string, json: string | undefined): number =>
     json === undefined ? 0 : Buffer.byteLength(key) + Buffer.byteLength(json)
   let bytes = sumOf(values, ([key, json]) => sizeOf(key, json))
@@ -127,14 +146,14 @@ const stateOf = (values: Map<string, string>, maxBytes: number, deed: (deed: Dee
       if (values.get(key) === json) return
       bytes = after
       values.set(key, json)
-      deed({ _tag: "State", key, json })
+      sideEffect({ _tag: "State", key, json })
     },
     delete: (key) => {
       const json = values.get(key)
       if (json === undefined) return
       bytes -= sizeOf(key, json)
       values.delete(key)
-      deed({ _tag: "State", key, json: null })
+      sideEffect({ _tag: "State", key, json: null })
     },
     keys: () => [...values.keys()]
   }

@@ -15,7 +15,7 @@ import { excessOf, type MessageLimits, messageLimitsOf } from "../publish/messag
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, brokerSource } from "../publish/Source.ts"
 import { ascending } from "../std/collections.ts"
-import { type Deed, type Question, startOf } from "./calls.ts"
+import { type HookCall, type SideEffect, startOf } from "./calls.ts"
 import { openGuardWarning } from "./checkPlugins.ts"
 import { HostedPlugin, type HostEvents, type PluginHost, type Verdict } from "./HostedPlugin.ts"
 import type { PluginError } from "./loadPlugin.ts"
@@ -202,7 +202,7 @@ export class Plugins implements Extension {
       const fork = yield* FiberSet.makeRuntime()
       // A host reports failures only after it was opened.
       const events: HostEvents = {
-        deed: (deed) => this.carryOut(name, deed),
+        sideEffect: (sideEffect) => this.carryOut(name, sideEffect),
         crashed: (reason) => plugin.failed(reason),
         gone: (reason) => plugin.gone(reason),
         back: () => plugin.back()
@@ -255,20 +255,23 @@ export class Plugins implements Extension {
     })
   }
 
-  private carryOut(name: string, deed: Deed): void {
+  private carryOut(name: string, sideEffect: SideEffect): void {
     const { log, scheduler } = this.services
-    switch (deed._tag) {
+    switch (sideEffect._tag) {
       case "Log":
         // Each plugin has its own log message, so that a noisy plugin cannot suppress the lines of other plugins.
-        return log[deed.level](`plugin ${name}`, { text: deed.text })
+        return log[sideEffect.level](`plugin ${name}`, { text: sideEffect.text })
       case "State":
-        return this.states.set(name, deed.key, deed.json)
+        return this.states.set(name, sideEffect.key, sideEffect.json)
       case "Publish":
-        return scheduler.enqueue({ run: () => this.publish(name, deed) })
+        return scheduler.enqueue({ run: () => this.publish(name, sideEffect) })
     }
   }
 
-  private publish(plugin: string, { payload, qos, retain, topic }: Extract<Deed, { readonly _tag: "Publish" }>): void {
+  private publish(
+    plugin: string,
+    { payload, qos, retain, topic }: Extract<SideEffect, { readonly _tag: "Publish" }>
+  ): void {
     const { counters, log, scheduler: { now } } = this.services
     const refused = (reason: string): void =>
       log.about(plugin, "warning", "message of a plugin refused", { plugin, topic, reason })
@@ -302,7 +305,7 @@ const clientOf = ({ address = "", clientId, listener = "", userName }: Subject):
 const askEach = (
   plugins: ReadonlyArray<HostedPlugin>,
   client: Subject,
-  question: Question,
+  question: HookCall,
   done: (refused: Refused | undefined, plugin: string) => void
 ): void => {
   const [plugin, ...others] = plugins

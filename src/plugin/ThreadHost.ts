@@ -12,12 +12,12 @@ import { packCalls } from "./batch.ts"
 import {
   failed,
   type Hook,
+  type HookCall,
   late,
   type Outcome,
   pass,
   type PluginInfo,
-  type PluginStart,
-  type Question
+  type PluginStart
 } from "./calls.ts"
 import { type HostEvents, pluginBackoffMillis, type PluginHost } from "./HostedPlugin.ts"
 import { PluginError } from "./loadPlugin.ts"
@@ -27,7 +27,7 @@ import type { FromThread, ThreadData } from "./pluginThread.ts"
 /** A plugin may open connections while it is loaded. */
 const loadMillis = 10_000
 /** A thread that is blocked outside of a call may unpack a batch, so the broker waits a little longer. */
-const patienceMillis = 250
+const graceMillis = 250
 
 const tooMany: Outcome = {
   _tag: "Refuse",
@@ -105,7 +105,7 @@ export class ThreadHost implements PluginHost {
 
   // --- calls -------------------------------------------------------------------------------------------------------
 
-  ask(question: Question, done: (outcome: Outcome) => void, origin: Origin = ""): void {
+  ask(question: HookCall, done: (outcome: Outcome) => void, origin: Origin = ""): void {
     if (this.isGone) return done(failed("it has ended"))
     if (this.calls.size === 0) {
       this.movedAt = performance.now()
@@ -127,12 +127,12 @@ export class ThreadHost implements PluginHost {
     this.thread?.postMessage(packCalls(batch), [])
   }
 
-  private take({ deeds, isFree, passed, replies }: Extract<FromThread, { readonly _tag: "Done" }>): void {
+  private take({ sideEffects, isFree, passed, replies }: Extract<FromThread, { readonly _tag: "Done" }>): void {
     if (isFree) {
       this.isBusy = false
       this.send()
     }
-    for (const deed of deeds) this.events.deed?.(deed)
+    for (const sideEffect of sideEffects) this.events.sideEffect?.(sideEffect)
     for (const id of passed) this.calls.complete(id, pass)
     for (const { id, outcome } of replies) this.calls.complete(id, outcome)
     if (this.calls.size === 0) this.isIdle.openUnsafe()
@@ -270,8 +270,8 @@ export class ThreadHost implements PluginHost {
           before = { running, ticks }
           this.movedAt = performance.now()
         }
-        const patience = running === 0 ? timeLimitMillis + patienceMillis : timeLimitMillis
-        if (performance.now() - this.movedAt >= patience) return { outcome: late, running }
+        const timeoutMillis = running === 0 ? timeLimitMillis + graceMillis : timeLimitMillis
+        if (performance.now() - this.movedAt >= timeoutMillis) return { outcome: late, running }
       }
     })
   }

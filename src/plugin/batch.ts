@@ -1,10 +1,10 @@
 // The form in which calls go to the thread of a plugin. Copying an object with bytes to another thread is expensive, so
 // the usual messages become one text and one block of bytes. Pure.
-import { type MessageInput, ownBytes, type Question } from "./calls.ts"
+import { type HookCall, type MessageInput, ownBytes } from "./calls.ts"
 
 export interface Call {
   readonly id: number
-  readonly question: Question
+  readonly question: HookCall
 }
 
 export interface Batch {
@@ -26,7 +26,7 @@ type Packed = readonly [
   payloadLength: number
 ]
 
-type MessageQuestion = Extract<Question, { readonly hook: "onMessage" }>
+type MessageQuestion = Extract<HookCall, { readonly hook: "onMessage" }>
 
 /** The payload of a message points into the bytes that the broker has received. */
 export const withOwnBytes = ({ hook, input }: MessageQuestion): MessageQuestion => ({

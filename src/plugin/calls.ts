@@ -10,7 +10,7 @@ export interface MessageInput extends Omit<Message, "text" | "json" | "propertie
   readonly properties: Properties | null
 }
 
-export type Question =
+export type HookCall =
   | { readonly hook: "onMessage"; readonly input: MessageInput }
   | { readonly hook: "onConnect"; readonly input: Client }
   | { readonly hook: "onSubscribe"; readonly input: Subscription }
@@ -34,7 +34,7 @@ export const late: Outcome = { _tag: "Late" }
 export const failed = (reason: string): Outcome => ({ _tag: "Failed", reason })
 
 /** A side effect of a plugin. */
-export type Deed =
+export type SideEffect =
   | {
     readonly _tag: "Publish"
     readonly topic: string

@@ -15,14 +15,14 @@ const loaded = new Map<string, { readonly text: string; readonly path: string }>
 const seen = new Set<string>()
 let copies = 0
 
-const loadAgain = Effect.fnUntraced(function* (start: PluginStart, deed: HostEvents["deed"]) {
+const loadAgain = Effect.fnUntraced(function* (start: PluginStart, sideEffect: HostEvents["sideEffect"]) {
   const { file } = start
   const text = yield* Effect.tryPromise({ try: () => readFile(file, "utf8"), catch: PluginError.of })
   const before = loaded.get(file)
   const path = before?.text === text ? before.path : seen.has(file) ? yield* copyOf(file) : file
   seen.add(file)
   const runner = yield* Effect.tryPromise({
-    try: () => PluginRunner.load({ ...start, file: path }, deed),
+    try: () => PluginRunner.load({ ...start, file: path }, sideEffect),
     catch: PluginError.of
   })
   loaded.set(file, { text, path })
@@ -43,7 +43,7 @@ const copyOf = (file: string) => {
 
 export const openInProcess = Effect.fnUntraced(function* (start: PluginStart, events: HostEvents) {
   let isOver = false
-  const runner = yield* loadAgain(start, (deed) => isOver || events.deed(deed))
+  const runner = yield* loadAgain(start, (sideEffect) => isOver || events.sideEffect(sideEffect))
   yield* Effect.addFinalizer(() => Effect.sync(() => isOver = true))
   return {
     info: runner.info,

@@ -3,7 +3,7 @@
 import { parentPort, workerData } from "node:worker_threads"
 import { canInterruptThreads, runInterruptibly } from "../platform/busyThreads.ts"
 import { type Batch, unpackCalls } from "./batch.ts"
-import { type Deed, type Outcome, ownBytes, type PluginInfo, type PluginStart } from "./calls.ts"
+import { type Outcome, ownBytes, type PluginInfo, type PluginStart, type SideEffect } from "./calls.ts"
 import { PluginError, reasonOf } from "./loadPlugin.ts"
 import { PluginRunner } from "./PluginRunner.ts"
 
@@ -29,7 +29,7 @@ export type FromThread =
     /** The ids of the calls that change nothing. Most are of this kind, and numbers are cheap to send. */
     readonly passed: ReadonlyArray<number>
     readonly replies: ReadonlyArray<Reply>
-    readonly deeds: ReadonlyArray<Deed>
+    readonly sideEffects: ReadonlyArray<SideEffect>
     /** The thread has called the hooks for the whole batch, and takes the next one. */
     readonly isFree: boolean
   }
@@ -49,17 +49,17 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
   }
   let passed: Array<number> = []
   let replies: Array<Reply> = []
-  let deeds: Array<Deed> = []
+  let sideEffects: Array<SideEffect> = []
   let isDue = false
   let isBusy = false
   let flushedAt = 0
   const flush = (isFree: boolean): void => {
     flushedAt = performance.now()
-    if (!isFree && passed.length === 0 && replies.length === 0 && deeds.length === 0) return
-    send({ _tag: "Done", passed, replies, deeds, isFree })
+    if (!isFree && passed.length === 0 && replies.length === 0 && sideEffects.length === 0) return
+    send({ _tag: "Done", passed, replies, sideEffects, isFree })
     passed = []
     replies = []
-    deeds = []
+    sideEffects = []
   }
   /** Sends results and side effects that occur between two batches. */
   const flushSoon = (): void => {
@@ -72,13 +72,19 @@ const serve = async ({ progress, start }: ThreadData): Promise<void> => {
   }
   // A promise that nobody awaits is a bug in one call. The thread can go on.
   process.on("unhandledRejection", (error) => {
-    deeds.push({ _tag: "Log", level: "warning", text: `a promise that nobody awaits has failed: ${reasonOf(error)}` })
+    sideEffects.push({
+      _tag: "Log",
+      level: "warning",
+      text: `a promise that nobody awaits has failed: ${reasonOf(error)}`
+    })
     flushSoon()
   })
   let runner: PluginRunner
   try {
-    runner = await PluginRunner.load(start, (deed) => {
-      deeds.push(deed._tag === "Publish" ? { ...deed, payload: ownBytes(deed.payload) } : deed)
+    runner = await PluginRunner.load(start, (sideEffect) => {
+      sideEffects.push(
+        sideEffect._tag === "Publish" ? { ...sideEffect, payload: ownBytes(sideEffect.payload) } : sideEffect
+      )
       flushSoon()
     })
   } catch (error) {

@@ -72,8 +72,8 @@ export interface RemoteRoutes {
   changed(filter: string): void
   /** Returns true if a new connection has to wait for a batch before it reads its CONNECT. Then it is woken later. */
   holdsConnect(connection: { wake(): void }): boolean
-  /** Returns true if the first SUBSCRIBE of a connection has to wait for a batch. Then `goOn` is called later. */
-  holdsSubscribe(goOn: () => void): boolean
+  /** Returns true if the first SUBSCRIBE of a connection has to wait for a batch. Then `resume` is called later. */
+  holdsSubscribe(resume: () => void): boolean
   /** A member has joined or left this shared group. With `size` 0 the group is gone. */
   groupChanged(group: SharedGroup): void
   readonly otherMembers: OtherMembers

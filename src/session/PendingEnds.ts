@@ -8,7 +8,7 @@ import type { Timed, Timer, TimerWheel } from "../otp/TimerWheel.ts"
 import { SetOnce } from "../std/hooks.ts"
 
 /** How long a round waits for the rules, and then for the other nodes, in ms. */
-const patienceMillis = 1_000
+const timeoutMillis = 1_000
 
 /** Something that a round waits for. Returns false if there is no need. Otherwise it calls `done` in a later turn. */
 export type Awaited = (done: () => void) => boolean
@@ -68,21 +68,21 @@ export class PendingEnds {
     this.scheduler.enqueue({ run: () => this.awaitAll(this.rules.value?.() ?? [], awaitPeers) })
   }
 
-  private awaitAll(all: ReadonlyArray<Awaited>, goOn: () => void): void {
+  private awaitAll(all: ReadonlyArray<Awaited>, resume: () => void): void {
     let timer: Timer<Timed> | undefined
     const stopWaiting = () => {
       if (timer === undefined) return
       this.wheel.cancel(timer)
       timer = undefined
-      this.scheduler.enqueue({ run: goOn })
+      this.scheduler.enqueue({ run: resume })
     }
     let open = 0
     const done = () => {
       if (--open === 0) stopWaiting()
     }
     for (const awaited of all) if (awaited(done)) open++
-    if (open === 0) goOn()
-    else timer = this.wheel.schedule(this.scheduler.now + patienceMillis, { onTimer: stopWaiting })
+    if (open === 0) resume()
+    else timer = this.wheel.schedule(this.scheduler.now + timeoutMillis, { onTimer: stopWaiting })
   }
 
   private finish(round: Round): void {

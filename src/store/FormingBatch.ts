@@ -18,7 +18,7 @@ import { contentOf, publisherWithOwner } from "./storedMessage.ts"
 
 const noIdentifiers: ReadonlyArray<number> = []
 /** Number of finished deliveries at which the arrays are compacted. */
-const struckWorthClosing = 1_024
+const compactFromCancelled = 1_024
 /**
  * The estimated size of a row without its texts and bytes. It accounts for memory and for the event loop's work at the
  * commit.
@@ -47,7 +47,7 @@ export class FormingBatch {
   private readonly subscriptions = new Map<string, SubscriptionChange>()
   private readonly pubrels = new Map<number, Changes["awaitingPubrel"][number]>()
   private readonly records = new Map<string, Changes["records"][number]>()
-  private struck = 0
+  private cancelled = 0
 
   session(row: SessionRow): void {
     if (!this.sessions.has(row.session)) this.bytes += rowBytes * 2
@@ -126,12 +126,12 @@ export class FormingBatch {
    * A delivery of this batch has finished. It will not be written, and neither will its message if no other delivery
    * needs it.
    */
-  strike(delivery: DurableDelivery): void {
+  cancel(delivery: DurableDelivery): void {
     invariant(delivery.recorded.users > 0, "a message has a user for each of its deliveries")
     delivery.recorded.users--
     this.bytes -= rowBytes
-    if (++this.struck < struckWorthClosing || this.struck * 2 < this.deliveries.length) return
-    this.struck = 0
+    if (++this.cancelled < compactFromCancelled || this.cancelled * 2 < this.deliveries.length) return
+    this.cancelled = 0
     this.deliveries = this.deliveries.filter((one) => !one.done)
     this.messages = this.messages.filter(({ message, recorded }) => {
       if (recorded.users > 0) return true

@@ -314,7 +314,7 @@ export class Journal implements Task {
     if (!isDeferred) this.endedIn = this.olderEndedIn = this.batch
     else if (isPuback && this.scheduler.now - deferral.madeAt <= promptMillis) deferral.notPrompt--
     if (delivery.batch !== this.batch) return this.finish(delivery, deferral)
-    this.forming.strike(delivery)
+    this.forming.cancel(delivery)
     this.counters.store_deliveries_struck_total++
     if (isDeferred) this.deferrals?.ended(!counts)
   }

@@ -10,13 +10,13 @@ const mayEndSoon = ({ kind }: StoreFailure): boolean =>
   kind === "unreachable" || kind === "locked" || kind === "read_only"
 
 export class Outage {
-  private readonly patienceMillis: number
+  private readonly timeoutMillis: number
   private waitedMillis = 0
   /** The failure of the last attempt. Null if no attempt of this batch has failed. */
   failure: StoreFailure | null = null
 
-  constructor(patienceMillis: number) {
-    this.patienceMillis = patienceMillis
+  constructor(timeoutMillis: number) {
+    this.timeoutMillis = timeoutMillis
   }
 
   /** Called at each tick while a batch waits for its commit. */
@@ -35,8 +35,8 @@ export class Outage {
 
   /** Why the store counts as down. Null while it is worth waiting for. */
   get verdict(): StoreFailure | null {
-    const { failure, patienceMillis, waitedMillis } = this
-    if (waitedMillis <= patienceMillis) return failure === null || mayEndSoon(failure) ? null : failure
-    return failure ?? storeFailure("unreachable", `the store has not finished a commit in ${patienceMillis / 1000} s`)
+    const { failure, timeoutMillis, waitedMillis } = this
+    if (waitedMillis <= timeoutMillis) return failure === null || mayEndSoon(failure) ? null : failure
+    return failure ?? storeFailure("unreachable", `the store has not finished a commit in ${timeoutMillis / 1000} s`)
   }
 }

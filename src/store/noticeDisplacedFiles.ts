@@ -6,7 +6,7 @@ import { filesOf } from "./sqlite/SqliteEngine.ts"
 import { awaitBatch } from "./whenCommitted.ts"
 
 /** The writer may be busy, or its disk may hang. */
-const patienceMillis = 200
+const timeoutMillis = 200
 
 /** The engines whose writer has not responded yet. A writer that hangs must not collect requests. */
 const asked = new WeakSet<Engine>()
@@ -24,5 +24,5 @@ export const noticeDisplacedFiles = Effect.fnUntraced(function* (engine: Engine 
     }),
     Effect.forkDetach
   )
-  yield* Effect.timeoutOption(Fiber.await(check), patienceMillis)
+  yield* Effect.timeoutOption(Fiber.await(check), timeoutMillis)
 })

@@ -30,7 +30,7 @@ const readAheadBytes = 16 * 1024 * 1024
 /** A pass that nobody waits for rests this many times as long as it works. */
 const restFactor = 19
 const longestRestMillis = 200
-const patienceMillis = 500
+const timeoutMillis = 500
 const keepMillis = 60 * 60_000
 /** A full tree starts anew at this age, so that old topics do not keep new ones out. */
 const renewMillis = 10 * 60_000
@@ -336,7 +336,7 @@ export class KeptTopics {
     })
     // A pass that has begun earlier does not read the latest messages.
     const passes = this.pass === undefined ? awaitPass : Effect.andThen(awaitPass, awaitPass)
-    if (Option.isSome(yield* Effect.timeoutOption(passes, patienceMillis))) return !this.hasFailed
+    if (Option.isSome(yield* Effect.timeoutOption(passes, timeoutMillis))) return !this.hasFailed
     if (this.pass !== undefined) this.pass.isLong = true
     return false
   })

@@ -172,7 +172,7 @@ class Node {
       const kept = { message, target: toRoutes, level, sequence, recipients: undefined, forward: null, storeFirst }
       return this.forwarder.keep(stream, kept) ?? forward
     }
-    this.forwarder.loose(stream, message, toRoutes)
+    this.forwarder.bestEffort(stream, message, toRoutes)
     return forward
   }
 
@@ -493,7 +493,7 @@ describe("Forwarder", () => {
       now: network.now - 5_000
     })
     const target = { routes: false, groups: ["$share/g/t/+", "$queue/#"], hops: 2 }
-    a.forwarder.loose(a.forwarder.stream("b"), message, target)
+    a.forwarder.bestEffort(a.forwarder.stream("b"), message, target)
     a.turn()
     network.advance(10)
     assert.deepStrictEqual(seen?.target, target)
@@ -503,7 +503,7 @@ describe("Forwarder", () => {
     assert.strictEqual(seen?.message.properties?.messageExpiryInterval, 60)
     const left = (seen?.message.expiresAt ?? 0) - (network.now - 600_000)
     assert.isAtMost(Math.abs(left - 55_000), 20)
-    a.forwarder.loose(a.forwarder.stream("b"), message, { ...toRoutes, groups: noGroupKeys })
+    a.forwarder.bestEffort(a.forwarder.stream("b"), message, { ...toRoutes, groups: noGroupKeys })
     a.turn()
     network.advance(10)
     assert.deepStrictEqual(seen?.target, toRoutes)

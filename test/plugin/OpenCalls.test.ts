@@ -1,14 +1,14 @@
 // A model of a thread in which some calls hang, with or without a trace of their cause.
 import { assert, describe, it } from "@effect/vitest"
-import { late, type Outcome, pass, type Question } from "../../src/plugin/calls.ts"
+import { type HookCall, late, type Outcome, pass } from "../../src/plugin/calls.ts"
 import { type OpenCall, OpenCalls } from "../../src/plugin/OpenCalls.ts"
 
-const message = (clientId: string, topic: string, payload = new Uint8Array()): Question => ({
+const message = (clientId: string, topic: string, payload = new Uint8Array()): HookCall => ({
   hook: "onMessage",
   input: { topic, payload, qos: 0, retain: false, clientId, userName: undefined, receivedAt: 0, properties: null }
 })
 
-const connect = (clientId: string): Question => ({
+const connect = (clientId: string): HookCall => ({
   hook: "onConnect",
   input: { clientId, userName: undefined, address: "", listener: "" }
 })
@@ -17,9 +17,9 @@ class Model {
   readonly results: Array<string> = []
   threads = 1
   private readonly calls = new OpenCalls()
-  private readonly hanging = new Map<Question, "at once" | "later">()
+  private readonly hanging = new Map<HookCall, "at once" | "later">()
 
-  add(name: string, question: Question, hangs?: "at once" | "later"): void {
+  add(name: string, question: HookCall, hangs?: "at once" | "later"): void {
     if (hangs !== undefined) this.hanging.set(question, hangs)
     const { clientId } = question.input
     this.calls.add(

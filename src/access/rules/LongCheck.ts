@@ -20,7 +20,7 @@ export class LongCheck<Key extends WeakKey, Filter, Result> {
    * Returns a result for each filter. Undefined: there is more to do, so the caller has to call again in a later turn.
    * If the rules have changed, the check starts again.
    */
-  goOn(
+  resume(
     key: Key,
     authorization: Authorization,
     list: () => ReadonlyArray<Filter>,

@@ -54,9 +54,8 @@ export const shareStreams = Effect.fnUntraced(function* (
   }
   const requests = new StreamRequests(node.requests, streams.local)
 
-  const patientUntil = scheduler.refresh() + startMillis
-  const whenLinked = (member: string) =>
-    until(() => links.peers.has(member) || scheduler.now >= patientUntil, pollMillis)
+  const deadline = scheduler.refresh() + startMillis
+  const whenLinked = (member: string) => until(() => links.peers.has(member) || scheduler.now >= deadline, pollMillis)
   const sourceOf = (member: string): LogSource => {
     const settings = introductions.details.get(member)?.settings
     const isFormer = settings !== undefined && settings.size > 0 && !settings.has("streams")

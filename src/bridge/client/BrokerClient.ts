@@ -1,6 +1,6 @@
 // An ordinary MQTT client that connects, subscribes and publishes. `emqttd pub`, `sub`, `bench` and `copy` use it, and
 // `bridge test` does on a socket of its own. Each request gets exactly one response or fails, at the latest when the
-// broker has been silent for `patienceMillis`.
+// broker has been silent for `timeoutMillis`.
 import { decodeAcknowledgement, writeAcknowledgement } from "../../mqtt/acknowledgement.ts"
 import { ByteReader } from "../../mqtt/ByteReader.ts"
 import { decodeConnack } from "../../mqtt/decodeConnack.ts"
@@ -52,7 +52,7 @@ const success: ReasonCodes = [0]
 
 type Waiter = Omit<PromiseWithResolvers<ReasonCodes>, "promise">
 
-const patienceMillis = 30_000
+const timeoutMillis = 30_000
 /** After DISCONNECT, the broker has this time to close the connection. */
 const farewellMillis = 1_000
 /** Pending responses are stored by packet identifier. CONNACK has none, so it uses this key. */
@@ -122,7 +122,7 @@ export class BrokerClient {
     const client = new BrokerClient(hostPort(broker.host, broker.port), socket, session, watch)
     client.isConnected = false
     socket.once(broker.tls === undefined ? "connect" : "secureConnect", () => client.isConnected = true)
-    socket.setTimeout(patienceMillis, () => {
+    socket.setTimeout(timeoutMillis, () => {
       if (client.waiting.size + client.pings.length > 0) client.end("the broker does not respond", "ETIMEDOUT")
     })
     socket.on("data", (chunk: Buffer) => client.onData(chunk))

@@ -30,7 +30,7 @@ import {
   loginOf,
   type LoginParts,
   protocolsFor,
-  RemoteHabits,
+  RemoteCapabilities,
   type RemoteLogin
 } from "../remoteLogin.ts"
 import { bridgeOptions, unsupportedReason } from "../RemoteSubscriptions.ts"
@@ -102,12 +102,12 @@ export const tryRemote = Effect.fnUntraced(function* (dryRun: DryRun) {
   if (address instanceof InputError) return yield* new StepFailed({ step: "name", code: "", reason: address.reason })
   yield* findName(dryRun, address)
   const protocols = protocolsFor(dryRun.settings)
-  const habits = new RemoteHabits()
+  const capabilities = new RemoteCapabilities()
   for (let index = 0, isFirst = true; index < protocols.length; isFirst = false) {
     const wanted = dryRunLogin(dryRun, loginOf(dryRun.settings, protocols[index], { ...dryRun, ...dryRun.access }))
     const isLast = index === protocols.length - 1
     const next = yield* Effect.scoped(
-      converse({ ...dryRun, login: habits.fitted(wanted), habits, isFirst, isLast }, address)
+      converse({ ...dryRun, login: capabilities.fitted(wanted), capabilities, isFirst, isLast }, address)
     )
     if (next === "done") return
     // The bridge also tries the next version if the remote broker does not know this one, or if it closes the
@@ -144,7 +144,7 @@ const findName = ({ onStep, settings }: DryRun, { host }: DialAddress) =>
 
 interface Attempt extends DryRun {
   readonly login: RemoteLogin
-  readonly habits: RemoteHabits
+  readonly capabilities: RemoteCapabilities
   /** The steps before CONNACK are reported only once. */
   readonly isFirst: boolean
   readonly isLast: boolean
@@ -170,8 +170,8 @@ const converse = Effect.fnUntraced(function* (attempt: Attempt, address: DialAdd
   const { reasonCode, reasonString } = connack
   if (reasonCode !== ReasonCode.Success) {
     if (!isLast && reasonCode === ReasonCode.UnsupportedProtocolVersion) return "another version"
-    attempt.habits.refused(reasonCode)
-    if (!connectPacket(attempt.habits.fitted(login)).equals(connectPacket(login))) return "less"
+    attempt.capabilities.refused(reasonCode)
+    if (!connectPacket(attempt.capabilities.fitted(login)).equals(connectPacket(login))) return "less"
     const more = reasonString === "" ? "" : ` (${reasonString})`
     const reason = `the remote broker refuses the client ${login.clientId}: ${reasonName(reasonCode)}${more}`
     return yield* new StepFailed({ step: "connack", code: reasonName(reasonCode), reason })

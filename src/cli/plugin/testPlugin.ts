@@ -5,7 +5,7 @@ import { Buffer } from "node:buffer"
 import { basename, extname, resolve } from "node:path"
 import type { LoadedSettings } from "../../config/loadSettings.ts"
 import { matches, validateTopicName } from "../../mqtt/Topic.ts"
-import { type Deed, type MessageInput, type Outcome, startOf } from "../../plugin/calls.ts"
+import { type MessageInput, type Outcome, type SideEffect, startOf } from "../../plugin/calls.ts"
 import { ThreadHost } from "../../plugin/ThreadHost.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 
@@ -23,14 +23,16 @@ const levels = { "0": 0, "1": 1, "2": 2 } as const
 
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("utf8")
 
-const deedLine = (deed: Deed): string => {
-  switch (deed._tag) {
+const sideEffectLine = (sideEffect: SideEffect): string => {
+  switch (sideEffect._tag) {
     case "Log":
-      return `log ${deed.level}: ${deed.text}`
+      return `log ${sideEffect.level}: ${sideEffect.text}`
     case "State":
-      return deed.json === null ? `state: ${deed.key} is deleted` : `state: ${deed.key} = ${deed.json}`
+      return sideEffect.json === null
+        ? `state: ${sideEffect.key} is deleted`
+        : `state: ${sideEffect.key} = ${sideEffect.json}`
     case "Publish":
-      return `publishes: ${deed.topic} ${textOf(deed.payload)}`
+      return `publishes: ${sideEffect.topic} ${textOf(sideEffect.payload)}`
   }
 }
 
@@ -64,7 +66,7 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
     properties: null
   }
   const host = yield* Effect.catch(
-    ThreadHost.open(() => start, { deed: (deed) => console.log(deedLine(deed)) }),
+    ThreadHost.open(() => start, { sideEffect: (sideEffect) => console.log(sideEffectLine(sideEffect)) }),
     (error) => exitWith(ExitCode.Configuration, [`emqttd: ${file}: ${error.message}`])
   )
   const { info } = host

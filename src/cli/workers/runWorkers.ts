@@ -122,8 +122,8 @@ export const runWorkers = (
       const gone = Effect.gen(function* () {
         while (pool.size > 0) yield* Queue.take(endings)
       })
-      const patience = shutdownDelayMillis + shutdownTimeoutMillis + graceMillis
-      const done = yield* Effect.interruptible(gone).pipe(Effect.timeoutOption(patience))
+      const timeout = shutdownDelayMillis + shutdownTimeoutMillis + graceMillis
+      const done = yield* Effect.interruptible(gone).pipe(Effect.timeoutOption(timeout))
       if (done._tag === "None") {
         const late = [...pool.keys()].join(", ")
         yield* Effect.logWarning("killing workers that did not stop within node.shutdown_timeout", {

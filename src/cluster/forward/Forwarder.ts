@@ -1,6 +1,6 @@
 // Sends messages to other nodes and receives theirs: a PeerStream for each node that gets messages, a Reception for
 // each that sends them. Plain code in the cluster's turns. A publisher's turn takes a position and queues its message
-// (`nextSequence`, `stream`, `keep`, `loose`), and sessions and the management API read positions and sizes.
+// (`nextSequence`, `stream`, `keep`, `bestEffort`), and sessions and the management API read positions and sizes.
 // Invariants: a message with QoS 1 or 2 is kept until the peer's sessions have it. It is kept on disk if a session is
 // durable. The peer takes each message once. The messages of one publisher stay in order.
 import type { Buffer } from "node:buffer"
@@ -142,9 +142,9 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
   }
 
   /** Queues a message that is sent with the next flush, or dropped and counted. */
-  loose(stream: PeerStream, message: Message, target: Target): void {
+  bestEffort(stream: PeerStream, message: Message, target: Target): void {
     this.wake()
-    stream.pushLoose(message, target)
+    stream.pushBestEffort(message, target)
   }
 
   /** Keeps a message until the peer has it. Returns what to wait for, or null if the message is not kept. */

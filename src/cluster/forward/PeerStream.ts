@@ -22,7 +22,7 @@ import {
   toRoutes
 } from "./Entry.ts"
 import { beginMessages, frameBytes, type Progress, writeRun, writeSlack } from "./forwardFrames.ts"
-import { type LooseCounts, LooseRuns } from "./LooseRuns.ts"
+import { type BestEffortCounts, BestEffortRuns } from "./BestEffortRuns.ts"
 import { Outbox, type OutboxLimits, type OutboxOwner } from "./Outbox.ts"
 import { type NodeNames, outboxKey, outboxKind, outboxValue } from "./outboxRecords.ts"
 import { Overtaking } from "./Overtaking.ts"
@@ -34,7 +34,7 @@ export interface StreamLimits extends OutboxLimits {
   readonly maxMessageBytes: number
 }
 
-export interface StreamCounts extends LooseCounts {
+export interface StreamCounts extends BestEffortCounts {
   forward_resent_total: number
   forward_stored_total: number
   forward_dropped_full_total: number
@@ -93,7 +93,7 @@ export class PeerStream {
    */
   private withdrawnIn = 0
   private readonly outbox: Outbox
-  private readonly loose: LooseRuns
+  private readonly bestEffort: BestEffortRuns
   private readonly overtaking: Overtaking
   /** The peer has the entries up to this position, but its store stalls. Null: it acknowledges as usual. */
   private heldUpTo: Position | null = null
@@ -127,7 +127,7 @@ export class PeerStream {
     this.limits = limits
     this.counts = counts
     this.owner = owner
-    this.loose = new LooseRuns(counts)
+    this.bestEffort = new BestEffortRuns(counts)
     this.overtaking = new Overtaking(epoch, journal)
     this.outbox = new Outbox(peer, limits, owner)
   }
@@ -160,15 +160,15 @@ export class PeerStream {
 
   // --- messages in -------------------------------------------------------------------------------------------------
 
-  /** Appends a QoS 0 message to the last run. If it returns false, call `pushLoose`. */
+  /** Appends a QoS 0 message to the last run. If it returns false, call `pushBestEffort`. */
   follow(message: Message): boolean {
-    return this.loose.extend(message, toRoutes)
+    return this.bestEffort.extend(message, toRoutes)
   }
 
   /** Takes a message that needs only QoS 0 on the peer. It is sent with the next flush or dropped. */
-  pushLoose(message: Message, target: Target): void {
-    if (this.loose.extend(message, target) || this.isTooLong(message)) return
-    this.loose.push(message, target)
+  pushBestEffort(message: Message, target: Target): void {
+    if (this.bestEffort.extend(message, target) || this.isTooLong(message)) return
+    this.bestEffort.push(message, target)
   }
 
   /** Returns the Forward to wait for, or null if the message is dropped and counted. */
@@ -370,7 +370,7 @@ export class PeerStream {
       }
       if (this.barriers.length > 0) this.passBarriers()
     }
-    if (!this.loose.isEmpty) this.sendLoose(bus, writer, now)
+    if (!this.bestEffort.isEmpty) this.sendBestEffort(bus, writer, now)
     return waits
   }
 
@@ -393,8 +393,8 @@ export class PeerStream {
       slackMillis = Math.min(slackMillis, entry.slackMillis)
     }
     if (slackMillis > 0) writeSlack(writer, slackMillis)
-    if (index === this.entries.length && writer.length < frameBytes && !this.loose.isEmpty) {
-      this.loose.write(writer, now, frameBytes)
+    if (index === this.entries.length && writer.length < frameBytes && !this.bestEffort.isEmpty) {
+      this.bestEffort.write(writer, now, frameBytes)
     }
     if (!bus.send(this.peer, FrameKind.Messages, writer.written())) return false
     this.counts.forward_sent_total += sent
@@ -406,18 +406,18 @@ export class PeerStream {
     return true
   }
 
-  private sendLoose(bus: Bus, writer: BodyWriter, now: number): void {
-    const { loose } = this
-    while (!loose.isEmpty) {
-      if (!this.ready || bus.isCongested(this.peer)) return loose.drop()
+  private sendBestEffort(bus: Bus, writer: BodyWriter, now: number): void {
+    const { bestEffort } = this
+    while (!bestEffort.isEmpty) {
+      if (!this.ready || bus.isCongested(this.peer)) return bestEffort.drop()
       beginMessages(writer, { epoch: this.epoch, sequence: 0 })
       const { forward_sent_total } = this.counts
-      loose.write(writer, now, frameBytes)
+      bestEffort.write(writer, now, frameBytes)
       if (bus.send(this.peer, FrameKind.Messages, writer.written())) continue
       // The frame was not sent.
       this.counts.forward_dropped_qos0_total += this.counts.forward_sent_total - forward_sent_total
       this.counts.forward_sent_total = forward_sent_total
-      return loose.drop()
+      return bestEffort.drop()
     }
   }
 
@@ -528,7 +528,7 @@ export class PeerStream {
   /** The peer will never come back. Messages of shared groups go to other members, and all others are dropped. */
   drop(): void {
     const lost = this.takeAll()
-    this.loose.forget()
+    this.bestEffort.forget()
     for (const entry of lost) {
       if (this.returns(entry)) this.giveBack(entry)
       else this.withdraw(entry)

@@ -30,8 +30,8 @@ export class ClientPacer {
     this.longestBeatMillis = Math.max(usualBeatMillis, ticks * tickMillisAt(slowdown))
   }
 
-  /** Returns true if the client has to wait. Then `goOn` is called when its batch begins. */
-  holds(goOn: () => void, peers: number, now: number): boolean {
+  /** Returns true if the client has to wait. Then `resume` is called when its batch begins. */
+  holds(resume: () => void, peers: number, now: number): boolean {
     if (peers < fewestPeers) return false
     const left = Math.max(0, this.clients - (now - this.countedAt) * framesPerMilli / peers)
     // The count stops a little above the burst, so the pauses end soon after the load.
@@ -39,7 +39,7 @@ export class ClientPacer {
     this.countedAt = now
     if (this.clients <= burstClients) return false
     if (this.waiting.length === fullBatch) this.release()
-    if (this.waiting.push(goOn) === 1) this.timer = setTimeout(this.release, untilBeat(now, this.beatMillis(peers)))
+    if (this.waiting.push(resume) === 1) this.timer = setTimeout(this.release, untilBeat(now, this.beatMillis(peers)))
     return true
   }
 
@@ -51,6 +51,6 @@ export class ClientPacer {
 
   private readonly release = (): void => {
     clearTimeout(this.timer)
-    for (const goOn of this.waiting.splice(0)) goOn()
+    for (const resume of this.waiting.splice(0)) resume()
   }
 }

@@ -166,8 +166,8 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
     return this.connects.holds(() => connection.wake(), this.options.bus.peers.size, this.options.now())
   }
 
-  holdsSubscribe(goOn: () => void): boolean {
-    return this.subscribes.holds(goOn, this.options.bus.peers.size, this.options.now())
+  holdsSubscribe(resume: () => void): boolean {
+    return this.subscribes.holds(resume, this.options.bus.peers.size, this.options.now())
   }
 
   /** Shared groups do not report when a member connects or disconnects. So each tick compares the counts. */
@@ -404,7 +404,7 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
     const { level, message, target } = peerMessage
     const stream = this.streams[node] ?? this.stream(node)
     if (message.qos === 0 || level === RouteLevel.QoS0) {
-      forwarder.loose(stream, message, target)
+      forwarder.bestEffort(stream, message, target)
       return true
     }
     const forward = forwarder.keep(stream, peerMessage)
@@ -422,7 +422,7 @@ export class ClusterRoutes implements RemoteRoutes, Routing, BusPart {
     const target = { routes: false, groups: [key], hops }
     const stream = this.stream(node)
     if (message.qos === 0) {
-      forwarder.loose(stream, message, target)
+      forwarder.bestEffort(stream, message, target)
       return null
     }
     const sequence = forwarder.nextSequence()

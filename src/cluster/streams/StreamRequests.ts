@@ -4,19 +4,19 @@ import { Effect } from "effect"
 import { RecordReader } from "../../store/records/RecordReader.ts"
 import { RecordWriter } from "../../store/records/RecordWriter.ts"
 import type { LocalSource } from "../../stream/reading/LocalSource.ts"
-import type { Absence, LogSource, Question, Questions, Responses } from "../../stream/reading/LogSource.ts"
+import type { Absence, LogRequestName, LogRequests, LogSource, Responses } from "../../stream/reading/LogSource.ts"
 import { FrameKind } from "../Bus.ts"
 import type { PeerRequests } from "../requests/PeerRequests.ts"
 import { longFrames, requestKind } from "../requests/RequestKind.ts"
 
 interface Asked {
-  readonly kind: Question
-  readonly question: Questions[Question]
+  readonly kind: LogRequestName
+  readonly question: LogRequests[LogRequestName]
   /** The time of the node that asks. */
   readonly now?: number | undefined
 }
 
-type StreamResponse = { readonly answer: Responses[Question] } | { readonly absence: Absence }
+type StreamResponse = { readonly answer: Responses[LogRequestName] } | { readonly absence: Absence }
 
 /** The time for a response beside the time that a `watch` may wait. */
 const responseMillis = 5_000
@@ -69,7 +69,7 @@ export class StreamRequests {
   sourceOf(node: string): LogSource {
     const { local, requests } = this
     return {
-      ask: Effect.fnUntraced(function* <Kind extends Question>(kind: Kind, question: Questions[Kind]) {
+      ask: Effect.fnUntraced(function* <Kind extends LogRequestName>(kind: Kind, question: LogRequests[Kind]) {
         const limitMillis = responseMillis + ("millis" in question ? question.millis : 0)
         const result = yield* Effect.promise((signal) =>
           requests.ask(streamRequest, node, { kind, question, now: local.now() }, { limitMillis, signal })

@@ -297,7 +297,7 @@ function checkOwnBridge({ connect, connection }: ConnectAttempt): CheckResult {
 }
 
 // --- from the checks to the session ----------------------------------------------------------------------------------
-// The connection calls `goOnConnecting` with the CONNECT, and again when a result is there. It sends AUTH packets if
+// The connection calls `resumeConnecting` with the CONNECT, and again when a result is there. It sends AUTH packets if
 // the client has to prove its identity.
 // The session is requested once, and only after all checks have passed.
 
@@ -317,7 +317,7 @@ export interface ConnectingClient extends ClientConnection {
 }
 
 /** Runs the checks until one refuses the client, one has to wait, or all have passed. */
-export const goOnConnecting = (connection: ConnectingClient, attempt: ConnectAttempt, sessions: Sessions): void => {
+export const resumeConnecting = (connection: ConnectingClient, attempt: ConnectAttempt, sessions: Sessions): void => {
   const isFirstCall = attempt.passed === 0 && attempt.connection.refusal === undefined
   const result = (isFirstCall ? sessions.admission.refusalBeforeLogin(attempt.connect) : undefined) ??
     checkConnect(attempt)

@@ -61,7 +61,7 @@ export class WaitingPublishes {
   /** Waits for the step of `publish` that has returned `later`, and then publishes the message again. */
   wait(): void {
     const { hooks } = this.services.publish
-    this.connection.awaitResults(() => this.goOn(), (done) => whenHookDecides(hooks, this.handler, done))
+    this.connection.awaitResults(() => this.resume(), (done) => whenHookDecides(hooks, this.handler, done))
   }
 
   /** Reads the PUBLISH packets that follow the first one, and gives their messages to the plugins together. */
@@ -74,8 +74,8 @@ export class WaitingPublishes {
       isDone = true
       wake?.()
     })
-    if (isDone) return this.goOn()
-    this.connection.awaitResults(() => this.goOn(), (done) => {
+    if (isDone) return this.resume()
+    this.connection.awaitResults(() => this.resume(), (done) => {
       wake = done
       return () => {
         wake = undefined
@@ -124,7 +124,7 @@ export class WaitingPublishes {
     return undefined
   }
 
-  private goOn(): void {
+  private resume(): void {
     const { handler, packets } = this
     for (let next = packets[this.handled]; next !== undefined; next = packets[this.handled]) {
       if (!handler.handleReceived(next, this.results[this.handled])) return this.wait()

@@ -7,7 +7,7 @@ import { route } from "../state/route.ts"
 import { Shared, useShared } from "../state/Shared.ts"
 import { texts } from "../texts.ts"
 import { Card } from "../widgets/Card.tsx"
-import { type Question, question } from "../widgets/Dialog.tsx"
+import { type DialogContent, question } from "../widgets/Dialog.tsx"
 import { Badge, showError, type Tone } from "../widgets/notices.tsx"
 import { Name, Paragraph, Text } from "../widgets/Text.tsx"
 import { renewForms } from "./basis.tsx"
@@ -19,7 +19,7 @@ const saved = new Shared<(ConfigChanged & { readonly undone: ConfigChange["undo"
 let savedAt = ""
 route.listeners.add(() => location.hash !== savedAt && saved.set(undefined))
 
-export type Confirmation = Pick<Question, "words" | "subject">
+export type Confirmation = Pick<DialogContent, "words" | "subject">
 
 interface Saving {
   /** Runs when the change is stored. It may open another part, which then shows the outcome. */

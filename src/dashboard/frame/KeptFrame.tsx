@@ -16,7 +16,7 @@ export const discardFrame = (): void => render(null, frame)
 question.listeners.add(() => login.value === null && question.set(undefined))
 
 /** A link names no person, so any administrator may go on after it. */
-const mayGoOn = ({ name, role }: Login): boolean =>
+const mayContinue = ({ name, role }: Login): boolean =>
   role === owner?.role && (name === owner.name || owner.name === "login link")
 
 interface Props {
@@ -37,7 +37,7 @@ export const KeptFrame = ({ Content, user }: Props) => {
     }
   }, [])
   useLayoutEffect(() => {
-    if (!mayGoOn(user)) discardFrame()
+    if (!mayContinue(user)) discardFrame()
     owner = user
     render(<Content user={user} />, frame)
   }, [user])

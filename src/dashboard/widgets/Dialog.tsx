@@ -23,17 +23,17 @@ interface Confirmation extends Pick<FormProps, "isDangerous" | "run"> {
 }
 
 /** A dialog with fields is a form, so it names its section of the manual. */
-export type Question =
+export type DialogContent =
   & Confirmation
   & (
     | { readonly children?: undefined; readonly manual?: undefined }
     | { readonly children: ComponentChildren; readonly manual: ManualSection }
   )
 
-export const question = new Shared<Question | undefined>(undefined)
+export const question = new Shared<DialogContent | undefined>(undefined)
 
 /** A button that opens a confirmation dialog. Viewers do not see it. */
-export const Action = (asked: Question) =>
+export const Action = (asked: DialogContent) =>
   mayChange() ? <button onClick={() => question.set(asked)}>{asked.words.verb}</button> : null
 
 export const Dialog = () => {
@@ -42,7 +42,7 @@ export const Dialog = () => {
   return asked === undefined ? null : <OpenDialog key={asked} {...asked} />
 }
 
-const OpenDialog = ({ children, isDangerous = false, isQuiet, manual, run, subject, words }: Question) => {
+const OpenDialog = ({ children, isDangerous = false, isQuiet, manual, run, subject, words }: DialogContent) => {
   const dialog = useRef<HTMLDialogElement>(null)
   useLayoutEffect(() => dialog.current?.showModal(), [])
   const close = () => dialog.current?.close()

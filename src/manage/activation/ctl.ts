@@ -28,7 +28,7 @@ const words = {
 } as const
 
 /** A script may have inherited a terminal at which nobody sits. */
-const patience = "30 seconds"
+const timeout = "30 seconds"
 
 const consequenceLines = ({ consequences }: Activation) => consequences.map((line) => `  ${plain(line)}`)
 
@@ -71,7 +71,7 @@ export const offerActivation = Effect.fnUntraced(function* (subject: Subject, is
   if (activation === undefined || activation.active) return
   const mayAsk = activation.obstacle === undefined && (yield* canAsk)
   const answer = Effect.map(
-    Effect.timeoutOption(confirm(subject, activation), patience),
+    Effect.timeoutOption(confirm(subject, activation), timeout),
     Option.getOrElse(() => false)
   )
   if (isConfirmed || (mayAsk && (yield* answer))) {

@@ -111,11 +111,11 @@ const join = Effect.fnUntraced(function* (clusteredNode: ClusteredNode, all: Set
   const refusal = refusalOf(dialLimits, path === undefined ? address : { path })
   if (refusal !== undefined) return yield* refuse(refusal.message)
   const target = yield* inClusterTurn(clusteredNode, () => clusteredNode.join({ ...address, dialLimits }))
-  for (let left = Math.min(settings.connectTimeoutMillis, longestMillis); left > 0; left -= patienceMillis) {
+  for (let left = Math.min(settings.connectTimeoutMillis, longestMillis); left > 0; left -= pollMillis) {
     if (target.name === self) return yield* refuse(`${text}: that is this node itself`)
     if (target.name !== undefined && links.peers.has(target.name)) return { node: target.name }
     if (target.failures > 0) return yield* refuse(`${text}: ${target.lastReason}`)
-    yield* Effect.sleep(patienceMillis)
+    yield* Effect.sleep(pollMillis)
   }
   return yield* refuse(`${text}: no response in time, the node keeps trying`)
 })
@@ -218,7 +218,7 @@ const memberOf = (
 }
 
 /** The pause between two looks at a change that takes time. */
-export const patienceMillis = 50
+export const pollMillis = 50
 /** `emqttd ctl` waits at most ten seconds for a response. */
 export const longestMillis = 8_000
 
@@ -326,7 +326,7 @@ const deliverAll = Effect.fnUntraced(
     while (performance.now() < giveUpAt) {
       const responses = yield* askKeepers(clusteredNode, members, true)
       if (responses.missing.length === 0 && responses.keepers.every(({ is_done }) => is_done)) return responses
-      yield* Effect.sleep(patienceMillis)
+      yield* Effect.sleep(pollMillis)
     }
     return yield* refuse(
       "nothing is removed yet, because the messages are still being delivered. Run the command again."

@@ -55,13 +55,13 @@ interface Outcome {
   readonly missing: ReadonlyArray<MissingWorker>
 }
 
-const patienceSeconds = 10
+const timeoutSeconds = 10
 
 /** Fails if the worker, or a remote node with its URL as `socket`, does not respond in time. */
 export const inTime = <A, E>({ socket, worker }: Worker, response: Effect.Effect<A, E>) => {
-  const reason = `the node on ${socket} did not respond within ${patienceSeconds} seconds`
+  const reason = `the node on ${socket} did not respond within ${timeoutSeconds} seconds`
   return Effect.timeoutOrElse(response, {
-    duration: `${patienceSeconds} seconds`,
+    duration: `${timeoutSeconds} seconds`,
     orElse: () => new WorkersMissing({ missing: [{ worker, reason, isAway: false }] })
   })
 }

@@ -11,10 +11,10 @@ import { linesType } from "../pages.ts"
 import type { ApiHandler, Principal } from "../Principal.ts"
 import {
   asciiJson,
+  type JointRequest,
   jointResponse,
   jsonResponse,
   leftOutHeader,
-  type Question,
   readResponse,
   responseOf,
   workersHeader
@@ -59,7 +59,7 @@ async (request, principal) => {
       signal: request.signal,
       ...(body.length === 0 ? {} : { body })
     })
-  const question: Omit<Question, "nodes"> = {
+  const question: Omit<JointRequest, "nodes"> = {
     query: url.searchParams,
     body: () => jsonOfBody(body),
     ask: async (one) =>

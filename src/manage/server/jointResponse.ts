@@ -11,7 +11,7 @@ import { comparePositions, type PageHead, type Position, readCursor, withinLimit
 import { bytesResponse } from "./bytesResponse.ts"
 import { type JointNodeResponse, jsonOf, whyRefused } from "./OtherNodes.ts"
 
-export interface Question extends RequestParts {
+export interface JointRequest extends RequestParts {
   /** The nodes to ask. The node that got the request comes first, if it is one of them. */
   readonly nodes: ReadonlyArray<string>
   readonly ask: (node: string) => Promise<JointNodeResponse | Missing>
@@ -28,7 +28,7 @@ export interface JointResponse {
 
 type Joint = Exclude<Combining<unknown>, { readonly _tag: "Alone" }>
 
-export const jointResponse = (combining: Joint, question: Question): Promise<JointResponse> => {
+export const jointResponse = (combining: Joint, question: JointRequest): Promise<JointResponse> => {
   switch (combining._tag) {
     case "Merged":
       return ofMerged(question, combining)
@@ -65,7 +65,7 @@ const unavailable = (missing: ReadonlyArray<Missing>, message: string): JointRes
 })
 
 /** Asks all nodes at the same time. */
-const askAll = async ({ ask, nodes }: Pick<Question, "ask" | "nodes">) => {
+const askAll = async ({ ask, nodes }: Pick<JointRequest, "ask" | "nodes">) => {
   const responses: Array<NodeResponse<JointNodeResponse>> = []
   const missing: Array<Missing> = []
   const all = await Promise.all(nodes.map(async (node) => ({ node, response: await ask(node) })))
@@ -78,7 +78,7 @@ const askAll = async ({ ask, nodes }: Pick<Question, "ask" | "nodes">) => {
 
 /** Asks all nodes for a request that only reads. If there is nothing to combine, it returns the final response. */
 const readAll = async (
-  question: Question
+  question: JointRequest
 ): Promise<
   JointResponse | { readonly there: All<NodeResponse<ApiResponse>>; readonly missing: ReadonlyArray<Missing> }
 > => {
@@ -90,7 +90,7 @@ const readAll = async (
   return { there: [first, ...rest.filter(({ response }) => isOk(response))], missing }
 }
 
-const ofMerged = async (question: Question, { addsMissing, merge }: Merged<unknown>): Promise<JointResponse> => {
+const ofMerged = async (question: JointRequest, { addsMissing, merge }: Merged<unknown>): Promise<JointResponse> => {
   const read = await readAll(question)
   if ("response" in read) return read
   const { missing, there: [first, ...rest] } = read
@@ -99,7 +99,7 @@ const ofMerged = async (question: Question, { addsMissing, merge }: Merged<unkno
   return { response: jsonResponse(200, addsMissing ? Object.assign({}, value, { missing }) : value), missing }
 }
 
-const ofPages = async (question: Question): Promise<JointResponse> => {
+const ofPages = async (question: JointRequest): Promise<JointResponse> => {
   const read = await readAll(question)
   if ("response" in read) return read
   const { missing, there } = read
@@ -119,7 +119,7 @@ const withNode = (response: ApiResponse, node: string): ApiResponse => ({
 })
 
 /** If no node has the client and a living node is missing, the response is 503. */
-const ofHolder = async ({ ask, isDead, nodes: [first = "", ...others] }: Question): Promise<JointResponse> => {
+const ofHolder = async ({ ask, isDead, nodes: [first = "", ...others] }: JointRequest): Promise<JointResponse> => {
   const own = await ask(first)
   if (!("reason" in own) && own.status !== 404) return { response: withNode(own, first), missing: [] }
   const { responses, missing } = await askAll({ ask, nodes: others })
@@ -133,7 +133,7 @@ const ofHolder = async ({ ask, isDead, nodes: [first = "", ...others] }: Questio
   return unavailable(unknown, "The nodes that have responded do not have it. These have not responded:")
 }
 
-const ofEveryone = async (question: Question): Promise<JointResponse> => {
+const ofEveryone = async (question: JointRequest): Promise<JointResponse> => {
   const { responses, missing } = await askAll(question)
   const decisive = responses.find(({ response }) => !isOk(response)) ?? responses[0]
   if (decisive !== undefined && (missing.length === 0 || !isOk(decisive.response))) {
@@ -142,7 +142,7 @@ const ofEveryone = async (question: Question): Promise<JointResponse> => {
   return unavailable(missing, "The others have done it, but these nodes have not responded:")
 }
 
-const ofAnyone = async (question: Question): Promise<JointResponse> => {
+const ofAnyone = async (question: JointRequest): Promise<JointResponse> => {
   const { responses, missing } = await askAll(question)
   const decisive = responses.find(({ response }) => isOk(response)) ?? responses[0]
   return decisive === undefined
@@ -150,7 +150,7 @@ const ofAnyone = async (question: Question): Promise<JointResponse> => {
     : { response: decisive.response, missing }
 }
 
-const ofStreams = async (question: Question, lost: (missing: Missing) => object): Promise<JointResponse> => {
+const ofStreams = async (question: JointRequest, lost: (missing: Missing) => object): Promise<JointResponse> => {
   const { responses, missing } = await askAll(question)
   const streams = responses.flatMap(({ response: { stream }, node }) => stream === undefined ? [] : [{ node, stream }])
   const first = responses[0]?.response ?? { status: 503, headers: [], body: new Uint8Array(0) }
@@ -161,7 +161,7 @@ const ofStreams = async (question: Question, lost: (missing: Missing) => object)
 }
 
 const withoutWorkers = async (
-  { ask, nodes: [first = "", ...others] }: Question,
+  { ask, nodes: [first = "", ...others] }: JointRequest,
   command: string
 ): Promise<JointResponse> => {
   if (others.length > 0) {

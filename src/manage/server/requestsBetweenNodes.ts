@@ -14,7 +14,7 @@ import { type ApiHandler, type Principal, roles } from "../Principal.ts"
 import { type JointNodeResponse, type OtherNodes, requestOf } from "./OtherNodes.ts"
 
 /** The time limit for a response of another node. */
-const patienceMillis = 2_000
+const timeoutMillis = 2_000
 /** This many of the requests to a node are not for viewers. */
 const forAdministrators = 8
 
@@ -36,7 +36,7 @@ export const otherNodes = (
       waiting.add(principal.name, 1)
       ofViewers.set(node, waiting)
     }
-    const response = await apiRequests.ask(node, request, patienceMillis)
+    const response = await apiRequests.ask(node, request, timeoutMillis)
     waiting?.add(principal.name, -1)
     if (waiting?.total === 0) ofViewers.delete(node)
     return "reason" in response ? { node, ...response } : withStream(ask, node, response)

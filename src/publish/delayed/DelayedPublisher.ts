@@ -104,9 +104,9 @@ export class DelayedPublisher extends Actor implements Timed {
     const { delayed, journal } = this.parts
     if (delayed.size > 0) this.lookAgain()
     delayed.followCommits(this.scheduler.now)
-    for (const [publisher, line] of this.lines) this.goOn(publisher, line)
+    for (const [publisher, line] of this.lines) this.advance(publisher, line)
     for (let next = delayed.first; next !== undefined && this.lines.size < maxLines; next = delayed.first) {
-      if (next.dueAt > this.scheduler.now || next.batch > journal.committed || !this.mayGoOn()) return
+      if (next.dueAt > this.scheduler.now || next.batch > journal.committed || !this.mayContinue()) return
       if (next.record === undefined) {
         // Otherwise all messages that wait for the disk would come into memory.
         if (journal.isReserveLow && this.lines.size > 0) return
@@ -121,7 +121,7 @@ export class DelayedPublisher extends Actor implements Timed {
         (): Line => ({ due: new Set(), attempt: undefined, notBefore: 0 })
       )
       line.due.add(next)
-      this.goOn(publisher, line)
+      this.advance(publisher, line)
     }
   }
 
@@ -136,7 +136,7 @@ export class DelayedPublisher extends Actor implements Timed {
     this.parts.wheel.reschedule(this.timer, 0)
   }
 
-  private mayGoOn(): boolean {
+  private mayContinue(): boolean {
     const { isClosed, journal } = this.parts
     if (journal.failing !== null || journal.isFull || journal.lacksLease || isClosed()) return false
     if (this.scheduler.now < this.beginsAt || this.forwards >= maxForwards) return false
@@ -145,9 +145,9 @@ export class DelayedPublisher extends Actor implements Timed {
     return false
   }
 
-  private goOn(publisher: string, line: Line): void {
+  private advance(publisher: string, line: Line): void {
     for (const next of line.due) {
-      if (line.notBefore > this.scheduler.now || !this.mayGoOn()) return
+      if (line.notBefore > this.scheduler.now || !this.mayContinue()) return
       this.current = next
       const attempt = line.attempt ?? this.attemptOf(next)
       // An operator may have cancelled it meanwhile.

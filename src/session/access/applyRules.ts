@@ -30,16 +30,16 @@ export const noteChecked = (session: CheckedSession, { mountpoint, subject }: Cl
   session.checkedFor = { subject, mountpoint }
 }
 
-/** A client resumes the session. Returns false if results are missing. Then `goOn` says when to call this again. */
+/** A client resumes the session. Returns false if results are missing. Then `resume` says when to call this again. */
 export const applyRulesToResumed = (
   session: CheckedSession,
   connection: ClientConnection,
-  goOn: () => void
+  resume: () => void
 ): boolean => {
-  const refused = session.isOfClient ? refusedByPlugins(session, connection, goOn) : []
+  const refused = session.isOfClient ? refusedByPlugins(session, connection, resume) : []
   if (refused === undefined) return false
   const permissions = awaitedPermissions(connection)
-  const denied = deniedSubscriptions(connection, session.subscriptions, permissions, "the session was resumed", goOn)
+  const denied = deniedSubscriptions(connection, session.subscriptions, permissions, "the session was resumed", resume)
   if (denied === undefined) return false
   applyRules(session, connection, refused.length === 0 ? denied : [...new Set([...denied, ...refused])], permissions)
   return true
@@ -75,13 +75,13 @@ export const applyChangedRules = (
   const { client, services } = session
   if (client === null || session.isLeaving || session.checkedUnder === services.rules.authorization.serial) return
   const asked = permissions ?? new Permissions(client.services.rules, client.subject, 0)
-  const goOn = () => applyChangedRules(session, whenRevoked, session.client === client ? asked : undefined)
+  const resume = () => applyChangedRules(session, whenRevoked, session.client === client ? asked : undefined)
   const denied = deniedSubscriptions(
     client,
     session.subscriptions,
     asked,
     "the rules have changed",
-    () => session.command({ _tag: "Step", run: goOn })
+    () => session.command({ _tag: "Step", run: resume })
   )
   if (denied === undefined) return
   applyRules(session, client, denied, asked)
@@ -108,7 +108,7 @@ type Denied = readonly [topicFilter: string, decision: Decision] | undefined
 const checks = new LongCheck<ClientConnection, Subscription, Denied>()
 
 /**
- * Returns undefined if the check is not finished. Then `goOn` is called when it is time to call this again. If a rule
+ * Returns undefined if the check is not finished. Then `resume` is called when it is time to call this again. If a rule
  * source does not respond, a resuming client loses the subscription, but a connected client keeps it. Otherwise a
  * reload during an outage of the service would remove the subscriptions of all clients.
  */
@@ -117,21 +117,21 @@ export const deniedSubscriptions = (
   subscriptions: Subscriptions | null,
   permissions: Permissions,
   why: Occasion,
-  goOn: () => void
+  resume: () => void
 ): ReadonlyArray<string> | undefined => {
   if (subscriptions === null) return []
   const { services, subject } = connection
   const { authorization } = services.rules
   const authorize = (subscription: Subscription) => reauthorize(connection, subscription, permissions, why)
-  const denied = checks.goOn(connection, authorization, () => [...subscriptions.values()], authorize)
+  const denied = checks.resume(connection, authorization, () => [...subscriptions.values()], authorize)
     ?.filter((one) => one !== undefined)
   if (denied === undefined) {
-    goOn()
+    resume()
     return undefined
   }
   if (authorization.awaits && denied.some(([, decision]) => decision === awaited)) {
     services.counters.rule_answers_awaited_total++
-    permissions.fetch(goOn)
+    permissions.fetch(resume)
     return undefined
   }
   if (authorization.awaits) permissions.settle()
@@ -177,11 +177,11 @@ interface PluginCheck {
 
 const pluginChecks = new WeakMap<ClientConnection, PluginCheck>()
 
-/** Returns the refused filters, or undefined if results are missing. Then `goOn` says when to call this again. */
+/** Returns the refused filters, or undefined if results are missing. Then `resume` says when to call this again. */
 const refusedByPlugins = (
   { checkedFor, subscriptions }: CheckedSession,
   connection: ClientConnection,
-  goOn: () => void
+  resume: () => void
 ): ReadonlyArray<string> | undefined => {
   if (subscriptions === null || (checkedFor !== null && isSameClient(checkedFor, connection))) return none
   const { subscribing } = connection.services.clientHooks
@@ -196,7 +196,7 @@ const refusedByPlugins = (
   const requests = asked.map((one) => ({ qos: one.qos, topicFilter: aclFilter(one) }))
   subscribing(connection.subject, requests, (refused) => {
     check.refused.push(...asked.filter((_, index) => refused.has(index)).map(({ topicFilter }) => topicFilter))
-    goOn()
+    resume()
   })
   return undefined
 }

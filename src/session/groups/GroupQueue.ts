@@ -71,7 +71,7 @@ interface Successor {
 /** The queue looks at its state this often, unless it only waits for a member. */
 const lookMillis = 1_000
 /** While the members here take messages, a message waits this long for them. Moving it to another node costs more. */
-const patienceMillis = 100
+const lingerMillis = 100
 const messagesPerTurn = 256
 /** The cost of one message for `Scheduler.spend`. */
 const stepsPerMessage = 64
@@ -97,11 +97,11 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private readonly offers = new Map<string, Offer>()
   /** True if the next message is for a member on another node. */
   private awaitsNode = false
-  /** True if the next message waits for `patienceMillis`. */
-  private isPatient = false
+  /** True if the next message waits for `lingerMillis`. */
+  private isLingering = false
   /** When a member here has last taken a message. */
   private givenAt = -Infinity
-  private patienceTimer: Timer<Timed> | undefined = undefined
+  private lingerTimer: Timer<Timed> | undefined = undefined
   private successor: Successor | null = null
   private timer: Timer<Timed> | undefined = undefined
   private isDue = false
@@ -314,7 +314,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   private noteLoad({ connected, group, others }: Present, hadMessages: boolean): void {
     this.isBusy = others.reachable > 0 && connected > 0 && group?.tiesMessages === false &&
       (this.refusals.areRecent || ((hadMessages || this.isBusy) && !group.routes.some(isIdle)))
-    this.others.announceBusy(this.key, this.isBusy && !this.isPatient)
+    this.others.announceBusy(this.key, this.isBusy && !this.isLingering)
   }
 
   // --- messages out ------------------------------------------------------------------------------------------------
@@ -323,7 +323,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
     const { journal, scheduler } = this.services
     // Another node may have this queue by now, and give out the same messages.
     if (this.lines.main.isSaved && journal.lacksLease) return journal.wait(this)
-    this.awaitsNode = this.isPatient = false
+    this.awaitsNode = this.isLingering = false
     let { deferred } = this.lines
     for (let given = 0; given < messagesPerTurn && !scheduler.spend(stepsPerMessage); given++) {
       const line = deferred !== null && deferred.size > 0 ? deferred : this.lines.next()
@@ -368,12 +368,12 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   private waitsHere({ receivedAt }: Message): boolean {
     const { scheduler, wheel } = this.services
-    const until = Math.min(this.givenAt, receivedAt) + patienceMillis
-    this.isPatient = scheduler.now < until && !this.members.areHalfFilledBy(this.lines.main.load)
-    if (this.isPatient && this.patienceTimer?.active !== true) {
-      this.patienceTimer = wheel.schedule(until, { onTimer: () => this.wake() })
+    const until = Math.min(this.givenAt, receivedAt) + lingerMillis
+    this.isLingering = scheduler.now < until && !this.members.areHalfFilledBy(this.lines.main.load)
+    if (this.isLingering && this.lingerTimer?.active !== true) {
+      this.lingerTimer = wheel.schedule(until, { onTimer: () => this.wake() })
     }
-    return this.isPatient
+    return this.isLingering
   }
 
   /** A session without a store uses the record of the queue, so that a crash does not lose the message. */
@@ -409,7 +409,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   // --- the end -----------------------------------------------------------------------------------------------------
 
   /** The session moves to another node. Returns true if it gets all messages first, and `done` is called then. */
-  bequeath(session: Subscriber, done: () => void): boolean {
+  handOver(session: Subscriber, done: () => void): boolean {
     if (!isSession(session)) return false
     const { key, members } = this
     const subscription = session.subscriptions?.get(members.filterOf(session) ?? "")
@@ -459,7 +459,7 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
 
   private end(): void {
     this.isOver = true
-    for (const timer of [this.timer, this.patienceTimer]) if (timer?.active === true) this.services.wheel.cancel(timer)
+    for (const timer of [this.timer, this.lingerTimer]) if (timer?.active === true) this.services.wheel.cancel(timer)
     this.lines.end()
     this.releaseSuccessor()
     this.list.ended(this)

@@ -136,12 +136,12 @@ export class GroupQueues implements Groups, QueueList, Queues {
     for (const queue of queues) queue.leave(session)
   }
 
-  bequeath(session: Subscriber, done: () => void): void {
+  handOver(session: Subscriber, done: () => void): void {
     let open = 1
     const partDone = () => {
       if (--open === 0) done()
     }
-    for (const queue of this.ofMember.get(session) ?? []) if (queue.bequeath(session, partDone)) open++
+    for (const queue of this.ofMember.get(session) ?? []) if (queue.handOver(session, partDone)) open++
     partDone()
   }
 

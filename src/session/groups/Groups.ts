@@ -36,7 +36,7 @@ export interface Groups {
   /** Gives a message that a member does not send back to the group of this filter. False: there is no such group. */
   passOn(message: Message, topicFilter: string): boolean
   /** The session moves to another node. Calls `done` when it has the messages of groups that end here without it. */
-  bequeath(session: Subscriber, done: () => void): void
+  handOver(session: Subscriber, done: () => void): void
   /** This comes before the router knows of the end, so that the client's next session finds no old queue. */
   sessionEnded(session: Subscriber): void
 }

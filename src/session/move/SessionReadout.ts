@@ -136,12 +136,16 @@ export class SessionReadout {
     const shared = departing.subscriptions?.topicFilters().filter(isShared) ?? []
     if (this.over || shared.length === 0) return
     this.afterSeal = []
-    const goOn = () => {
+    const resume = () => {
       const steps = this.afterSeal ?? []
       this.afterSeal = null
       for (const run of steps) this.step(run)
     }
-    departing.services.router.unsubscribe(departing, shared, () => departing.services.groups.bequeath(departing, goOn))
+    departing.services.router.unsubscribe(
+      departing,
+      shared,
+      () => departing.services.groups.handOver(departing, resume)
+    )
   }
 
   get hasUnread(): boolean {

@@ -41,8 +41,8 @@ export type Prepare = (connection: PgConnection, isPooled: boolean) => Effect.Ef
  * A statement without a response after this time counts as a lost connection. The time doubles with each such failure
  * in a row, so that a server that is only slow gets its work done.
  */
-const minPatienceMillis = 5_000
-const maxPatienceMillis = 40_000
+const minTimeoutMillis = 5_000
+const maxTimeoutMillis = 40_000
 
 /** A broker needs the primary. An export may read from a standby, and waits longer because it cannot try again. */
 type Purpose = "broker" | "export"
@@ -61,7 +61,7 @@ export class PgConnector {
   /** The servers in the order in which they are tried. One that fails goes to the end. */
   private servers: ReadonlyArray<Server>
   private formerProcess: ServerProcess | undefined
-  private patienceMillis = minPatienceMillis
+  private timeoutMillis = minTimeoutMillis
 
   constructor(address: PgAddress, prepare: Prepare, purpose: Purpose = "broker") {
     this.address = address
@@ -77,12 +77,12 @@ export class PgConnector {
   ): Effect.Effect<A, StoreFailure> {
     return Effect.gen({ self: this }, function* () {
       const session = yield* this.connected()
-      const usual = this.purpose === "export" ? maxPatienceMillis : this.patienceMillis
-      session.patienceMillis = Duration.toMillis(within ?? usual)
+      const usual = this.purpose === "export" ? maxTimeoutMillis : this.timeoutMillis
+      session.timeoutMillis = Duration.toMillis(within ?? usual)
       const result = yield* work(session.connection).pipe(
         Effect.tapError(() => Effect.sync(() => this.failed(session)))
       )
-      this.patienceMillis = minPatienceMillis
+      this.timeoutMillis = minTimeoutMillis
       return result
     }).pipe(
       // The failure may have left a transaction open. A new connection starts without one.
@@ -102,7 +102,7 @@ export class PgConnector {
 
   private failed({ hasTimedOut }: PgSession): void {
     if (!hasTimedOut) return
-    this.patienceMillis = Math.min(2 * this.patienceMillis, maxPatienceMillis)
+    this.timeoutMillis = Math.min(2 * this.timeoutMillis, maxTimeoutMillis)
     this.passOverHost()
   }
 
@@ -153,13 +153,13 @@ export class PgConnector {
     return Effect.gen({ self: this }, function* () {
       const [server = { path: "" }] = this.servers
       const connecting = connectPostgres(address.database, server, {
-        timeoutMillis: minPatienceMillis,
+        timeoutMillis: minTimeoutMillis,
         maxMessageSize: 512 * 1024 * 1024,
         // Behind a pooler, a statement prepared on one connection does not exist on the next.
         prepare: !this.isPooled
       })
       const scope = Scope.makeUnsafe()
-      const session = yield* PgSession.open(connecting, minPatienceMillis).pipe(
+      const session = yield* PgSession.open(connecting, minTimeoutMillis).pipe(
         Scope.provide(scope),
         Effect.onError(() => Scope.close(scope, Exit.void))
       )
@@ -201,7 +201,7 @@ const cancelWithin = "1 second"
  */
 class PgSession {
   /** How long the server may be silent during a statement, in ms. */
-  patienceMillis: number
+  timeoutMillis: number
   hasTimedOut = false
   isStandby = false
   /** Undefined behind a pooler, where a server process belongs to one transaction only. */
@@ -211,9 +211,9 @@ class PgSession {
   private silentMillis: number | undefined
   private readonly isRunning = Latch.makeUnsafe()
 
-  private constructor(driver: Driver, patienceMillis: number) {
+  private constructor(driver: Driver, timeoutMillis: number) {
     this.connection = driver
-    this.patienceMillis = patienceMillis
+    this.timeoutMillis = timeoutMillis
     const { dispatch } = driver
     const query = driver.query.bind(driver)
     driver.dispatch = (message) => {
@@ -232,11 +232,11 @@ class PgSession {
 
   static readonly open = Effect.fnUntraced(function* (
     connecting: Effect.Effect<PgConnection, SqlError, Scope.Scope>,
-    patienceMillis: number
+    timeoutMillis: number
   ): Effect.fn.Return<PgSession, SqlError, Scope.Scope> {
     const connection = yield* connecting
     if (!isDriver(connection)) return yield* Effect.die(new Error("the driver of PostgreSQL has changed its fields"))
-    const session = new PgSession(connection, patienceMillis)
+    const session = new PgSession(connection, timeoutMillis)
     yield* Effect.forkScoped(session.watch())
     const { rows: [row] } = yield* connection.query(introduce, [], false)
     const pid = Number(row?.["pid"])
@@ -265,7 +265,7 @@ class PgSession {
     const look = Effect.suspend(() => {
       if (this.silentMillis === undefined) return this.nextStatement()
       this.silentMillis += watchMillis
-      return this.silentMillis > this.patienceMillis ? this.giveUp() : Effect.void
+      return this.silentMillis > this.timeoutMillis ? this.giveUp() : Effect.void
     })
     return Effect.forever(Effect.andThen(Effect.sleep(watchMillis), look))
   }
@@ -279,7 +279,7 @@ class PgSession {
   private giveUp(): Effect.Effect<void> {
     this.hasTimedOut = true
     const cancel = this.isPooled ? Effect.timeoutOption(this.connection.interrupt, cancelWithin) : Effect.void
-    return Effect.map(cancel, () => this.fail(`no response in ${this.patienceMillis / 1000} seconds`))
+    return Effect.map(cancel, () => this.fail(`no response in ${this.timeoutMillis / 1000} seconds`))
   }
 
   private fail(message: string): void {

@@ -8,13 +8,13 @@ import { StoreError, storeError } from "./failures.ts"
 import { numberOf } from "./schema.ts"
 
 /** How long a commit of the broker may take before `holdCommits` gives up, in ms. */
-const patienceMillis = 1_500
+const timeoutMillis = 1_500
 
 /** The broker's commits wait until the returned connection is closed, or until this process ends. */
 export const holdCommits = (file: string): DatabaseSync => {
   const hold = newDatabase(file)
   // A busy broker leaves only short gaps between its commits. SQLite's own waiting would look for one too rarely.
-  for (const deadline = performance.now() + patienceMillis;;) {
+  for (const deadline = performance.now() + timeoutMillis;;) {
     try {
       hold.exec("PRAGMA busy_timeout = 1; BEGIN IMMEDIATE")
       return hold
@@ -44,7 +44,7 @@ export const beginSnapshots = (databases: ReadonlyArray<DatabaseSync>, mayChange
     }).join()
   let former = begin()
   if (!mayChange) return
-  const deadline = performance.now() + patienceMillis
+  const deadline = performance.now() + timeoutMillis
   do {
     for (const database of databases) database.exec("COMMIT")
     const versions = begin()

@@ -15,7 +15,7 @@ import type { BlockRange, SegmentReader } from "../log/SegmentReader.ts"
 import { clockStepMillis, keptAt, type Span, type StreamLog } from "../log/StreamLog.ts"
 import type { Stream, StreamParts } from "../Stream.ts"
 import { forever } from "../streamFilter.ts"
-import type { Absence, ListedLog, LogSource, Question, Questions, Responses, Subject } from "./LogSource.ts"
+import type { Absence, ListedLog, LogRequestName, LogRequests, LogSource, Responses, Subject } from "./LogSource.ts"
 
 export interface LocalSourceParts extends Omit<StreamParts, "blocks"> {
   readonly streamOf: (name: string) => Stream | undefined
@@ -40,7 +40,9 @@ interface Part {
 
 type PageLoss = Pick<Responses["read"], "loss" | "cause" | "origin">
 
-type Handlers = { readonly [Kind in Question]: (asked: Questions[Kind]) => Effect.Effect<Responses[Kind], Failure> }
+type Handlers = {
+  readonly [Kind in LogRequestName]: (asked: LogRequests[Kind]) => Effect.Effect<Responses[Kind], Failure>
+}
 type Failure = Absence | StoreFailure
 
 /**
@@ -73,7 +75,7 @@ export class LocalSource implements LogSource {
     return this.parts.now()
   }
 
-  ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Responses[Kind], Absence> {
+  ask<Kind extends LogRequestName>(kind: Kind, question: LogRequests[Kind]): Effect.Effect<Responses[Kind], Absence> {
     const revision = () => this.parts.streamOf(question.stream)?.revision
     // A log that is handed over during a read loses its blocks here, which would look like a gap.
     const consistent: Effect.Effect<Responses[Kind], Failure> = Effect.suspend(() => {
@@ -102,7 +104,7 @@ export class LocalSource implements LogSource {
     return new TimeRange(log, { since, until, skew, hasClusterTime, now: now() + skew, steadyNow: steadyNow() })
   }
 
-  private *seek(asked: Questions["seek"]) {
+  private *seek(asked: LogRequests["seek"]) {
     const { filter, known } = asked
     const stream = this.parts.streamOf(asked.stream)
     if (stream === undefined) return { logs: [], isKept: false }
@@ -138,7 +140,7 @@ export class LocalSource implements LogSource {
    * True if messages of the range were deleted for lack of space, or have come and gone since the reader began.
    * Otherwise "earliest" asks only for what is left.
    */
-  private isCutShort(log: StreamLog, asked: Questions["seek"]): boolean {
+  private isCutShort(log: StreamLog, asked: LogRequests["seek"]): boolean {
     const { deletedBehind: behind, deletedUntil, droppedUntil } = log.row
     const owed = owedSince(asked)
     // A node that starts without its links may stamp messages far behind the cluster's time. So their age counts too.
@@ -149,7 +151,7 @@ export class LocalSource implements LogSource {
   }
 
   /** No matching message below the result is in the range and within `max_age`. */
-  private *startOf(log: StreamLog, asked: Questions["seek"], oldestAllowed: number) {
+  private *startOf(log: StreamLog, asked: LogRequests["seek"], oldestAllowed: number) {
     if (asked.since === forever) return log.readableEnd
     if (this.isCutShort(log, asked)) return log.row.expiredBefore - 1
     const choice = new TopicChoice(asked.filter)
@@ -175,7 +177,7 @@ export class LocalSource implements LogSource {
     return nth < part.selection.count ? part.selection.offset(nth) : part.end - Number(part.gap !== undefined)
   }
 
-  private *read(asked: Questions["read"]): Effect.fn.Return<Responses["read"], Failure> {
+  private *read(asked: LogRequests["read"]): Effect.fn.Return<Responses["read"], Failure> {
     const { log, stream: { revision } } = yield* this.find(asked)
     const { bytes, skew = 0, until } = asked
     const { headSpan, readableEnd } = log
@@ -237,7 +239,7 @@ export class LocalSource implements LogSource {
   }
 
   /** Reads from the segment with the index `start` on. All parts of a page have the same timing. */
-  private *partsOfPage(log: StreamLog, start: number, range: TimeRange, { bytes, filter, from }: Questions["read"]) {
+  private *partsOfPage(log: StreamLog, start: number, range: TimeRange, { bytes, filter, from }: LogRequests["read"]) {
     const choice = new TopicChoice(filter)
     const segments = log.segments.slice(start, start + segmentsPerResponse)
     const [first] = segments
@@ -258,7 +260,7 @@ export class LocalSource implements LogSource {
     return Math.abs(now - continued) < clockStepMillis ? now : continued
   }
 
-  private *last(asked: Questions["last"]) {
+  private *last(asked: LogRequests["last"]) {
     const { log, stream: { oldestAllowed } } = yield* this.find(asked)
     const choice = new TopicChoice(asked.filter)
     const range = this.rangeOf(log, asked)
@@ -283,7 +285,7 @@ export class LocalSource implements LogSource {
     return { found, gaps, before: parts.at(-1)?.span.first ?? 0 }
   }
 
-  private *watch(asked: Questions["watch"]) {
+  private *watch(asked: LogRequests["watch"]) {
     const { log, stream } = yield* this.find(asked)
     const { filter, from, millis } = asked
     const there = log.head.select(new TopicChoice(filter), from, Infinity, 1)
@@ -367,7 +369,7 @@ export class LocalSource implements LogSource {
 const notKept: PageLoss = { loss: "damaged", cause: "not_kept" }
 
 /** The reader is owed each message that came after this time, whatever its timestamp is. */
-const owedSince = ({ beganAt = 0, since, until = forever }: Questions["seek"]): number =>
+const owedSince = ({ beganAt = 0, since, until = forever }: LogRequests["seek"]): number =>
   beganAt > 0 && beganAt < until ? Math.max(beganAt, since) : Infinity
 
 /** If `most` messages match, the part ends behind them. */

@@ -2,7 +2,7 @@
 // `notePosition` notes the offset of the first message that the reader has not taken.
 import type { Owner } from "../../ledger/Owner.ts"
 import { Items } from "../log/items.ts"
-import type { LossCause, LossReason, Question, Questions, Responses, Subject } from "./LogSource.ts"
+import type { LogRequestName, LogRequests, LossCause, LossReason, Responses, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
 import type { HeldPage, Sources } from "./Sources.ts"
 import { clockOfPage, type Clocks, type PageClock, StreamMessage } from "./StreamMessage.ts"
@@ -23,10 +23,10 @@ export interface LogReader {
   /** Returns a greater number at each call. It shows whether a question was asked after a response had come. */
   tick(): number
   /** `done` is not called if the node is absent. The reader closes its logs then. Returns a function that cancels. */
-  ask<Kind extends Question>(
+  ask<Kind extends LogRequestName>(
     node: string,
     kind: Kind,
-    question: Questions[Kind],
+    question: LogRequests[Kind],
     done: (response: Responses[Kind]) => void
   ): () => void
   lost(node: string, reason: LossReason, cause: LossCause | undefined): void

@@ -11,7 +11,7 @@ export interface Subject {
 }
 
 /** Times are in ms since 1970. Earlier releases neither send nor read the optional fields. */
-export interface Questions {
+export interface LogRequests {
   /** Lists the logs. Those that are not `known` get the offset of their first message from `since` on. */
   readonly seek: Subject & {
     readonly since: number
@@ -91,7 +91,7 @@ export interface Responses {
   readonly watch: { readonly next: number }
 }
 
-export type Question = keyof Questions
+export type LogRequestName = keyof LogRequests
 
 /** Why a node does not respond, in a few words for people. */
 export interface Absence {
@@ -103,7 +103,7 @@ export interface Absence {
 }
 
 export interface LogSource {
-  ask<Kind extends Question>(kind: Kind, question: Questions[Kind]): Effect.Effect<Responses[Kind], Absence>
+  ask<Kind extends LogRequestName>(kind: Kind, question: LogRequests[Kind]): Effect.Effect<Responses[Kind], Absence>
 }
 
 /** The other members of the cluster, with those that are down. */

@@ -7,9 +7,9 @@ import { Tally } from "../../ledger/Tally.ts"
 import { getOrInsert } from "../../std/collections.ts"
 import { SetOnce } from "../../std/hooks.ts"
 import { invariant } from "../../std/invariant.ts"
-import type { Absence, LogSource, Question, Questions, RemoteSources, Responses } from "./LogSource.ts"
+import type { Absence, LogRequestName, LogRequests, LogSource, RemoteSources, Responses } from "./LogSource.ts"
 
-/** Questions to one node that are under way: of all owners, and of one. A `watch` only waits, so it does not count. */
+/** Requests to one node that are under way: of all owners, and of one. A `watch` only waits, so it does not count. */
 const turnsPerNode = 8
 const turnsPerOwner = 2
 
@@ -55,10 +55,10 @@ export class Sources {
     return [this.self, ...this.remote.value?.names() ?? []]
   }
 
-  ask<Kind extends Question>(
+  ask<Kind extends LogRequestName>(
     { owner, node }: { readonly owner: Owner; readonly node: string },
     kind: Kind,
-    question: Questions[Kind]
+    question: LogRequests[Kind]
   ): Effect.Effect<Responses[Kind], Absence> {
     const asking = (node === this.self ? this.local : this.remote.value?.of(node) ?? this.local).ask(kind, question)
     if (kind === "watch") return asking
@@ -119,18 +119,18 @@ class Turns {
     return Effect.suspend(() => {
       const line = getOrInsert(this.lines, key, () => ({ running: 0, waiting: new Set<() => void>() }))
       let hasTurn = false
-      let goOn = (): void => {}
+      let takeTurn = (): void => {}
       const begin = (): void => {
         hasTurn = true
         invariant(line.running < this.most, "a work begins only when a turn is free")
         line.running++
-        goOn()
+        takeTurn()
       }
       if (line.running < this.most) begin()
       else line.waiting.add(begin)
       const turn = Effect.callback<void>((resume) => {
-        goOn = () => resume(Effect.void)
-        if (hasTurn) goOn()
+        takeTurn = () => resume(Effect.void)
+        if (hasTurn) takeTurn()
       })
       return Effect.ensuring(
         Effect.andThen(turn, work),

@@ -8,7 +8,7 @@ import type { Owner } from "../../ledger/Owner.ts"
 import type { Stream } from "../Stream.ts"
 import { findLast } from "./findLast.ts"
 import { LogCursor, type LogReader } from "./LogCursor.ts"
-import type { LossCause, LossReason, Question, Questions, Responses, Subject } from "./LogSource.ts"
+import type { LogRequestName, LogRequests, LossCause, LossReason, Responses, Subject } from "./LogSource.ts"
 import type { Position } from "./Position.ts"
 import type { Sources } from "./Sources.ts"
 import type { Clocks, StreamMessage } from "./StreamMessage.ts"
@@ -354,10 +354,10 @@ export class StreamCursor implements LogReader {
     return ++this.ticks
   }
 
-  ask<Kind extends Question>(
+  ask<Kind extends LogRequestName>(
     node: string,
     kind: Kind,
-    question: Questions[Kind],
+    question: LogRequests[Kind],
     done: (response: Responses[Kind]) => void
   ): () => void {
     const asking = this.sources.ask({ owner: this.owner, node }, kind, question)

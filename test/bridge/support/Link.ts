@@ -20,17 +20,17 @@ class OneWay {
 
   add(happen: () => void): void {
     this.events.push({ due: performance.now() + this.link.delayMillis, happen })
-    this.goOn()
+    this.resume()
   }
 
-  goOn(): void {
+  resume(): void {
     clearTimeout(this.timer)
     while (!this.link.isStalled) {
       const [next] = this.events
       if (next === undefined) return
       const wait = next.due - performance.now()
       if (wait > 0) {
-        this.timer = setTimeout(() => this.goOn(), wait)
+        this.timer = setTimeout(() => this.resume(), wait)
         return
       }
       this.events.shift()
@@ -97,7 +97,7 @@ export class Link {
   restore(): void {
     this.isCut = false
     this.isStalled = false
-    for (const { ways } of this.pairs) for (const way of ways) way.goOn()
+    for (const { ways } of this.pairs) for (const way of ways) way.resume()
   }
 
   close(): Promise<void> {

@@ -45,7 +45,7 @@ export const checkMillis = 100
 /** The back-off after a leave has failed. */
 const retryMillis = 5_000
 /** After this time without a link to a member, the log says so. */
-const patienceMillis = 20_000
+const timeoutMillis = 20_000
 
 /** Returns the number of sessions that the store had. If it does not get so far, the broker stops like any node. */
 export const runRecoveryBroker = Effect.fnUntraced(function* (
@@ -94,7 +94,7 @@ const emptyStore = Effect.fnUntraced(function* (broker: Broker, host: ClusteredN
   }
   yield* store.ready
   for (let reported = "";; yield* Effect.sleep(retryMillis)) {
-    yield* Effect.timeoutOption(until(options.mayLeave, checkMillis), patienceMillis)
+    yield* Effect.timeoutOption(until(options.mayLeave, checkMillis), timeoutMillis)
     if (options.mayLeave()) node.cluster.post(forgetFormerMembers)
     const leftovers = options.mayLeave() ? yield* node.leave([], options) : []
     if (node.state === "left") break

@@ -34,14 +34,14 @@ const rounded = (value: number): number => Number(value.toPrecision(3))
 const millis = (value: number): string => `${rounded(value)} ms`
 
 /** Messages that take longer count as lost. */
-const patienceMillis = 3_000
+const timeoutMillis = 3_000
 
 /** Waits for the messages under way. */
 const settle = async (load: Load): Promise<void> => {
   for (let last = load.received, quietSince = performance.now(); load.received < load.expected;) {
     await sleep(20)
     if (load.received !== last) quietSince = performance.now()
-    else if (performance.now() - quietSince > patienceMillis) return
+    else if (performance.now() - quietSince > timeoutMillis) return
     last = load.received
   }
 }

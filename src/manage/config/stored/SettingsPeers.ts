@@ -15,7 +15,7 @@ import { type NodeSettings, nothingForeseen } from "./NodeSettings.ts"
 
 const path = "/between-nodes/settings"
 
-const Question = Schema.Union([
+const SettingsRequest = Schema.Union([
   Schema.Struct({ asks: Schema.Literal("latest") }),
   Schema.Struct({ asks: Schema.Literal("state") }),
   Schema.Struct({ asks: Schema.Literal("preview"), values: ValuePairs }),
@@ -23,7 +23,7 @@ const Question = Schema.Union([
   Schema.Struct({ asks: Schema.Literal("claim"), id: Schema.String, number: Schema.Int, node: Schema.String }),
   Schema.Struct({ asks: Schema.Literal("release"), id: Schema.String })
 ])
-type Question = typeof Question.Type
+type SettingsRequest = typeof SettingsRequest.Type
 
 interface Responses {
   /** The id of the latest revision. */
@@ -70,7 +70,7 @@ export class SettingsPeers {
     return async (request, principal) => {
       if (new URL(request.url).pathname !== path) return api(request, principal)
       const question = await readJsonBody(request)
-      return Schema.is(Question)(question)
+      return Schema.is(SettingsRequest)(question)
         ? Response.json(await Effect.runPromise(this.respond(question)))
         : Response.json({ message: "its release does not know this request" }, { status: 400 })
     }
@@ -168,7 +168,7 @@ export class SettingsPeers {
       }), { concurrency: "unbounded" })
   }
 
-  private ask<Q extends Question>(node: string, question: Q): Effect.Effect<Reply<Responses[Q["asks"]]>> {
+  private ask<Q extends SettingsRequest>(node: string, question: Q): Effect.Effect<Reply<Responses[Q["asks"]]>> {
     // `respond` gives the type of the question, here and on the other node.
     const typed = (response: unknown) => ({ response: response as Responses[Q["asks"]] })
     const nodes = this.cluster?.otherNodes
@@ -183,7 +183,7 @@ export class SettingsPeers {
     })
   }
 
-  private respond(question: Question): Effect.Effect<Responses[keyof Responses]> {
+  private respond(question: SettingsRequest): Effect.Effect<Responses[keyof Responses]> {
     const { own } = this
     switch (question.asks) {
       case "latest":

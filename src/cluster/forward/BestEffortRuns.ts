@@ -7,14 +7,14 @@ import type { BodyWriter } from "../frameBody.ts"
 import { Run, type Target } from "./Entry.ts"
 import { writeRun } from "./forwardFrames.ts"
 
-export type LooseCounts = Pick<Counters, "forward_dropped_qos0_total" | "forward_sent_total">
+export type BestEffortCounts = Pick<Counters, "forward_dropped_qos0_total" | "forward_sent_total">
 
-export class LooseRuns {
+export class BestEffortRuns {
   private runs: Array<Run> = []
   private last: Run | undefined
-  private readonly counts: LooseCounts
+  private readonly counts: BestEffortCounts
 
-  constructor(counts: LooseCounts) {
+  constructor(counts: BestEffortCounts) {
     this.counts = counts
   }
 
