@@ -29,10 +29,10 @@ const names = new Map<string, typeof clientId | typeof userName | typeof address
 /** Each also matches what only looks like a placeholder, such as `%C` or `${user}`, so that it can be refused. */
 const syntaxes = {
   /** Short forms count only as whole levels. */
-  levels: /(\$\{[^}]*\}|(?<=^|\/)%[A-Za-z](?=\/|$))/,
-  anywhere: /(\$\{[^}]*\}|%[cu]|%[A-Za-z](?![A-Za-z0-9]))/,
+  levels: /(\$\{[^{}]*\}|(?<=^|\/)%[A-Za-z](?=\/|$))/,
+  anywhere: /(\$\{[^{}]*\}|%[cu]|%[A-Za-z](?![A-Za-z0-9]))/,
   /** Like `levels`, with `${host}`, and `$1` to `$9` for the groups of a pattern. */
-  rewrite: /(\$\{[^}]*\}|\$[1-9]|(?<=^|\/)%[A-Za-z](?=\/|$))/
+  rewrite: /(\$\{[^{}]*\}|\$[1-9]|(?<=^|\/)%[A-Za-z](?=\/|$))/
 }
 
 /** Returns 0 for `$1`, and NaN for a name. */

@@ -88,6 +88,10 @@ export const tableOf = (rule: EmqxRule, owner: RuleOwner): RuleTable | InputErro
   if (condition !== undefined) {
     return new InputError(`The rule for ${rule.topic} has ${condition}, which the broker does not support.`)
   }
+  // For EMQX these are plain text, so they must not give a right here.
+  if (/%[uc]/.test(rule.topic)) {
+    return new InputError(`The topic ${rule.topic} contains %u or %c. Write \${username} or \${clientid}.`)
+  }
   // Stored in the short form, which nodes of 0.3.0 know too.
   const template = new TopicTemplate(rule.topic, "levels")
   const topic = template.short
