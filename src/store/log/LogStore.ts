@@ -38,6 +38,9 @@ export type Read =
 
 export type ReadResult = Uint8Array<ArrayBuffer> | number | ReadonlyArray<string> | StoreStats
 
+/** A quiet store keeps this much in its log, in bytes. Each checkpoint rewrites the ends of all queues. */
+const quietTailBytes = 2 * 1024 * 1024
+
 export class LogStore<Wait> {
   readonly losses: LossRecorder
   private readonly tables: Tables<Wait>
@@ -124,7 +127,8 @@ export class LogStore<Wait> {
   /** True if a checkpoint at a quiet moment frees space or memory. A few changes are cheaper to keep in the log. */
   get wantsCheckpoint(): boolean {
     const tail = this.catchUp()
-    return tail.frees || this.isCheckpointDue || this.logBytes >= this.limits.tailBytes / 16 || tail.hasShrinkingQueue
+    const isLong = this.logBytes >= Math.min(quietTailBytes, this.limits.tailBytes / 2)
+    return tail.frees || this.isCheckpointDue || isLong || tail.hasShrinkingQueue
   }
 
   /** The work of a checkpoint for each commit. It exceeds what the commit adds, to finish before the log is full. */
