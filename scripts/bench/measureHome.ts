@@ -14,12 +14,15 @@ export interface HomeLoad {
   readonly devices: number
   /** Persistent sessions on `#` whose clients never return. */
   readonly abandoned?: number
+  /** The messages with QoS 1 are retained too, so each needs a commit. */
+  readonly retainsAll?: true
   readonly settings?: ReadonlyArray<string>
 }
 
 export const homeLoads: ReadonlyArray<HomeLoad> = [
   { id: "idle", title: "idle", devices: 0 },
   { id: "home", title: "home", devices: 60 },
+  { id: "retained", title: "home, with QoS 1 retained too", devices: 60, retainsAll: true },
   { id: "abandoned", title: "home, and 30 abandoned sessions on `#`", devices: 60, abandoned: 30 },
   { id: "history", title: "home, and a stream of `#`", devices: 60, settings: ["streams.all.filters=#"] }
 ]
@@ -75,23 +78,23 @@ const cpuSecondsOf = (pid: number): number => {
 }
 
 /** Connects the clients. Returns a function that sends their messages for some seconds. */
-const startHome = async (port: number, { abandoned = 0, devices }: HomeLoad) => {
+const startHome = async (port: number, { abandoned = 0, devices, retainsAll }: HomeLoad) => {
   const connect = async (id: string, expiry = 0) => (await ProbeClient.connect(port, id, expiry, undefined, 60)).client
   for (let n = 0; n < abandoned; n++) {
     const app = await connect(`app-${n}`, 90 * daySeconds)
     await app.subscribe("#")
     app.send({ cmd: "disconnect" })
   }
-  const send = async (client: ProbeClient, topic: string, qos: 0 | 1) => {
+  const send = async (client: ProbeClient, topic: string, qos: 0 | 1, retain: boolean) => {
     const payload = JSON.stringify({ at: Date.now(), value: Math.random() }).padEnd(80)
-    client.send({ cmd: "publish", topic, payload, qos, retain: true, dup: false, messageId: 1 })
+    client.send({ cmd: "publish", topic, payload, qos, retain, dup: false, messageId: 1 })
     if (qos === 0) return
     const puback = await client.next("puback")
     if (puback.cmd !== "puback" || (puback.reasonCode ?? 0) >= 0x80) throw new Error(`${topic}: a message was refused`)
   }
   // An idle broker has stored something too.
   const first = await connect("first")
-  await send(first, "first", 1)
+  await send(first, "first", 1, true)
   first.send({ cmd: "disconnect" })
   if (devices === 0) return (seconds: number) => pause(seconds * 1000)
 
@@ -106,7 +109,7 @@ const startHome = async (port: number, { abandoned = 0, devices }: HomeLoad) => 
       const device = sent % devices
       if (device === 0) hub.send({ cmd: "pingreq" })
       await Promise.all([
-        send(clients[device] ?? hub, `home/device-${device}/state`, qos),
+        send(clients[device] ?? hub, `home/device-${device}/state`, qos, qos === 0 || retainsAll === true),
         qos === 1 ? hub.receive() : hub.next("publish")
       ])
       await pause(Math.max(0, begun + n * 1000 / messagesPerSecond - performance.now()))

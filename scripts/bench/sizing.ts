@@ -1,7 +1,7 @@
 // `make bench WHAT=sizing`: measures the memory, the disk space and the daily writes that docs/operate/sizing.md needs,
 // and computes its examples from them. Each figure gets a new broker. A run takes about 13 minutes, and needs root.
 // Environment: SCALE=1 multiplies all counts, EMQTTD="command". For the loads of a small machine: WARMUP=60 and SECS=600
-// in seconds, and ONLY=idle,home,abandoned,history measures nothing else. Only a run without them writes the page.
+// in seconds, and ONLY=idle,home measures nothing else. Only a run without them writes the page.
 // Invariant: a refused client or message ends the benchmark.
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -216,8 +216,8 @@ const text = [
     ["message of history", sizeOf(history.small), sizeOf(history.large)]
   ]),
   "### SD card writes per day",
-  "A home has 60 devices that send 3 retained messages of 80 bytes a second, a tenth of them with QoS 1. " +
-  "One persistent session receives them. All settings are the defaults.",
+  "A home has 60 devices that send 3 messages of 80 bytes a second: 90 % retained with QoS 0, and 10 % with QoS 1. " +
+  "A connected persistent session receives them. All settings are the defaults.",
   await smallMachine(),
   "### Examples",
   "Each client has a persistent session and two subscriptions. Payloads have 64 bytes.",
