@@ -574,7 +574,7 @@ export interface BrokerSettings {
     readonly max_handshakes_per_address?: number | undefined
     /** Delay of the event loop, averaged over about 400 ms: "10ms" to "1m"; "0s" = off. Above it: CONNACK 0x89 Server busy (3.x: 3). */
     readonly max_event_loop_lag?: string | number | undefined
-    /** How an overloaded broker sends MQTT 5 clients to connection.server_reference, if that is set. Instead of 0x97 or 0x89 they get "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not redirected. */
+    /** How an overloaded broker sends MQTT 5 clients to another server. If connection.server_reference is set, they get "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember) instead of 0x97 or 0x89. "none" = the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its address is not redirected. */
     readonly redirect?: "use_another_server" | "server_moved" | "none" | undefined
   } | undefined
   /** How clients prove their identity. The authenticators are asked in their order until one allows or denies. If no authenticator knows the client, it is rejected: CONNACK 0x86 with a user name, otherwise 0x87 (3.x: 4 and 5). See docs/reference/authentication.md. */
@@ -601,7 +601,7 @@ export interface BrokerSettings {
     readonly cache_ttl?: string | number | undefined
     /** How long the broker rejects the same wrong password without checking it again, "1s" to "1m", or "0s" (not at all). A password that was corrected in a database works after this time. */
     readonly refusal_ttl?: string | number | undefined
-    /** Different wrong passwords that one address (IPv6: one /64 network) may send within failure_window, 0 to 10,000; 0 = any number. After that, its clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
+    /** The number of different wrong passwords after which an address has to pause, 0 to 10,000; 0 = any number. They count within failure_window, and for IPv6 per /64 network. Its clients then get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address, as behind a proxy without proxy_protocol. */
     readonly failures_per_address?: number | undefined
     /** The limit of wrong passwords for one client id, from any address, 0 to 10,000. */
     readonly failures_per_client_id?: number | undefined
@@ -1203,7 +1203,7 @@ export interface BrokerSettings {
     readonly secret?: string | undefined
     /** A file with the secret in its first line, instead of secret. A second line of at least 16 characters is another accepted secret, to change the secret node by node (docs/operate/cluster.md). SIGHUP reads the file again. */
     readonly secret_file?: string | undefined
-    /** A token from "emqttd ctl cluster invite". At its first start, the node trades it for the cluster's secret, which it keeps in its data directory. The token is ignored at later starts, and if secret or secret_file is set. */
+    /** The token that lets this node join a cluster. Get it from "emqttd ctl cluster invite". At its first start, the node trades it for the cluster's secret, which it keeps in its data directory. The token is ignored at later starts, and if secret or secret_file is set. */
     readonly token?: string | undefined
     /** A file with the token, instead of token. Later starts do not need the file. */
     readonly token_file?: string | undefined

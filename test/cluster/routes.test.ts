@@ -242,7 +242,7 @@ describe("RouteExchange", () => {
       onDurable: (name, owed) => told.push(`${name} ${owed}`)
     })
     bus.add(routes)
-    routes.members.expect("a")
+    routes.expect("a")
     const node = routes.numberOf("a")
     assert.deepStrictEqual([routes.table.match("any").nodes, routes.table.match("any").levels], [[node], [3]])
     network.connect("a", "b")

@@ -56,6 +56,12 @@ export class FakeJournal {
     return this.batch
   }
 
+  withoutQuota<A>(run: () => A): A {
+    return run()
+  }
+
+  hurryRetained(): void {}
+
   defer(): null {
     return null
   }

@@ -100,10 +100,10 @@ export const authentication = section({
       How long the broker rejects the same wrong password without checking it again, {range}, or "0s" (not at all). A
       password that was corrected in a database works after this time.`,
     failuresPerAddress: setting("failures_per_address", "Wrong passwords per address", integer(0, 10_000), 20)`
-      Different wrong passwords that one address (IPv6: one /64 network) may send within failure_window, {range}; 0 =
-      any number. After that, its clients get CONNACK 0x89 Server busy (3.x: 3) for failure_pause, and the log has one
-      line. Clients whose correct password is remembered can still connect. Set 0 if all clients have the same address,
-      as behind a proxy without proxy_protocol.`,
+      The number of different wrong passwords after which an address has to pause, {range}; 0 = any number. They count
+      within failure_window, and for IPv6 per /64 network. Its clients then get CONNACK 0x89 Server busy (3.x: 3) for
+      failure_pause, and the log has one line. Clients whose correct password is remembered can still connect. Set 0 if
+      all clients have the same address, as behind a proxy without proxy_protocol.`,
     failuresPerClientId: setting("failures_per_client_id", "Wrong passwords per client id", integer(0, 10_000), 20)`
       The limit of wrong passwords for one client id, from any address, {range}.`,
     failureWindowMillis: setting("failure_window", "Window for wrong passwords", duration("1s", "1d"), "1m")`

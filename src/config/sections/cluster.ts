@@ -66,8 +66,9 @@ export const cluster = section({
       accepted secret, to change the secret node by node (docs/operate/cluster.md). SIGHUP reads the file
       again.`,
     token: setting("token", "Invitation token", sharedSecret, "", "live")`
-      A token from "emqttd ctl cluster invite". At its first start, the node trades it for the cluster's secret, which
-      it keeps in its data directory. The token is ignored at later starts, and if secret or secret_file is set.`,
+      The token that lets this node join a cluster. Get it from "emqttd ctl cluster invite". At its first start, the
+      node trades it for the cluster's secret, which it keeps in its data directory. The token is ignored at later
+      starts, and if secret or secret_file is set.`,
     tokenFile: setting("token_file", "Token file", file, "", "live")`
       A file with the token, instead of token. Later starts do not need the file.`,
     allowProtocol1: setting("allow_protocol_1", "Accept nodes of release 0.1.0", trueOrFalse, false, "live")`

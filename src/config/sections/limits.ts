@@ -86,9 +86,9 @@ export const overload = section({
       choice(["use_another_server", "server_moved", "none"]),
       "use_another_server"
     )`
-      How an overloaded broker sends MQTT 5 clients to connection.server_reference, if that is set. Instead of 0x97 or
-      0x89 they get "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember). "none" = the
-      original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of its
-      address is not redirected.`
+      How an overloaded broker sends MQTT 5 clients to another server. If connection.server_reference is set, they get
+      "use_another_server" (0x9C) or "server_moved" (0x9D, which clients may remember) instead of 0x97 or 0x89. "none" =
+      the original code, with the reference if MQTT allows it. A client that exceeds a connection rate or the limit of
+      its address is not redirected.`
   }
 })
