@@ -292,7 +292,8 @@ describe("Links", () => {
     await until(() => ends.length === 4)
     assert.strictEqual(a.links.handshakes, 0)
     assert.deepStrictEqual(a.seen, [])
-    assert.strictEqual(a.counters.cluster_links_refused_total, 3)
+    // The HTTP request is a health check, and no refusal.
+    assert.strictEqual(a.counters.cluster_links_refused_total, 2)
   })
 
   it("an error of a part for received bytes closes the link, which opens again", async () => {

@@ -3,6 +3,7 @@
 // Invariant: before both proofs are checked, no part gets data of the other node, and the link stores only short
 // frames. After the handshake the link only accepts encrypted records, unless TLS or a Unix socket protects it.
 import { nextBeat } from "../../otp/beats.ts"
+import { isHttpCheck } from "../../platform/httpHead.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
 import { errorMessage } from "../../std/errors.ts"
 import type { SetOnce } from "../../std/hooks.ts"
@@ -206,10 +207,12 @@ export class Link {
         }
         const chunk = this.inbox.shift()
         if (chunk === undefined) break
+        const isFirst = this.role === "acceptor" && this.bytesReceived === 0
         this.lastHeard = now
         this.inboxed -= chunk.length
         this.bytesReceived += chunk.length
-        this.cutter.push(chunk)
+        if (isFirst && isHttpCheck(chunk)) this.close("an HTTP request, such as a health check", now)
+        else this.cutter.push(chunk)
       }
     } catch (error) {
       this.broken(error)
