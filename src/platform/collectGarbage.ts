@@ -11,6 +11,9 @@ export const collectGarbage = (): void => void (jsc !== undefined && Bun.gc(fals
 /** Blocks the event loop until all garbage is freed. */
 export const collectAll = (): void => void (jsc !== undefined && Bun.gc(true))
 
+/** The size of this thread's heap with its buffers. It is 0 on V8. */
+export const heapBytes = (): number => jsc?.heapSize() ?? 0
+
 let collectOnV8: (() => void) | undefined
 
 /** Like `collectAll`, but on all runtimes. V8 keeps old garbage for as long as its heap does not grow. */

@@ -527,7 +527,10 @@ export class Outgoing implements MemoryHolder, QueueLoad, Sender {
     if (this.connection === null && this.session.isLine !== true) this.spillAbsent()
     const { backlog } = this
     if (backlog === null) return
-    for (const row of backlog.take() ?? []) {
+    const page = backlog.take()
+    // An eviction reads many pages, which are garbage at once.
+    if (page !== null) this.memory.collector?.check()
+    for (const row of page ?? []) {
       const record = DurableDelivery.stored(row)
       const isQueued = row.state === DeliveryState.Queued || this.session.isLine === true
       // An exchange that was under way is never dropped, because its client may hold the identifier.

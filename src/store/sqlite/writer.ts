@@ -2,6 +2,7 @@
 // point of the build. It responds to every request once, in the order of arrival.
 import { parentPort } from "node:worker_threads"
 import { CompilerPacer } from "../../platform/compiler.ts"
+import { heapLimiter } from "../../platform/heapLimiter.ts"
 import type { Space } from "../Space.ts"
 import { StoreError, storeError } from "./failures.ts"
 import {
@@ -25,6 +26,7 @@ let watchAt = Infinity
 let committedAt = performance.now()
 let reported: Space | undefined
 let isDisplaced = false
+let limitHeap: (() => void) | undefined
 
 const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): void =>
   parentPort?.postMessage(message, [...transfer])
@@ -67,6 +69,7 @@ const watchLater = (): void => {
 const resultOf = (ask: Ask): StoreResult => {
   if (ask._tag === "Open") {
     opened = ask.options
+    limitHeap = heapLimiter(opened.cacheBytes ?? Infinity)
     isDisplaced = false
     watchLater()
     store = open(opened)
@@ -130,8 +133,10 @@ parentPort?.on("message", ({ ask, id }: ToWriter) => {
     const { kind, message } = storeError(opened?.name ?? "", error)
     return say({ _tag: "Failed", id, kind, message })
   }
-  if (ask._tag !== "Commit") return
-  store?.afterCommit()
-  claimSpaceWhenQuiet()
-  if (opened?.sync === false) checkpointWalSoon()
+  if (ask._tag === "Commit") {
+    store?.afterCommit()
+    claimSpaceWhenQuiet()
+    if (opened?.sync === false) checkpointWalSoon()
+  }
+  limitHeap?.()
 })
