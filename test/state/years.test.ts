@@ -9,8 +9,8 @@
 // - The abandoned queues reach their limit for QoS 0, and their events want more than the disk has. For that, a long
 //   topic filter makes each stored delivery as large as many real ones. No queue reaches a million messages.
 // The messages of three days come in one burst, and the app starts once in that time. A power cut is a kill:
-// test/crash/ covers writes that were not synced. YEARS_DISK=real takes 1 GB, a daily app and many more events.
-// That form is slow, and its bursts can reach the memory watermark, which fails the test.
+// test/crash/ covers writes that were not synced.
+// The release check takes 1 GB, a daily app and many more events, for half a year. YEARS_DISK=real does so for two years.
 import { execFile, spawn } from "node:child_process"
 import { randomBytes } from "node:crypto"
 import { once } from "node:events"
@@ -23,7 +23,7 @@ import { expect, it, onTestFinished } from "vitest"
 import { threads } from "../../scripts/release/threads.ts"
 import { onlyIf } from "../support/applicable.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
-import { eventually } from "../support/eventually.ts"
+import { isReleaseCheck } from "../support/releaseCheck.ts"
 import { canMount, SmallDisk } from "../support/SmallDisk.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { publishMany, receiveAll } from "./publishMany.ts"
@@ -31,9 +31,10 @@ import type { Figures } from "./years/broker.ts"
 
 const bun = path.join(projectRoot, "node_modules/.bin/bun")
 const dayMillis = 86_400_000
-const [months, roundsPerMonth, daysPerRound, devices] = [24, 10, 3, 60]
+const [roundsPerMonth, daysPerRound, devices] = [10, 3, 60]
+const months = isReleaseCheck ? 6 : 24
 /** The counts are those of one round. */
-const { apps, diskBytes, eventBytes, events, filterBytes } = process.env["YEARS_DISK"] === "real"
+const { apps, diskBytes, eventBytes, events, filterBytes } = isReleaseCheck || process.env["YEARS_DISK"] === "real"
   ? { diskBytes: 1e9, apps: 3, events: 1_800, eventBytes: 100, filterBytes: 400 }
   : { diskBytes: 1e9 / 128, apps: 1, events: 12, eventBytes: 2_000, filterBytes: 1_400 }
 const [states, stateBytes, eventsAtOnce] = [110, 5_000, 30]
@@ -43,6 +44,12 @@ const memoryBytes = 256 * 2 ** 20
 const warmUpMonths = 4
 const noise = randomBytes(stateBytes).toString("base64")
 const historian = { clientId: "historian", clean: false, properties: { sessionExpiryInterval: 0xffff_ffff } }
+
+/** The test run delays Bun's collector and allocator. This broker needs their defaults, as its memory is measured. */
+const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(?:BUN|MIMALLOC)_/.test(name)))
+
+const median = (values: ReadonlyArray<number>): number =>
+  values.toSorted((one, other) => one - other)[values.length >> 1] ?? NaN
 
 type Node = Awaited<ReturnType<typeof boot>>
 
@@ -58,7 +65,7 @@ const bundle = async (): Promise<string> => {
 }
 
 const boot = async (program: string, data: string, bootedAt: number) => {
-  const child = spawn(bun, [program, data], { env: { ...process.env, BOOTED_AT: String(bootedAt) } })
+  const child = spawn(bun, [program, data], { env: { ...environment, BOOTED_AT: String(bootedAt) } })
   const ended = once(child, "close")
   const cutPower = async () => void (child.kill("SIGKILL"), await ended)
   onTestFinished(cutPower)
@@ -121,7 +128,7 @@ class Home {
 }
 
 it(
-  "a small machine levels off in two years",
+  `a small machine levels off in ${months} months`,
   { ...onlyIf(canMount), timeout: 3_600_000 },
   async () => {
     const disk = new SmallDisk(diskBytes)
@@ -138,10 +145,11 @@ it(
       if (month > warmUpMonths) expect(node.log()).toMatch(/short of space, long queues/)
     }
 
-    // A measurement can include garbage. So the lowest figures of two periods are compared, a year apart.
+    // A measurement can include garbage. So the medians of the two halves after the warm-up are compared.
+    const middle = (warmUpMonths + months) / 2
     const of = (name: keyof typeof history[0], from = 0, to = months) => history.slice(from, to).map((one) => one[name])
     for (const name of ["liveBytes", "logBytes", "sessions", "storeBytes"] as const) {
-      expect(Math.min(...of(name, warmUpMonths + 12)), name).toBeLessThan(1.2 * Math.min(...of(name, warmUpMonths, 12)))
+      expect(median(of(name, middle)), name).toBeLessThan(1.2 * median(of(name, warmUpMonths, middle)))
     }
     expect(Math.max(...of("usedMemory"))).toBeLessThan(memoryBytes)
     expect(Math.max(...of("logBytes"))).toBeLessThan(100_000)
@@ -149,10 +157,12 @@ it(
     // Queues give way, so a full disk would hide a leak. Without the app and its sessions, the store has to shrink.
     const node = await boot(program, disk.directory, home.now + 100 * dayMillis)
     await home.returnOfHistorian(node)
-    await eventually("the store has shrunk", async () => {
-      await node.ask(3_600_000)
+    // The limit is in the broker's time, so a busy machine cannot reach it.
+    for (let hours = 0;; hours++) {
       const { sessions, storeBytes } = await node.ask("figures")
-      return sessions === 1 && storeBytes < diskBytes / 4
-    })
+      if (sessions === 1 && storeBytes < diskBytes / 4) break
+      expect(hours, `hours with ${sessions} sessions and a store of ${storeBytes} bytes`).toBeLessThan(1_000)
+      await node.ask(3_600_000)
+    }
   }
 )
