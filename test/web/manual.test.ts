@@ -182,7 +182,7 @@ describe.each(["directly", "behind nginx"])("a reader, %s", (way) => {
       tabs.on("request", (request) => request.url().startsWith(`${base}/`) || errors.push(request.url()))
       const [page] = await Promise.all([tabs.waitForEvent("page"), ui.page.getByRole("link", { name: "Help" }).click()])
       page.setDefaultTimeout(90_000)
-      await page.waitForURL(`${base}/${addressInManual("login")}`)
+      await page.waitForURL(`${base}/${addressInManual("docs/guides/dashboard.md#open-the-dashboard-and-log-in")}`)
 
       await page.keyboard.press("/")
       await page.keyboard.type("call a webhook")
