@@ -130,7 +130,7 @@ export class Link {
   /** The secret that both nodes have proved to know. */
   secret: string | undefined = undefined
   /** Set when the initiator has read a secret from a file. The next turn continues the handshake with it. */
-  private goOn: (() => void) | undefined = undefined
+  private resume: (() => void) | undefined = undefined
   /** The identities of initiator and acceptor, as bytes. */
   private transcript: readonly [hello: Buffer, response: Buffer] = [Buffer.alloc(0), Buffer.alloc(0)]
   /** The acceptor expects one of these proofs. */
@@ -195,9 +195,9 @@ export class Link {
   work(parts: Parts, now: number, most: number): boolean {
     let left = most
     try {
-      const { goOn } = this
-      this.goOn = undefined
-      if (this.phase === "reading") goOn?.()
+      const { resume } = this
+      this.resume = undefined
+      if (this.phase === "reading") resume?.()
       while (this.phase !== "closed" && left > 0) {
         const frame = this.nextFrame()
         if (frame !== undefined) {
@@ -366,7 +366,7 @@ export class Link {
     }
     this.phase = "reading"
     this.owner.readSecret(identity.secretFile, (secret) => {
-      this.goOn = () => {
+      this.resume = () => {
         if (secret !== undefined) return this.prove(challenge, [secret])
         this.refuseSecret("nodes of several users or containers need cluster.secret_file, also on one machine")
       }
