@@ -102,7 +102,7 @@ describe("the removal of a dead member", { timeout: 120_000 }, () => {
     const [a, c] = await start({}, "a", "c")
     await subscribe(c, "sleeps", "t/#")
     await killAndWait(cluster, "c")
-    const { cluster: actor, routes: { redelivery } } = a.broker.clusteredNode
+    const { cluster: actor, routes: { parts: { redelivery } } } = a.broker.clusteredNode
     let isDone = false
     await until("the first attempt has delivered all", () => {
       actor.post(() => isDone = redelivery.request(["c"]))

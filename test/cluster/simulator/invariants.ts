@@ -8,7 +8,7 @@ import { rule, same, sum } from "../../support/invariants/rule.ts"
 
 /** These rules hold between any two turns, also during faults. */
 export const checkNode = (
-  { clusteredNode: { reconciler, takeover, routes: { forwarder, gaps } } }
+  { clusteredNode: { reconciler, takeover, routes: { parts: { forwarder, gaps } } } }
 ): void => {
   for (const stream of forwarder.streams.values()) checkStream(stream)
   for (const { done, position } of forwarder.receptions.values()) {

@@ -40,8 +40,8 @@ export const sabotages: Record<string, Sabotage> = {
   // A message counts as acknowledged by its subscribers as soon as it is on its way to them.
   "no-puback": {
     file: "src/store/Journal.ts",
-    text: "this.lazy ||= 1",
-    replacement: "this.lazy ||= 1; deferral.unacknowledged = 0"
+    text: "this.policy.defer(deferral.unacknowledged)",
+    replacement: "this.policy.defer(deferral.unacknowledged); deferral.unacknowledged = 0"
   },
   // The store keeps a message that has ended, but not the later ones.
   "no-tail": {
