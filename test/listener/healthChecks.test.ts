@@ -3,6 +3,7 @@ import { connect } from "node:net"
 import { describe, expect, it } from "vitest"
 import { defaultListener } from "../../src/config/Settings.ts"
 import { recordersOf } from "../../src/manage/server/recorders.ts"
+import { runtime } from "../../src/platform/runtimeName.ts"
 import { certificates, opensslMissing } from "../support/certificates.ts"
 import { eventually } from "../support/eventually.ts"
 import { startInnerBrokerWithoutStore } from "../support/innerBroker.ts"
@@ -18,8 +19,10 @@ describe.skipIf(opensslMissing !== undefined).each(["tcp", "ws", "tls", "wss"] a
       "takes health checks in silence, with proxy_protocol = %s",
       async (proxyProtocol, context) => {
         const isTls = type === "tls" || type === "wss"
-        // The TLS library does not recognize OPTIONS as HTTP.
-        const checks = isTls ? usualChecks : [...usualChecks, "OPTIONS / HTTP/1.0\r\n\r\n"]
+        // No TLS library recognizes OPTIONS as HTTP, and that of Deno has one error for all bytes that are not TLS.
+        const checks = isTls
+          ? (runtime === "deno" ? [""] : usualChecks)
+          : [...usualChecks, "OPTIONS / HTTP/1.0\r\n\r\n"]
         const files = isTls
           ? { certificate: certificates().file("server.crt"), key: certificates().file("server.key") }
           : {}
