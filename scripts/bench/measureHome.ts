@@ -1,5 +1,6 @@
 // Measures what a broker with default settings costs a small machine: writes, wake-ups, CPU time and memory.
-// Each broker gets ext4 on its own loop device, so the writes include the journal of the file system. That needs root.
+// Each broker gets ext4 on its own loop device, so the writes include the journal of the file system. It also gets a
+// control group with the memory of a Raspberry Pi 3. Both need root.
 // Invariant: a refused client or message ends the measurement.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
@@ -37,6 +38,7 @@ export interface HomeFigures {
 const messagesPerSecond = 3
 const daySeconds = 86_400
 const sectorBytes = 512
+const memoryBytes = 2 ** 30
 
 const onLoopDevice = async <A>(work: (directory: string, writtenBytes: () => number) => Promise<A>): Promise<A> => {
   const run = (program: string, ...args: ReadonlyArray<string>) => execFileSync(program, args, { encoding: "utf8" })
@@ -58,6 +60,19 @@ const onLoopDevice = async <A>(work: (directory: string, writtenBytes: () => num
     }
   } finally {
     fs.rmSync(folder, { recursive: true })
+  }
+}
+
+/** `work` gets the words that run a command in the group. */
+const inControlGroup = async <A>(work: (prefix: ReadonlyArray<string>) => Promise<A>): Promise<A> => {
+  const ownInVersion1 = /^\d+:memory:(.*)$/m.exec(fs.readFileSync("/proc/self/cgroup", "utf8"))?.[1]
+  const parent = ownInVersion1 === undefined ? "/sys/fs/cgroup" : `/sys/fs/cgroup/memory${ownInVersion1}`
+  const group = fs.mkdtempSync(`${parent}/emqttd-bench-`)
+  try {
+    fs.writeFileSync(`${group}/memory.${ownInVersion1 === undefined ? "max" : "limit_in_bytes"}`, String(memoryBytes))
+    return await work(["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', group])
+  } finally {
+    fs.rmdirSync(group)
   }
 }
 
@@ -122,30 +137,32 @@ export const measureHome = (
   load: HomeLoad,
   { seconds, warmupSeconds }: { readonly seconds: number; readonly warmupSeconds: number }
 ): Promise<HomeFigures> =>
-  onLoopDevice(async (directory, writtenBytes) => {
-    const [port, http, ws] = [await freePort(), await freePort(), await freePort()]
-    const settings = [`http.port=${http}`, `listeners.ws.port=${ws}`, ...load.settings ?? []]
-    const flags = ["--host", "127.0.0.1", "--port", `${port}`, "--data", path.join(directory, "data")]
-    const { pid, stop } = await startProcess(
-      [...command, ...flags, ...settings.flatMap((one) => ["--set", one])],
-      port,
-      scratchFolder()
-    )
-    try {
-      const live = await startHome(port, load)
-      await live(warmupSeconds)
-      const before = { bytes: writtenBytes(), threads: threadsOf(pid), cpuSeconds: cpuSecondsOf(pid) }
-      await live(seconds)
-      const grown = (figure: "wakeUps" | "cpuSeconds"): number =>
-        [...threadsOf(pid)].reduce((sum, [id, now]) => sum + now[figure] - (before.threads.get(id)?.[figure] ?? 0), 0)
-      const anonymous = /^RssAnon:\s*(\d+)/m.exec(fs.readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]
-      return {
-        wakeUpsPerSecond: grown("wakeUps") / seconds,
-        cpuSecondsPerDay: Math.max(grown("cpuSeconds"), cpuSecondsOf(pid) - before.cpuSeconds) * daySeconds / seconds,
-        anonymousBytes: Number(anonymous) * 1024,
-        bytesPerDay: (writtenBytes() - before.bytes) * daySeconds / seconds
+  inControlGroup((prefix) =>
+    onLoopDevice(async (directory, writtenBytes) => {
+      const [port, http, ws] = [await freePort(), await freePort(), await freePort()]
+      const settings = [`http.port=${http}`, `listeners.ws.port=${ws}`, ...load.settings ?? []]
+      const flags = ["--host", "127.0.0.1", "--port", `${port}`, "--data", path.join(directory, "data")]
+      const { pid, stop } = await startProcess(
+        [...prefix, ...command, ...flags, ...settings.flatMap((one) => ["--set", one])],
+        port,
+        scratchFolder()
+      )
+      try {
+        const live = await startHome(port, load)
+        await live(warmupSeconds)
+        const before = { bytes: writtenBytes(), threads: threadsOf(pid), cpuSeconds: cpuSecondsOf(pid) }
+        await live(seconds)
+        const grown = (figure: "wakeUps" | "cpuSeconds"): number =>
+          [...threadsOf(pid)].reduce((sum, [id, now]) => sum + now[figure] - (before.threads.get(id)?.[figure] ?? 0), 0)
+        const anonymous = /^RssAnon:\s*(\d+)/m.exec(fs.readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]
+        return {
+          wakeUpsPerSecond: grown("wakeUps") / seconds,
+          cpuSecondsPerDay: Math.max(grown("cpuSeconds"), cpuSecondsOf(pid) - before.cpuSeconds) * daySeconds / seconds,
+          anonymousBytes: Number(anonymous) * 1024,
+          bytesPerDay: (writtenBytes() - before.bytes) * daySeconds / seconds
+        }
+      } finally {
+        await stop()
       }
-    } finally {
-      await stop()
-    }
-  })
+    })
+  )

@@ -217,7 +217,7 @@ const text = [
   ]),
   "### SD card writes per day",
   "A home has 60 devices that send 3 messages of 80 bytes a second: 90 % retained with QoS 0, and 10 % with QoS 1. " +
-  "A connected persistent session receives them. All settings are the defaults.",
+  "A connected persistent session receives them. The broker has 1 GiB of memory and the default settings.",
   await smallMachine(),
   "### Examples",
   "Each client has a persistent session and two subscriptions. Payloads have 64 bytes.",

@@ -1,9 +1,11 @@
-// Keeps the compiler from spending memory on a broker with little work. Only for a broker that has the process to
-// itself, because it affects all code of the thread.
+// Keeps the compiler from spending memory on a small machine with little work. Only for a broker that has the process to
+// itself, because it affects all code of the thread. Code that first runs while the compiler waits stays slow for long.
+import { Effect } from "effect"
 import { CompilerPacer, loadWindowMillis, resumeCompiler } from "../platform/compiler.ts"
+import { isMemorySmall } from "../platform/memoryLimit.ts"
 import type { Broker } from "./Broker.ts"
 
-export const paceCompiler = ({ clusteredNode, services: { scheduler, wheel } }: Broker): void => {
+const pace = ({ clusteredNode, services: { scheduler, wheel } }: Broker): void => {
   // The nodes of a cluster are never quiet, and crowded workers would seem so.
   if (clusteredNode !== undefined) return resumeCompiler()
   const pacer = new CompilerPacer()
@@ -13,3 +15,8 @@ export const paceCompiler = ({ clusteredNode, services: { scheduler, wheel } }: 
   }
   const timer = wheel.schedule(scheduler.now + loadWindowMillis, { onTimer, neededAt: Infinity })
 }
+
+export const paceCompiler = <E, R>(start: Effect.Effect<Broker, E, R>): Effect.Effect<Broker, E, R> =>
+  isMemorySmall()
+    ? Effect.tap(start, (broker) => Effect.sync(() => pace(broker)))
+    : Effect.andThen(Effect.sync(resumeCompiler), start)

@@ -62,8 +62,7 @@ const runUntilRestart = Effect.fnUntraced(
     const { start } = yield* Effect.promise(() => import("./start.ts"))
     const { startNode } = yield* Effect.promise(() => import("../app/startNode.ts"))
     const { paceCompiler } = yield* Effect.promise(() => import("../app/paceCompiler.ts"))
-    const startPaced: typeof startNode = (...given) =>
-      Effect.tap(startNode(...given), (broker) => Effect.sync(() => paceCompiler(broker)))
+    const startPaced: typeof startNode = (...given) => paceCompiler(startNode(...given))
     const again = Effect.map(load(loaded), ofWorker)
     return yield* start(startPaced, { loaded: ofWorker(loaded), again, hangUp, onReady, version })
   }

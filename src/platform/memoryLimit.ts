@@ -10,3 +10,6 @@ const limitOf = (group: string): number =>
 /** In bytes. `root` and `machine` are parameters for tests. */
 export const memoryLimit = (root = "/", machine = totalmem()): number =>
   Math.min(machine, ...controlGroupsOf("memory", root).map(limitOf))
+
+/** Only then does the broker give up speed to save some MiB. */
+export const isMemorySmall = (): boolean => memoryLimit() <= 2 * 2 ** 30

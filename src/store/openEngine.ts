@@ -6,7 +6,7 @@ import { nodeNameOf } from "../config/nodeAddresses.ts"
 import type { StoreSettings } from "../config/sections/store.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { LogSink } from "../metrics/EventLog.ts"
-import { memoryLimit } from "../platform/memoryLimit.ts"
+import { isMemorySmall, memoryLimit } from "../platform/memoryLimit.ts"
 import type { Engine, StoreFailure } from "./Engine.ts"
 import { openMemory } from "./MemoryEngine.ts"
 import { openOwnStore } from "./shared/openMemberStore.ts"
@@ -22,7 +22,7 @@ export const openEngine = (
   { ca, durability, engine, maxBytes, url }: StoreSettings,
   dataDirectory: string,
   log: LogSink,
-  watch?: Pick<OpenOptions, "cacheBytes" | "storesOnDisk" | "watchMillis">
+  watch?: Pick<OpenOptions, "cacheBytes" | "savesMemory" | "storesOnDisk" | "watchMillis">
 ): Effect.Effect<Engine, StoreFailure, Scope.Scope> => {
   if (durability === "memory" || engine === "memory") return openMemory
   if (engine === "sqlite") {
@@ -45,7 +45,12 @@ export const openNodeEngine = Effect.fnUntraced(function* (
   if (cluster.ownership === "gossip" || durability === "memory") {
     const stores = Math.max(1, node.workers)
     const cacheBytes = memoryLimit() * (node.memoryHighWatermark || 1) / stores * partOfMemory
-    const watch = { cacheBytes, storesOnDisk: stores, watchMillis: diskWatchMillis * slowdownOf(settings) }
+    const watch = {
+      cacheBytes,
+      savesMemory: isMemorySmall(),
+      storesOnDisk: stores,
+      watchMillis: diskWatchMillis * slowdownOf(settings)
+    }
     return yield* openEngine(store, node.dataDir, log, watch)
   }
   if (durability === "process") {

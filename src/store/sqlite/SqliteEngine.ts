@@ -34,6 +34,7 @@ export interface SqliteOptions {
   readonly storesOnDisk?: OpenOptions["storesOnDisk"]
   readonly watchMillis?: OpenOptions["watchMillis"]
   readonly cacheBytes?: OpenOptions["cacheBytes"]
+  readonly savesMemory?: OpenOptions["savesMemory"]
   readonly limits?: LogLimits
 }
 
@@ -214,6 +215,7 @@ export const openSqlite = (options: SqliteOptions): OpenEngine =>
       storesOnDisk: options.storesOnDisk,
       watchMillis: options.watchMillis,
       cacheBytes,
+      savesMemory: options.savesMemory,
       // The log counts towards the limit, so it gets only a small part of it.
       limits: { ...limits, tailBytes: Math.min(limits.tailBytes, maxBytes / 16, cacheBytes) }
     }

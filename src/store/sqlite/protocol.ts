@@ -20,7 +20,9 @@ export interface OpenOptions {
   readonly storesOnDisk?: number | undefined
   /** The interval at which the free space is read while there are commits. */
   readonly watchMillis?: number | undefined
-  /** Lowers the size of the page cache and of the tail of the log, and bounds the garbage of the thread. */
+  /** Defers the compiler of the thread, and bounds its garbage by `cacheBytes`. */
+  readonly savesMemory?: boolean | undefined
+  /** Lowers the size of the page cache and of the tail of the log. */
   readonly cacheBytes?: number | undefined
   readonly limits: LogLimits
 }

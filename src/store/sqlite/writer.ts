@@ -26,6 +26,7 @@ let watchAt = Infinity
 let committedAt = performance.now()
 let reported: Space | undefined
 let isDisplaced = false
+let compiler: CompilerPacer | undefined
 let limitHeap: (() => void) | undefined
 
 const say = (message: FromWriter, transfer: ReadonlyArray<ArrayBuffer> = []): void =>
@@ -69,7 +70,8 @@ const watchLater = (): void => {
 const resultOf = (ask: Ask): StoreResult => {
   if (ask._tag === "Open") {
     opened = ask.options
-    limitHeap = heapLimiter(opened.cacheBytes ?? Infinity)
+    limitHeap = opened.savesMemory === true ? heapLimiter(opened.cacheBytes ?? Infinity) : undefined
+    if (opened.savesMemory === true) compiler ??= new CompilerPacer()
     isDisplaced = false
     watchLater()
     store = open(opened)
@@ -120,10 +122,8 @@ const claimSpaceWhenQuiet = (millis = 100): void => {
   quiet = setTimeout(() => store?.claimSpace() === true && claimSpaceWhenQuiet(1_000), millis)
 }
 
-const compiler = new CompilerPacer()
-
 parentPort?.on("message", ({ ask, id }: ToWriter) => {
-  compiler.look()
+  compiler?.look()
   try {
     const result = resultOf(ask)
     reportSpace()
