@@ -47,7 +47,7 @@ const replacements: Record<string, (source: string) => string> = {
   // Names of one letter keep the trace short.
   "config/sections/node.ts": (source) => source.replace("value.length <= 255", "value.length === 1 || $&"),
   "app/store/spaceWarnings.ts": (source) => source.replace(/^const reachableBytes = .*/m, "$& return Infinity"),
-  "platform/memoryLimit.ts": () => "export const memoryLimit = () => 2 ** 40",
+  "platform/memoryLimit.ts": () => "export const memoryLimit = () => 2 ** 40, isMemorySmall = () => false",
   "platform/openFileLimit.ts": () => "export const openFileLimit = () => Infinity",
   "store/aliveFile.ts": () =>
     `${imports} export const aliveAt = () => Effect.succeed(0), markingAlive = () => Effect.never`,
