@@ -11,5 +11,5 @@ const limitOf = (group: string): number =>
 export const memoryLimit = (root = "/", machine = totalmem()): number =>
   Math.min(machine, ...controlGroupsOf("memory", root).map(limitOf))
 
-/** Only then does the broker give up speed to save some MiB. */
+/** With this little memory, the broker gives up some speed to save some MiB. */
 export const isMemorySmall = (): boolean => memoryLimit() <= 2 * 2 ** 30

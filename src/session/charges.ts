@@ -1,4 +1,4 @@
-// What a session is charged in the ledger: itself, its connection, its subscriptions and its stored messages. Plain
+// Charges a session, its connection, its subscriptions and its stored messages to the ledger. These are plain
 // functions, so that an idle session needs no further object. An Outgoing charges its messages itself.
 // Invariant: a session has released all of it from its former owner before it gets a new one.
 import type { Owner } from "../ledger/Owner.ts"

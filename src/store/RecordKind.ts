@@ -43,7 +43,7 @@ export interface Merge {
   readonly time: number
 }
 
-/** What becomes of the records that a node got outside the cluster that it joins. */
+/** Decides about the records that a joining node has from outside the cluster. */
 interface JoinPolicy {
   /** True if this record needs the operator's consent. The cluster refuses the node until `prepare-join` has run. */
   readonly needsConsent: (key: string) => boolean

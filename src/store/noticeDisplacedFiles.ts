@@ -18,6 +18,7 @@ export const noticeDisplacedFiles = Effect.fnUntraced(function* (engine: Engine 
   asked.add(engine)
   const check = yield* files.checkFiles.pipe(
     Effect.ensuring(Effect.sync(() => asked.delete(engine))),
+    // The commit fails for the same reason, and the journal reports that.
     Effect.catch(() => {
       journal.beat()
       return Effect.ignore(awaitBatch(journal, journal.barrier()))

@@ -150,7 +150,7 @@ export class BackupSchedule {
       this.save()
       yield* Effect.onError(
         backUpInThread({ stores, isSynced: ofNode.store.durability === "fsync", to, verifiesRows: true }),
-        // What is left stays in the catalog for the next attempt.
+        // The catalog keeps a file that cannot be removed, and the next attempt removes it.
         () => Effect.ignore(Effect.timeoutOption(Effect.interruptible(this.removeUnfinished), flushMillis))
       )
       catalog.backups = [...catalog.backups, { file: to, at }]

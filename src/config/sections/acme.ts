@@ -14,7 +14,7 @@ import {
 import { onlyIf, section, setting } from "../table.ts"
 import { listenAddress } from "./listener.ts"
 
-/** Of all certificates that the broker orders or issues. */
+/** The key types of all certificates that the broker orders or issues. */
 export const keyTypes = ["ecdsa", "rsa"] as const
 export type KeyType = (typeof keyTypes)[number]
 

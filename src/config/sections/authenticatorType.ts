@@ -1,5 +1,5 @@
-// What an authenticator declares in the file `declaration.ts` of its folder: its table `[auth_<type>]`, which a reload
-// applies. The settings that those with a database or a directory share follow.
+// Each authenticator declares its table `[auth_<type>]` in its `declaration.ts`, and a reload applies that table.
+// This file has the type of such a declaration, and the settings that database and directory authenticators share.
 import type { Dialling } from "../../platform/outbound/addressGuard.ts"
 import type { DatabaseKind } from "../database/splitUrl.ts"
 import {

@@ -1,4 +1,4 @@
-// What a type of sink declares in the file `declaration.ts` of its folder, and the settings that several types share.
+// Each sink declares its settings and form in its `declaration.ts`. This file has their type, and the shared settings.
 import type { DatabaseKind } from "../database/splitUrl.ts"
 import {
   addressWithoutPassword,

@@ -48,7 +48,7 @@ export const DeletionQuery = Schema.Struct({
   dry_run: Schema.Literals(["true", "false"])
 })
 
-/** What was deleted, or what a dry run would delete. `connected` counts the sessions with a connected client. */
+/** Counts the sessions that were deleted, or that a dry run would delete. `connected` counts those with a client. */
 export const SessionsDeleted = Schema.Struct({
   dry_run: Schema.Boolean,
   sessions: Schema.Int,

@@ -36,7 +36,7 @@ export class CopyRoom {
   private readonly target: string | undefined
   private readonly stores: ReadonlyArray<Store>
   private readonly largestBytes: number
-  /** What `take` may still give without a check. */
+  /** `take` grants this many further bytes without a check. */
   private grantedBytes = 0
 
   /** `files` are the stores of all workers. `target` is the directory of the copy; undefined for a pipe. */

@@ -59,7 +59,7 @@ export class Rescue {
     if (this.isSaved) fs.rmSync(this.copy, { force: true })
   }
 
-  /** What has happened, and the remedy. */
+  /** Returns an error that names the cause and the remedy. */
   failure(isMissing: boolean): StoreError {
     const event = isMissing ? "deleted, moved or unmounted" : "replaced by another one"
     const remedy = this.isSaved
