@@ -718,7 +718,7 @@ export interface BrokerSettings {
   }> | undefined
   /** The authenticator and the rule source "http" ask an HTTP service. Parameters, paths and header values may have these placeholders: %u user name, %c client id, %P password, %a address, %l listener, %C common name and %d subject of the certificate. acl_req has %t topic, %A (1 subscribe, 2 publish), %q QoS and %r RETAIN, but not %P. %% is a percent sign. Values are escaped as their context requires. */
   readonly auth_http?: {
-    /** The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. */
+    /** The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore", "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. "ok" is the same as "allow". */
     readonly auth_req?: string | undefined
     /** How the login request is sent: "post" (as a form), "get" (in the URL) or "json" (as a JSON body). */
     readonly auth_req_method?: "post" | "get" | "json" | undefined
@@ -785,7 +785,7 @@ export interface BrokerSettings {
     /** What happens to a client id that is not in the file: "ignore" (the next authenticator is asked) or "deny". */
     readonly unknown?: "ignore" | "deny" | undefined
   } | undefined
-  /** Users and password hashes, one a line, as `emqttd passwd` and mosquitto_passwd write them: "user:hash". ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512), scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$. A wrong password gets CONNACK 0x86 (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an error, the old users stay. */
+  /** Users and password hashes, one a line, as `emqttd passwd` and mosquitto_passwd write them: "user:hash". ":superuser" at the end marks a superuser, to whom no access rule applies. Hashes: PBKDF2 (SHA-256 and SHA-512), scrypt, argon2id (if the runtime supports it), bcrypt, Mosquitto's $6$ and $7$, and those of mosquitto-go-auth. A wrong password gets CONNACK 0x86 (3.x: 4). If the user is not in the file, the next authenticator is asked. SIGHUP reads the file again; if it has an error, the old users stay. */
   readonly auth_password_file?: {
     /** The path of the file; "" = none. */
     readonly path?: string | undefined
@@ -823,7 +823,7 @@ export interface BrokerSettings {
     readonly breaker_rest?: string | number | undefined
     /** The query for the password of a user. Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
     readonly auth_query?: string | undefined
-    /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (as `emqttd passwd` writes it) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
+    /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
     readonly password_hash?: string | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
@@ -864,7 +864,7 @@ export interface BrokerSettings {
     readonly breaker_rest?: string | number | undefined
     /** The query for the password of a user. Returns the column password, and salt if password_hash needs it. It may also return username, to use the database's spelling: the database may accept "BOB" for "bob", but access rules do not. If there is no row, the next authenticator is asked. */
     readonly auth_query?: string | undefined
-    /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (as `emqttd passwd` writes it) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
+    /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
     readonly password_hash?: string | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined

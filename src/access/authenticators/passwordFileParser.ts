@@ -71,6 +71,6 @@ export const passwordFileParser = (): LineParser<ParsedPasswordFile> => {
 }
 
 const noHash = (text: string): string =>
-  text.startsWith("$")
+  /^(?:PBKDF2)?\$/.test(text)
     ? "the hash is damaged, of an unknown kind, or too slow to check"
     : "the password is not hashed. Use emqttd passwd, or mosquitto_passwd -U."

@@ -97,8 +97,8 @@ export const sqlFields = (type: string) => ({
   passwordHash: setting("password_hash", "Password format", passwordForm, "sha256")`
     The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt,
     before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and
-    "passwd" (as \`emqttd passwd\` writes it) the salt is part of the hash. "in_query": auth_query compares the password
-    itself, with %P, and returns no row for a wrong one.`,
+    "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query":
+    auth_query compares the password itself, with %P, and returns no row for a wrong one.`,
   superQuery: setting("super_query", "Superuser query", template, superQuery)`
     The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if
     the first column is 1 or true, and no rule applies to it. "" = no query.`,

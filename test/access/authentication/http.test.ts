@@ -61,6 +61,8 @@ describe("the authenticator http", () => {
           [200, `\uFEFF{"result":"ignore"}`, "Ignore"],
           [200, `{"result":"allow","user_name":"Bob"}`, "Allow Bob"],
           [200, `{"result":"ok"}`, "Allow bob"],
+          [200, `{"result":"error"}`, `auth_http: the service responds with the "result" error`],
+          [401, `{"result":"error"}`, "Deny 134 http: the service denies it"],
           [400, "", "Deny 134 http: the service denies it"],
           [401, "", "Deny 134 http: the service denies it"],
           [403, "ignore", "Deny 134 http: the service denies it"],
@@ -90,6 +92,8 @@ describe("the authenticator http", () => {
       for (
         const [body, expected] of [
           [`{"result":"allow"}`, "Allow bob"],
+          [`{"result":"ok","data":{}}`, "Allow bob"],
+          [`{"result":"error","message":"down"}`, `auth_http: the service responds with the "result" error`],
           [`{"result":"ignore","is_superuser":true}`, "Ignore"],
           [`{"result":"deny"}`, "Deny 134 http: the service denies it"],
           [`{"result":"Allow"}`, `auth_http: the JSON response has no "result" of allow, deny or ignore`],

@@ -52,6 +52,11 @@ const known: ReadonlyArray<readonly [what: string, hash: string, password: strin
     "$scrypt$ln=10,r=8,p=2$AAECAwQFBgcICQoLDA0ODw$2fs6JV7IbiGgyjyPIxLxLLy5vXNrhQ+FJbFF9Dg9WqE",
     "password"
   ],
+  [
+    "pw of mosquitto-go-auth, from the manual of Home Assistant's Mosquitto app",
+    "PBKDF2$sha512$100000$qsU7xQ8YCV/9nRuBBJVTxA==$jqw94Ej3aEr97UofY6rClmVCRkTdDiubQW0A6ZYmUI+pZjW9Hax+2w2FeYB3y5ut1SliB7+HAwIl2iONLKkohw==",
+    "foo"
+  ],
   ["bcrypt", "$2b$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW", "U*U"],
   ["bcrypt of PHP", "$2y$05$CCCCCCCCCCCCCCCCCCCCC.VGOzA784oUp/Z0DY336zx7pLYAy0lwK", "U*U*"]
 ]
@@ -61,6 +66,8 @@ describe("hashes of other programs", () => {
     Effect.gen(function* () {
       const hash = parsed(text)
       assert.isTrue(yield* verifyPassword(hash, bytes(password)))
+      // The store keeps a hash in this form.
+      assert.deepStrictEqual(parsed(formatPasswordHash(hash)), hash)
       assert.isFalse(yield* verifyPassword(hash, bytes(`${password}x`)))
       assert.isFalse(yield* verifyPassword(hash, new Uint8Array(0)))
       assert.isFalse(yield* verifyPassword(hash, new Uint8Array([0xff, 0xfe])))
@@ -108,6 +115,11 @@ describe("what is no hash, or costs too much", () => {
       `$7$101$${salt}$`,
       `$pbkdf2-sha256$i=99999999$${salt}$${long}`,
       `$pbkdf2-sha1$i=1000$${salt}$${long}`,
+      `PBKDF2$sha512$10000001$${salt}$${long}`,
+      `PBKDF2$sha512$0$${salt}$${long}`,
+      `PBKDF2$sha1$1000$${salt}$${long}`,
+      `PBKDF2$sha512$1000$${salt}$`,
+      `PBKDF2$sha512$1000$${salt}$${long}$more`,
       `$scrypt$ln=21,r=8,p=1$${salt}$${long}`,
       `$scrypt$ln=20,r=32,p=1$${salt}$${long}`,
       `$scrypt$r=8,p=1$${salt}$${long}`,

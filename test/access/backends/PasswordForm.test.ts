@@ -20,6 +20,14 @@ const table: ReadonlyArray<readonly [form: string, password: string, salt: strin
   ["plain", "public", null, "public"],
   // crypt(3)
   ["bcrypt", "$2b$04$abcdefghijklmnopqrstuuaNoRgelGRsJ2Tm9Zn/HHRlHib6lnzBu", null, "public"],
+  // pw of mosquitto-go-auth, with -l 32 and with -a sha256
+  [
+    "passwd",
+    "PBKDF2$sha512$1000$7CiSnN/q+CjoCs9r1CNUuA==$Rk72LNNxD9/y7co1r2JAurQGwg4DWNThtU73m037fNk=",
+    null,
+    "public"
+  ],
+  ["passwd", "PBKDF2$sha256$1000$w++kZIlonvuwrf+9V5wl8A==$gXFkZq1I9pDFQYAVUf3UnDCiuP/N73XdLRprytg1/d8=", null, "päss"],
   ["md5", "4c9184f37cff01bcdc32dc486ec36961", null, "public"],
   ["sha", "61c9b2b17db77a27841bbeeabff923448b0f6388", null, "public"],
   ["sha256", "efa1f375d76194fa51a3556a97e641e61685f914d446979da50a551a4333ffd7", null, "public"],

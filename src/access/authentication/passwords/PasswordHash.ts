@@ -70,12 +70,20 @@ const options = (text: string | undefined): ReadonlyMap<string, string> =>
     })
   )
 
+const pbkdf2Of = (digest: "sha256" | "sha512", [count, salt, hash, ...more]: ReadonlyArray<string>) => {
+  const iterations = inRange(count, 1, maxIterations)
+  const bytes = saltAndHash(salt, hash)
+  if (iterations === undefined || bytes === undefined || more.length > 0) return undefined
+  return { _tag: "Pbkdf2", digest, iterations, mosquitto: false, ...bytes } as const
+}
+
 /** Returns undefined if the text is not a known hash, or if the hash costs too much. */
 export const parsePasswordHash = (text: string): PasswordHash | undefined => {
   if (/^\$2[abxy]\$(?:0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}$/.test(text)) return { _tag: "Bcrypt", text }
-  const parts = text.split("$")
-  if (parts[0] !== "") return undefined
-  const [, kind, ...rest] = parts
+  const [prefix, kind, ...rest] = text.split("$")
+  // The form of mosquitto-go-auth, with the salt in base64, which is its default.
+  if (prefix === "PBKDF2") return kind === "sha256" || kind === "sha512" ? pbkdf2Of(kind, rest) : undefined
+  if (prefix !== "") return undefined
   switch (kind) {
     case "6": {
       const bytes = saltAndHash(rest[0], rest[1], 64)
@@ -90,11 +98,8 @@ export const parsePasswordHash = (text: string): PasswordHash | undefined => {
     case "pbkdf2-sha256":
     case "pbkdf2-sha512": {
       // passlib writes the bare number.
-      const iterations = inRange(options(rest[0]).get("i") ?? rest[0], 1, maxIterations)
-      const bytes = saltAndHash(rest[1], rest[2])
-      if (iterations === undefined || bytes === undefined || rest.length !== 3) return undefined
-      const digest = kind === "pbkdf2-sha256" ? "sha256" : "sha512"
-      return { _tag: "Pbkdf2", digest, iterations, mosquitto: false, ...bytes }
+      const [count = "", ...bytes] = rest
+      return pbkdf2Of(kind === "pbkdf2-sha256" ? "sha256" : "sha512", [options(count).get("i") ?? count, ...bytes])
     }
     case "scrypt": {
       const given = options(rest[0])

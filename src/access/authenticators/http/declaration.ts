@@ -35,7 +35,7 @@ export const declaration = authenticatorType({
     authReq: setting("auth_req", "Login URL", url, "")`
       The URL that decides whether a client may connect. 200 allows and 4xx denies; the body "ignore" asks the next
       authenticator. The response may also be JSON with a "result": {"result": "allow", "deny" or "ignore",
-      "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}.`,
+      "is_superuser": …, "user_name": …, "acl": […], "expire_at": seconds}. "ok" is the same as "allow".`,
     authReqMethod: setting("auth_req_method", "Login method", method, "post")`
       How the login request is sent: "post" (as a form), "get" (in the URL) or "json" (as a JSON body).`,
     authReqParams: setting("auth_req_params", "Login parameters", params, "clientid=%c,username=%u,password=%P")`

@@ -52,16 +52,26 @@ const modernKeys = ["result", "is_superuser", "user_name", "acl", "expire_at"]
 
 /** Services often send JSON with another content type, such as PHP's text/html. Their "deny" must still count. */
 const looksModern = (body: string): boolean =>
-  body.startsWith("{") && /"result"\s*:\s*"(?:allow|deny|ignore)"/.test(body)
+  body.startsWith("{") && /"result"\s*:\s*"(?:allow|deny|ignore|ok|error)"/.test(body)
 
 const wordOf = (body: string): HttpVerdict["result"] => {
   const text = body.trim().toLowerCase()
   return text === "ignore" || text === "deny" ? text : "allow"
 }
 
+/** Many APIs wrap each successful response in {"result": "ok"}. */
+const results = new Map<unknown, HttpVerdict["result"]>([
+  ["allow", "allow"],
+  ["ok", "allow"],
+  ["deny", "deny"],
+  ["ignore", "ignore"]
+])
+
 const ofJson = (json: object): HttpVerdict | InputError => {
   const field = (name: string): unknown => Object.entries(json).find(([key]) => key === name)?.[1]
-  const result = (["allow", "deny", "ignore"] as const).find((one) => one === field("result"))
+  // "error" does not say that the password is wrong. As a failure, it lets the client try again.
+  if (field("result") === "error") return new InputError(`the service responds with the "result" error`)
+  const result = results.get(field("result"))
   if (result === undefined) return new InputError(`the JSON response has no "result" of allow, deny or ignore`)
   const superuser = field("is_superuser") ?? false
   if (typeof superuser !== "boolean") return new InputError(`"is_superuser" is neither true nor false`)
