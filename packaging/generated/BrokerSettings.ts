@@ -1346,6 +1346,17 @@ export interface BrokerSettings {
     /** The number of topics that the watch knows, 1 to 100,000, about 200 bytes each. Further ones are not watched, and raise an alert. */
     readonly max_topics?: number | undefined
   }> | undefined
+  /** The broker can appear in Home Assistant as a device, with its health, alerts and watched devices (docs/reference/home-assistant.md). */
+  readonly home_assistant?: {
+    /** Whether the broker announces its entities to Home Assistant. Turning it off removes them. */
+    readonly discovery?: boolean | undefined
+    /** The discovery prefix of Home Assistant's MQTT integration. */
+    readonly discovery_prefix?: string | undefined
+    /** The name of the broker in Home Assistant, and in its topics. Brokers that a bridge joins need different ones. */
+    readonly id?: string | undefined
+    /** The number of watched devices that get a connectivity sensor, 0 to 1,000. Further ones raise an alert. 0 = no such sensors. */
+    readonly max_devices?: number | undefined
+  } | undefined
   /** Several nodes that work as one broker. While listen, peers and discovery are empty, there is no cluster, unless "emqttd ctl cluster invite" has made one. Each node needs a different node.name. */
   readonly cluster?: {
     /** The name of the cluster, 1 to 255 characters. Nodes with another cluster name are rejected. */

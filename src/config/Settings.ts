@@ -14,6 +14,7 @@ import { cluster } from "./sections/cluster.ts"
 import { connection } from "./sections/connection.ts"
 import { resourceTables } from "./sections/declarations.ts"
 import { history } from "./sections/history.ts"
+import { homeAssistant } from "./sections/homeAssistant.ts"
 import { http, httpListeners } from "./sections/http.ts"
 import { limits, overload } from "./sections/limits.ts"
 import { listeners } from "./sections/listener.ts"
@@ -118,6 +119,7 @@ const declared = {
   alerts: inCategory("Operation", alerts),
   channels: inCategory("Operation", channels),
   watches: inCategory("Operation", watches),
+  home_assistant: inCategory("Operation", homeAssistant),
   cluster: inCategory("Operation", cluster),
   sys: inCategory("Operation", sys)
 }
