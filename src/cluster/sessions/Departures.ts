@@ -21,6 +21,8 @@ interface Departure extends Order {
   sender: SessionSender | null
   /** A confirmation can arrive before the other node reports that it has the session. */
   readonly passed: Set<string>
+  /** True if a barrier has waited for a backlog. That can take too long to queue the messages of all nodes here. */
+  followsBacklog: boolean
   /** The version of the other node's routes when it got the session. */
   routes: SetVersion
   /** When the copy stops waiting for members without a link. 0: it does not relay. */
@@ -110,6 +112,7 @@ export class Departures {
       readout: null,
       sender: null,
       passed: new Set(),
+      followsBacklog: false,
       awaited: new Set(),
       routes: noRoutes,
       relaysUntil: 0,
@@ -224,7 +227,10 @@ export class Departures {
   private checkBarriers(move: Departure): void {
     if (move.phase !== "flushing" && move.phase !== "lingering") return
     const { absent, bus, now } = this.options
-    if (move.phase === "flushing" && this.awaitsBacklog(move)) return void (move.deadline = now() + barrierMillis)
+    if (move.phase === "flushing" && this.awaitsBacklog(move)) {
+      move.followsBacklog = true
+      return void (move.deadline = now() + barrierMillis)
+    }
     for (const name of move.awaited) {
       if (!bus.peers.has(name) && !(this.mayAwaitAbsent(move) && absent().has(name))) move.awaited.delete(name)
     }
@@ -299,7 +305,8 @@ export class Departures {
         const { readout, passed, peer, awaited } = move
         // This node knows the routes of the other one now, so messages that are published here go there.
         passed.add(here).add(peer)
-        readout?.accepts((origin) => !passed.has(origin))
+        // [MQTT-4.6.0-6] [MQTT5-4.6.0-6] A publisher may change nodes. So the late messages need one order, without holes.
+        readout?.accepts((origin, hasId) => !passed.has(origin) || (hasId && !move.followsBacklog))
         for (const name of [...bus.peers.keys(), ...absent()]) if (!passed.has(name)) awaited.add(name)
         move.deadline = now() + barrierMillis
         move.askAt = now() + firstAskMillis

@@ -42,10 +42,10 @@ export class MovedMessages {
   awaitsNode = false
   /**
    * While the session is leaving, it takes only messages of nodes for which this returns true. All other nodes send to
-   * its new node. The origin "" is this node. Null: the session takes messages of all nodes. This field may be set in
-   * any turn.
+   * its new node. The origin "" is this node. `hasId` is true if that node would recognize a second copy. Null: the
+   * session takes messages of all nodes. This field may be set in any turn.
    */
-  accepts: ((origin: string) => boolean) | null = null
+  accepts: ((origin: string, hasId: boolean) => boolean) | null = null
   private readonly session: ReceivingSession
   private readonly services: SessionServices
   /**
@@ -73,26 +73,31 @@ export class MovedMessages {
    * node.
    */
   isElsewhere(message: Message): boolean {
-    if (this.comesAnotherWay()) return true
     const { dedup } = this
     const id = dedup === null ? undefined : this.services.cluster.reconciler?.idOf(message)
+    if (this.comesAnotherWay(id !== undefined)) return true
     if (dedup === null || id === undefined) return false
     if (dedup.isEarlier(id) || !dedup.add(id)) return true
     if (this.isHolding) (this.held ??= new Set()).add(keyOf(id))
     return false
   }
 
-  private comesAnotherWay(): boolean {
+  private comesAnotherWay(hasId: boolean): boolean {
     if (this.accepts === null && this.seen === null) return false
     const { remote } = this.services.router
     const { origin } = remote
     if (origin === undefined) return false
-    if (this.accepts?.(origin ?? "") === false) return true
+    if (this.accepts?.(origin ?? "", hasId) === false) return true
     if (this.seen === null) return false
     if (remote.wasSeen(this.seen)) return true
-    const behind = remote.behind(this.seen)
-    this.seen = behind.length === 0 ? null : behind
+    this.see(this.seen)
     return false
+  }
+
+  /** The last position of each node counts. */
+  private see(ids: ReadonlyArray<MessageId>): void {
+    const behind = new Map(this.services.router.remote.behind(ids).map((id) => [id.node, id]))
+    this.seen = behind.size === 0 ? null : [...behind.values()]
   }
 
   /** The last position of each node whose messages the session has got. */
@@ -187,8 +192,7 @@ export class MovedMessages {
       this.take(delivery)
     }
     this.note(taken, from, deliveries, true)
-    const behind = this.services.router.remote.behind(seen)
-    if (behind.length > 0 && this.dedup === null) this.seen = behind
+    if (this.dedup === null) this.see(seen)
     this.isHolding = this.awaitsNode = true
   }
 
@@ -206,6 +210,8 @@ export class MovedMessages {
         this.take(row)
       })
       this.note([], from, rows, false)
+      // Without a window, the positions of the rows tell which of them the router has still to bring.
+      if (this.dedup === null) this.see([...this.seen ?? [], ...rows.flatMap((row) => idOfRow(row) ?? [])])
     }
     done(this.came === null ? 0 : this.services.journal.barrier())
   }

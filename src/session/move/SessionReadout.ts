@@ -121,11 +121,11 @@ export class SessionReadout {
    * The other node has the session. From now on this copy takes messages only from nodes that do not know of the move.
    * The origin "" is this node.
    */
-  accepts(origin: (name: string) => boolean): void {
+  accepts(takes: NonNullable<MovedMessages["accepts"]>): void {
     if (this.over) return
     // If the session has skipped messages of an origin, later ones would overtake them on the other node.
     const { accepted } = this
-    this.departing.move.messages.accepts = accepted === null ? origin : (name) => accepted(name) && origin(name)
+    this.departing.move.messages.accepts = (name, hasId) => accepted?.(name, hasId) !== false && takes(name, hasId)
     this.step(() => this.departing.move.outdate())
   }
 

@@ -215,8 +215,11 @@ export class WaitingConnects {
     if (session !== present) transfers.outdate(clientId)
     const { isOfClient, move } = session
     move.token = granted ?? Math.max(move.token, remote?.attached(clientId, startOf(request)) ?? 0)
-    const needsRecord = isOfClient && (endsCopies || reconciler?.isUnsettled === true)
-    if (needsRecord) reconciler?.connected(clientId, move.token, connect.cleanStart)
+    if (isOfClient && (endsCopies || reconciler?.isUnsettled === true)) {
+      // The token is stored with its record. Otherwise a crash would leave a record that outdates this session.
+      session.save()
+      reconciler?.connected(clientId, move.token, connect.cleanStart)
+    }
     if (outdated !== undefined) transfers.mergeAtHome(outdated)
   }
 }

@@ -243,7 +243,8 @@ export class Machine {
     })
     const settings = site.beforeStored ? { ...loaded, settings: site.beforeStored(loaded.settings) } : loaded.settings
     if (database === undefined || this.isAlone) {
-      const start = Broker.start(settings, Effect.sync(() => this.disk.open()))
+      const engine = site.flags?.["store.durability"] === "memory" ? undefined : Effect.sync(() => this.disk.open())
+      const start = Broker.start(settings, engine)
       this.broker = yield* Effect.provideService(start, AwaitWorkers, () => this.awaitWorkers())
       return
     }

@@ -235,6 +235,89 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.equal(await responseTo(stage, client, a), "resumed")
   },
 
+  "STORE: a crash before a client attaches leaves no record that outdates its session": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await sleeper(stage, a)
+    await stage.restart(c)
+    a.broker.sessions.get(client.id).attach = () => {}
+    await stage.visit(client, a, 500)
+    await stage.restart(a)
+    await world.advance(4_000)
+    assert.equal(await responseTo(stage, client, b), "resumed")
+  },
+
+  "TOMBSTONE: a change of the index does not overtake the end of a session": async (stage) => {
+    const { a, b, c, world } = stage
+    const client = await sleeper(stage, a)
+    a.kill()
+    client.terms = { ...client.terms, cleanStart: true }
+    await stage.visit(client, b, 3_000)
+    for (const { broker } of [b, c]) broker.clusteredNode.takeover.options.reconciler.records.sendBacklog = () => {}
+    a.start()
+    await world.advance(1_000)
+    world.after(0, () => b.broker.clusteredNode.takeover.ownership.index.changed(client.id), b.process)
+    await world.advance(4_000)
+    assert.deepEqual([a.broker.sessions.size, alertsOf(a).includes("session_replaced")], [0, false])
+  },
+
+  "PAUSE: a node that had no link before its pause serves no abandoned CONNECT": async (stage) => {
+    const { a, b, c, world } = stage
+    for (const machine of [b, c]) machine.kill()
+    await world.advance(35_000)
+    a.process.frozen = []
+    const client = stage.client()
+    await stage.visit(client, a, 100)
+    b.start()
+    await world.advance(8_000)
+    client.terms = { cleanStart: true, isDurable: false }
+    assert.equal(await responseTo(stage, client, b), "new")
+    world.thaw(a.process)
+    await world.advance(6_000)
+    assert.equal(a.broker.sessions.size, 0)
+  },
+
+  "LINGER: [MQTT-4.6.0-6] [MQTT5-4.6.0-6] a publisher that changes nodes during a move keeps its order": async (
+    stage
+  ) => {
+    const { a, b, c, network, world } = stage
+    const client = await sleeper(stage, a, "sub0", "data")
+    const heal = network.cut([["b", "c"]])
+    await stage.visit(client, b, 100)
+    const publisher = Object.assign(plain(stage), { id: "pub0" })
+    for (const machine of [b, c]) {
+      await stage.visit(publisher, machine, 100)
+      publisher.publish("data", machine.name, 1)
+      await world.advance(150)
+      assert.ok(publisher.isIdle)
+    }
+    heal()
+    await world.advance(3_000)
+    assert.deepEqual(receivedBy(client), ["b", "c"])
+  },
+
+  "ONCE: a node without a store skips a message that came with the late messages of a move": async (stage) => {
+    const { a, b, c, network, world } = stage
+    b.kill()
+    b.site = { ...b.site, flags: { "store.durability": "memory" } }
+    b.start()
+    await world.advance(4_000)
+    const client = await sleeper(stage, a, "sub0", "data")
+    const publisher = Object.assign(plain(stage), { id: "pub0" })
+    await stage.visit(publisher, c)
+    // The former node still waits for the new one when c has confirmed.
+    const { departures } = a.broker.clusteredNode.takeover
+    departures.checkBarriers = () => {}
+    await stage.visit(client, b, 100)
+    const heal = network.cut([["c", "b"]])
+    publisher.publish("data", "once", 2)
+    await world.advance(100)
+    delete departures.checkBarriers
+    await world.advance(400)
+    heal()
+    await world.advance(3_000)
+    assert.deepEqual(receivedBy(client), ["once"])
+  },
+
   "STAMP: each connection after a pause has a token of its own": async (stage) => {
     const { a } = stage
     const client = stage.device()

@@ -169,7 +169,9 @@ export class SessionIndex {
 
   /** The store has the present state of these client ids. */
   list(clientIds: ReadonlyArray<string>): void {
-    const { body, options: { bus, sessions }, own } = this
+    const { body, options: { bus, reconciler: { records }, sessions }, own } = this
+    // A change follows its connection record too, also while the peer waits for the other records.
+    for (const [peer, rest] of this.unsent) if (rest === null) { for (const id of clientIds) records.remind(peer, id) }
     body.reset().uint8(Part.Changes)
     for (const [at, clientId] of clientIds.entries()) {
       // A CONNECT that waits may have polled already.

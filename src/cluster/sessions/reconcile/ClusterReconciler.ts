@@ -293,8 +293,9 @@ export class Resync implements BusPart {
 
   tick(now: number): void {
     this.noticePause()
-    // A node without links has nobody to ask after a pause.
-    this.tickedAt = this.options.bus.peers.size > 0 ? now : Infinity
+    // An absent member can return during a pause. Only a node without members has nobody to ask.
+    const { absences, bus } = this.options
+    this.tickedAt = bus.peers.size + absences.absent.size > 0 ? now : Infinity
     for (const [peer, respond] of this.owed) this.respond(peer, respond)
     if (this.endsAt === Infinity) this.endsAt = now + longestMillis
     if (this.endsAt > 0 && (now >= this.endsAt || this.hasAllResponses)) this.end()
