@@ -37,6 +37,7 @@ describe("each setting that can be stored and takes a free text", () => {
     sinks: "password headers",
     channels: "token chat_id from to username password headers topic kinds",
     watches: "devices tags topics except",
+    home_assistant: "discovery_prefix id",
     alerts: "dashboard_url",
     streams: "filters",
     bridges: "client_id username password server_name alpn user local_status_topic remote_status_topic",
