@@ -4,6 +4,7 @@ import type { DynamicSecurity } from "../../../access/dynamicSecurity/parseDynam
 import { InputError } from "../../../std/InputError.ts"
 import type { Conversion } from "../Conversion.ts"
 import { isStorePlugin } from "./convertGeneral.ts"
+import { convertGoAuth, isGoAuth } from "./convertGoAuth.ts"
 import type { ConvertedListener } from "./convertListeners.ts"
 import { isKept, masked, noteFor } from "./keys.ts"
 import { type MosquittoLine, wordOf } from "./Options.ts"
@@ -14,6 +15,8 @@ interface Check {
   readonly kind: "password_file" | "acl_file" | "dynamic_security" | "unknown"
   readonly path: string
   readonly line: MosquittoLine
+  /** True if it refuses each client that it does not know, so no other check and no anonymous client gets a turn. */
+  readonly isFinal?: true
 }
 
 /** The plugins that only read a file, with the option that names it. */
@@ -24,7 +27,14 @@ const filePlugins = [
 ] as const
 
 /** Returns undefined for a plugin that is known to check no clients. */
-const convertPlugin = (to: Conversion, { line, options, path }: Plugin, machine: Machine): Check | undefined => {
+const convertPlugin = (to: Conversion, plugin: Plugin, machine: Machine): Check | undefined => {
+  const { line, options, path } = plugin
+  if (isGoAuth(path)) {
+    const users = convertGoAuth(to, plugin)
+    return users
+      ? { kind: "password_file", path: users.value, line: users, isFinal: true }
+      : { kind: "unknown", path, line }
+  }
   const known = filePlugins.find(({ name }) => name.test(path))
   const file = known && options.get(known.option)
   for (const other of options.values()) if (other !== file) to.note(masked(other), "no equivalent")
@@ -116,7 +126,10 @@ const doorOf = (
   const users = isCertified ? [] : checks.filter(({ kind }) => kind === "password_file" || kind === "dynamic_security")
   const rules = checks.filter(({ kind }) => kind === "acl_file" || kind === "dynamic_security")
   const [own, older] = [options.flag("listener_allow_anonymous", false), options.flag("allow_anonymous", false)]
-  const isOpen = !isCertified && (own ?? older ?? admitsAnonymous ?? head === undefined)
+  const final = users.find(({ isFinal }) => isFinal)
+  const wantsAnonymous = !isCertified && (own ?? older ?? admitsAnonymous ?? head === undefined)
+  if (wantsAnonymous && final !== undefined) to.note(final.line, "as with this plugin, anonymous clients are refused")
+  const isOpen = wantsAnonymous && final === undefined
   const links = isCertified ? ["certificate"] : [...users.map(({ kind }) => kind), ...(isOpen ? ["anonymous"] : [])]
   const asClientId = options.peek("use_username_as_clientid")
   const mountPoint = rules.length === 0 ? undefined : options.peek("mount_point")
@@ -124,7 +137,7 @@ const doorOf = (
     to.note(mountPoint, "the access rules of Mosquitto see topics with this prefix, and those of emqttd without it")
   }
   const lost = checks.find(({ kind }) => kind === "unknown")?.line ?? listener.lost ??
-    general.options.lostProtection ??
+    general.options.lostProtection ?? (users.length > 1 ? final?.line : undefined) ??
     // Access rules with %c rely on this option, because without it a client chooses its id.
     (rules.length === 0 || isKept("use_username_as_clientid", wordOf(asClientId) ?? "0") ? undefined : asClientId) ??
     (mountPoint === undefined ? undefined : rules[0]?.line)

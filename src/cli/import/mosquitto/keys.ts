@@ -14,7 +14,7 @@ export const brokerOptions = new KeyTable([
   ),
   converted(
     "plugin auth_plugin global_plugin plugin_load plugin_use plugin_opt_* auth_opt_*",
-    "the same, for the plugins that come with Mosquitto"
+    "the same, for the plugins that come with Mosquitto, and the password file of mosquitto-go-auth"
   ),
   converted("max_inflight_messages global_max_clients persistent_client_expiration", "session"),
   converted("max_queued_messages max_queued_bytes queue_qos0_messages", "queue"),
@@ -24,7 +24,7 @@ export const brokerOptions = new KeyTable([
   converted("sys_interval", "sys.interval"),
   converted("log_type", "log.level"),
   converted("include_dir", "the lines of its files, if it stands in the main file"),
-  irrelevant("auth_plugin_deny_special_chars", "it concerns only plugins that are not converted", always),
+  irrelevant("auth_plugin_deny_special_chars", "it concerns only the ACLs of plugins that are not converted", always),
   irrelevant("autosave_interval autosave_on_changes", "emqttd writes changes to disk before it acknowledges them"),
   irrelevant("persistence_file persistence_location", "emqttd keeps its state in node.data_dir"),
   irrelevant("pid_file", "emqttd needs no file: the service manager knows the process"),
