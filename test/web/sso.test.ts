@@ -305,6 +305,24 @@ describe("the recheck", { timeout: 120_000 }, () => {
     assert.strictEqual(await whoIs(url, login), 401)
   })
 
+  it("takes an outage of UserInfo for a failure of the provider, and keeps the rotated refresh token", async () => {
+    const { alerts, broker, logInAs, pass, provider, refreshes, tryAs, url } = await start({
+      hasOpaqueAccessTokens: true,
+      hasBareIdTokens: true
+    })
+    const login = await logInAs("ann")
+    const isDue = () => broker.broker.builtIn.people.stateOf(login.cookie.slice(-43))?.isDue
+    provider.gate = (path) => void (provider.isDown = path === "/me")
+    pass(5 * minute)
+    assert.strictEqual(await whoIs(url, login), ann)
+    await eventually("the alert begins", () => /UserInfo.*503/.test(alerts()))
+    assert.deepStrictEqual([await whoIs(url, login), refreshes(), isDue()], [ann, 1, true])
+    assert.strictEqual((await tryAs("ann")).status, 503)
+    provider.gate = () => void (provider.isDown = false)
+    pass(leaseMillis)
+    await eventually("the provider confirms it", async () => await whoIs(url, login) === ann && !isDue())
+  })
+
   it("does not hold up a request for a slow provider, nor bring back a login that ends meanwhile", async () => {
     const { broker, logInAs, pass, provider, refreshes, url } = await start()
     const login = await logInAs("ann")

@@ -131,6 +131,12 @@ export class PersonLogins extends ReplicatedRecords<PersonLogin> {
     if (slot !== undefined) this.write(slot, this.recordOf(secret, confirmation, former))
   }
 
+  /** Replaces the tokens, and leaves the time of the last confirmation. */
+  keepTokens(secret: string, tokens: KeptTokens): void {
+    const [slot, former] = this.entryOf(secret) ?? []
+    if (slot !== undefined && former !== undefined) this.write(slot, { ...former, sealed: seal(secret, tokens) })
+  }
+
   /** The role follows from the mappings in force. */
   holderOf(secret: string): PersonHolder | undefined {
     const [, login] = this.entryOf(secret) ?? []

@@ -126,27 +126,48 @@ export class SsoClient {
     return given.get("code") ? undefined : "the response of the provider has no code"
   }
 
-  private async read(response: TokenResponse, kept: KeptTokens): Promise<ProviderResponse> {
+  private async read(response: TokenResponse, kept: KeptTokens): Promise<ProviderResponse | SsoFailed> {
     const { settings } = this
     const [id_token, decoded] = [response.claims(), tryOr(() => decodeJwt(response.access_token), undefined)]
     // The access token may be opaque, or meant for another service, as that for Microsoft Graph is.
     const isOwn = decoded?.iss === settings.issuer && (decoded.sub ?? kept.sub) === kept.sub
     const inTokens = { ...id_token && { id_token }, ...isOwn && { access_token: decoded } }
+    const hasRole = personOf(settings, ...Object.values(inTokens)).role !== undefined
+    const tokens = {
+      ...kept,
+      refreshToken: unlessLonger(response.refresh_token ?? kept.refreshToken, maxRefreshTokenLength),
+      idToken: unlessLonger(response.id_token ?? kept.idToken, maxIdTokenLength)
+    }
     // Some providers name the groups only there.
-    const userinfo = id_token && personOf(settings, ...Object.values(inTokens)).role
-      ? undefined
-      : await oidc.fetchUserInfo(this.configuration, response.access_token, kept.sub).catch(() => undefined)
-    const claims = { ...inTokens, ...userinfo && { userinfo } }
+    const userinfo = id_token && hasRole ? undefined : await this.userInfo(response.access_token, kept.sub)
+    if (userinfo instanceof SsoFailed && !hasRole) return new SsoFailed("broken", userinfo.message, tokens)
+    const claims = { ...inTokens, ...userinfo && !(userinfo instanceof SsoFailed) && { userinfo } }
     const sid = id_token?.["sid"]
     return {
       claims,
       person: personOf(settings, ...Object.values(claims)),
       sid: Predicate.isString(sid) ? sid : undefined,
-      tokens: {
-        ...kept,
-        refreshToken: unlessLonger(response.refresh_token ?? kept.refreshToken, maxRefreshTokenLength),
-        idToken: unlessLonger(response.id_token ?? kept.idToken, maxIdTokenLength)
-      }
+      tokens
+    }
+  }
+
+  /** Returns undefined if the provider has no UserInfo, or refuses the token there, as one for another audience. */
+  private async userInfo(accessToken: string, sub: string): Promise<Claims | SsoFailed | undefined> {
+    if (this.configuration.serverMetadata().userinfo_endpoint === undefined) return undefined
+    try {
+      return await oidc.fetchUserInfo(this.configuration, accessToken, sub)
+    } catch (error) {
+      const cause = error instanceof Error ? error.cause : undefined
+      const status = error instanceof oidc.WWWAuthenticateChallengeError
+        ? error.status
+        : cause instanceof Response
+        ? cause.status
+        : undefined
+      if (status === 400 || status === 401 || status === 403) return undefined
+      return status === undefined ? failureOf("UserInfo", error, [accessToken]) : new SsoFailed(
+        "broken",
+        `UserInfo has failed: the provider's response has the status ${status}, and no claims`
+      )
     }
   }
 }

@@ -2,6 +2,7 @@
 // they disable. Only a request has the cookie that decrypts the refresh token, and open streams repeat their check.
 // Invariant: a refresh token is used only under its lease, and the other nodes have its successor before the lease is over.
 import { setTimeout as sleep } from "node:timers/promises"
+import type { KeptTokens } from "../../access/accounts/PersonLogins.ts"
 import { SsoFailed } from "../../access/accounts/SsoFailed.ts"
 import { askForLease } from "../../manage/cluster/askForLease.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
@@ -23,6 +24,14 @@ export const recheckLogins = ({ log, node }: Pick<SiteServices, "log" | "node">)
     people.end(secret)
   }
 
+  /** New tokens are a new version, which is due at once. Its lease becomes the back-off. */
+  const keepAndBackOff = async (secret: string, tokens: KeptTokens): Promise<void> => {
+    people.keepTokens(secret, tokens)
+    const version = people.stateOf(secret)?.version
+    if (version === undefined || await askForLease(node.clusteredNode, people.leases, { version }) !== "granted") return
+    await askForLease(node.clusteredNode, people.leases, { version, isOver: true })
+  }
+
   const refresh = async (secret: string, version: string): Promise<void> => {
     const tokens = people.tokensOf(secret)
     if (tokens?.refreshToken === undefined) return
@@ -39,7 +48,10 @@ export const recheckLogins = ({ log, node }: Pick<SiteServices, "log" | "node">)
       if (response.person.role === undefined) end(secret, "no mapping gives a role any more")
       else people.confirm(secret, response)
     } else if (response.kind === "refused") end(secret, response.message)
-    else reportFailure(node, response)
+    else {
+      reportFailure(node, response)
+      if (response.tokens !== undefined) await keepAndBackOff(secret, response.tokens)
+    }
     await awaitReplicas(node.clusteredNode)
     await askForLease(node.clusteredNode, people.leases, { version, isOver: true })
   }
