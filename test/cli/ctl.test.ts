@@ -3,6 +3,7 @@ import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
+import { eventually } from "../support/eventually.ts"
 import { TestClient } from "../support/TestClient.ts"
 import { EmqttdProcess, run } from "./EmqttdProcess.ts"
 import { runInProcess } from "./runInProcess.ts"
@@ -92,6 +93,7 @@ describe("emqttd ctl", () => {
     assert.match(events.stdout, /the client sent DISCONNECT 0x00/)
     assert.strictEqual(nobody.code, 1)
     assert.match(trace.stdout, /following client lost\n.*the time of this trace is over\n$/s)
+    assert.strictEqual(trace.stderr, "")
     assert.match(settings.stdout, /^node\.data_dir = "node" +# --data\n$/)
     assert.strictEqual(level.stdout, "info\n")
     assert.strictEqual(diagnostics.code, 0, diagnostics.stderr)
@@ -99,6 +101,21 @@ describe("emqttd ctl", () => {
     assert.strictEqual(JSON.parse(report).nodes.length, 1)
     assert.notInclude(report, 'lost"')
   })
+
+  it.for(["SIGTERM", "SIGKILL"] as const)(
+    "trace says that it was cut off by %s of the node",
+    async (signal, context) => {
+      const node = new EmqttdProcess(["--host", "127.0.0.1", "--port", "0", "--data", signal], { cwd: directory })
+      context.onTestFinished(() => node.kill())
+      await node.told(/is ready/)
+      const trace = new EmqttdProcess(["ctl", "trace", "client", "c", "--data", signal], { cwd: directory })
+      context.onTestFinished(() => trace.kill())
+      await eventually("the trace begins", () => trace.stdout.includes("following"))
+      node.signal(signal)
+      await Promise.all([trace.ended, node.ended])
+      assert.include(trace.stderr, "the trace was cut off")
+    }
+  )
 
   it("users: added, listed, changed and deleted; the password comes from standard input", async () => {
     const asked = (input: string, ...args: ReadonlyArray<string>) =>

@@ -20,9 +20,9 @@ const lineOf = ({ at, by_text, client_id, kind, name, peer, text }: TraceLine): 
   return `${time}  ${plain(who)} ${arrows[kind]} ${what}`
 }
 
-/** Returns the lines of an event stream. An event may arrive in several parts. */
-const brokenOff = "emqttd: the trace was cut off. The node has stopped, or your key or access token has ended"
+const cutOff = "emqttd: the trace was cut off. The node has stopped"
 
+/** Returns the lines of an event stream. An event may arrive in several parts. */
 const linesOf = <E>(bytes: Stream.Stream<Uint8Array, E>): Stream.Stream<TraceLine, E> =>
   bytes.pipe(
     Stream.decodeText(),
@@ -44,10 +44,17 @@ const follow = (subject: TraceSubject, argument: string, about: string, descript
       const format = (yield* printsJson) ? JSON.stringify : lineOf
       const { url } = yield* nodeClient
       const events = yield* ask((api) => api.trace.follow({ query: { [subject]: value, ...options } }))
+      // A stream can also end without an error. Only its own last line says that it is complete.
+      let isComplete = false
       yield* linesOf(events).pipe(
-        Stream.runForEach((line) => Console.log(format(line))),
-        Effect.catch(() => url === undefined ? Effect.void : Console.error(brokenOff))
+        Stream.runForEach((line) => {
+          isComplete ||= line.kind === "trace" && line.name === "end"
+          return Console.log(format(line))
+        }),
+        Effect.catch(() => Effect.sync(() => isComplete = false))
       )
+      if (isComplete) return
+      yield* Console.error(url === undefined ? cutOff : `${cutOff}, or your key or access token has ended`)
     })).pipe(Command.withDescription(description))
 
 export const traceCommand = Command.make("trace").pipe(
