@@ -7,4 +7,7 @@ import { followTheme } from "./state/theme.ts"
 
 followTheme()
 void loadFirstLogin()
-render(<Page />, document.getElementById("page") ?? document.body)
+const root = document.getElementById("page") ?? document.body
+// The broker has put there why this script may not load.
+root.replaceChildren()
+render(<Page />, root)

@@ -55,6 +55,8 @@ export interface HttpServerOptions {
   readonly onRefused?: (error: HttpError, remoteAddress: string) => void
   /** Called when a waiting connection was closed because there were too many. */
   readonly onCrowded?: (remoteAddress: string) => void
+  /** The rules do not admit this address. */
+  readonly onDenied?: (address: string) => void
   /** Called when the handler failed. The client gets status 500. */
   readonly onDefect?: (defect: unknown, path: string) => void
 }
@@ -102,7 +104,9 @@ export class HttpServer implements TcpHandlers<HttpConnection | null>, Connectio
   }
 
   open(socket: TcpSocket): HttpConnection | null {
-    if (this.isClosing || !this.rules.admits(socket.remoteAddress)) {
+    const isDenied = !this.rules.admits(socket.remoteAddress)
+    if (isDenied) this.options.onDenied?.(socket.remoteAddress)
+    if (this.isClosing || isDenied) {
       socket.destroy()
       return null
     }

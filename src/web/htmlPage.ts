@@ -50,17 +50,17 @@ button { font: inherit; padding: .3rem .9rem }
 
 const sourceOf = (text: string): string => `'sha256-${createHash("sha256").update(text).digest("base64")}'`
 
-/** A browser runs and loads nothing but the style above, and shows the page in no frame. */
-const policy = `default-src 'none'; style-src ${sourceOf(style)}; base-uri 'none'; form-action 'self'; ` +
-  "frame-ancestors 'none'"
+/** A browser runs and loads nothing but the style above. */
+const policy = `default-src 'none'; style-src ${sourceOf(style)}; base-uri 'none'; form-action 'self'`
 
 export const htmlPage = (
   title: string,
   body: Html,
-  { head, headers = {}, script, status = 200 }: {
+  { head, headers = {}, mayBeFramed = false, script, status = 200 }: {
     readonly status?: number
     readonly headers?: Readonly<Record<string, string>>
     readonly head?: Html
+    readonly mayBeFramed?: boolean
     /** A constant, because it is not escaped. It runs after `head`. */
     readonly script?: string
   } = {}
@@ -84,7 +84,11 @@ export const htmlPage = (
     status,
     headers: {
       "content-type": "text/html; charset=utf-8",
-      "content-security-policy": script === undefined ? policy : `${policy}; script-src ${sourceOf(script)}`,
+      "content-security-policy": [
+        policy,
+        ...mayBeFramed ? [] : ["frame-ancestors 'none'"],
+        ...script === undefined ? [] : [`script-src ${sourceOf(script)}`]
+      ].join("; "),
       "x-content-type-options": "nosniff",
       // With "no-referrer", browsers would hide the origin of our own forms.
       "referrer-policy": "same-origin",

@@ -8,20 +8,31 @@ import { errorResponse } from "./responses.ts"
 
 export type PageRules = Pick<Settings["http"], "hosts" | "origins">
 
-/** Returns the response to a preflight request, or to a page that may not send this request. */
-export const refusePage = (request: Request, rules: PageRules): Response | undefined => {
+/**
+ * Returns the response to a preflight request, or to a page that may not send this request. `onRefused` gets the reason,
+ * because a browser does not show it.
+ */
+export const refusePage = (
+  request: Request,
+  rules: PageRules,
+  onRefused?: (reason: string) => void
+): Response | undefined => {
+  const refuse = (reason: string): Response => {
+    onRefused?.(reason)
+    return forbidden(reason)
+  }
   const origin = request.headers.get("origin")
   if (origin === null) {
-    return embeds(request) ? forbidden("Pages of other sites may not embed responses of the API.") : undefined
+    return embeds(request) ? refuse("Pages of other sites may not embed responses of the API.") : undefined
   }
   if (isOwnPage(origin, request)) {
     // A page with an https origin has shown the certificate of its host. Any other host name may come from DNS
     // rebinding.
     if (origin.toLowerCase().startsWith("https:") || isKnownHost(request, rules)) return undefined
-    return forbidden("Browsers may not use the API by this host name. The setting http.hosts lists the names for them.")
+    return refuse("Browsers may not use the API by this host name. The setting http.hosts lists the names for them.")
   }
   if (!isAllowed(origin, rules)) {
-    return forbidden("Pages of this origin may not use the API. The setting http.origins lists those that may.")
+    return refuse("Pages of this origin may not use the API. The setting http.origins lists those that may.")
   }
   // The browser asks first, without credentials.
   const { headers, method } = request
@@ -100,7 +111,7 @@ export const isKnownHost = (request: Request, { hosts }: PageRules): boolean => 
   return host === "" || isIP(host) !== 0 || host === "localhost" || host.endsWith(".localhost") || hosts.includes(host)
 }
 
-const hostOf = (header: string): string => {
+export const hostOf = (header: string): string => {
   const inBrackets = /^\[([^\]]*)\]/.exec(header)?.[1]
   return (inBrackets ?? header.replace(/:\d*$/, "")).toLowerCase()
 }

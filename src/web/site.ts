@@ -19,6 +19,7 @@ import { manualPart } from "./manual/manualPart.ts"
 import { metricsPart } from "./metrics/metricsPart.ts"
 import { refusePage, withOrigin } from "./pageGuard.ts"
 import { publishPart } from "./publish/publishPart.ts"
+import { reportRefusedPage } from "./reportRefusedPage.ts"
 import { errorResponse } from "./responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "./SiteRequest.ts"
 import { recheckLogins } from "./sso/recheckLogins.ts"
@@ -54,7 +55,7 @@ export const site = (parts: IdentifyParts & Omit<SiteServices, "api">): HttpHand
       return errorResponse(503, "NotReady", `Requests are refused, because ${closedBecause}.`, { "retry-after": "1" })
     }
     const rules = parts.settings().http
-    const refused = refusePage(request, rules)
+    const refused = refusePage(request, rules, (reason) => reportRefusedPage(parts, { remote, request }, reason))
     if (refused !== undefined) return refused
     const url = new URL(request.url)
     const began = performance.now()

@@ -23,7 +23,13 @@ import { encryptedTransport, type ListenerFailed, plainTransport } from "../../l
 import { loadDefinition, loadStage } from "../../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../../manage/server/localUrl.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { defect as defectAlert, harmlessLimit, raisedBeside, setupProblem } from "../../metrics/generalAlerts.ts"
+import {
+  defect as defectAlert,
+  harmlessLimit,
+  operatorForbids,
+  raisedBeside,
+  setupProblem
+} from "../../metrics/generalAlerts.ts"
 import { nextQuietBeat } from "../../otp/beats.ts"
 import { admitsBy } from "../../platform/network.ts"
 import { openFileLimit } from "../../platform/openFileLimit.ts"
@@ -295,6 +301,11 @@ export const openHttpListener = Effect.fnUntraced(function* (
       const fields = { listener, peer, caller: principal, status, reason, limit }
       if (limit === undefined) log.info("HTTP request refused", fields)
       else log.warning("HTTP request refused: a limit was reached", fields, harmlessLimit)
+    },
+    onDenied: (peer) => {
+      const table = httpTable(settings)
+      const reason = `${table}.allow or ${table}.deny keeps this address out`
+      log.about(listener, "warning", "HTTP connection refused", { listener, peer, reason }, operatorForbids)
     },
     onCrowded: (peer) => {
       counters.http_connections_crowded_out_total++

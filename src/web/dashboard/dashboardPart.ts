@@ -6,7 +6,7 @@ import { gunzipSync } from "node:zlib"
 import type { Status } from "../../manage/node/api.ts"
 import { nodeStatus } from "../../manage/node/nodeStatus.ts"
 import { type Principal, type PrincipalRole, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
-import { html } from "../htmlPage.ts"
+import { type Html, html } from "../htmlPage.ts"
 import { acceptsGzip, errorResponse, frameAncestorsOf, isCached } from "../responses.ts"
 import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
 import { beginLogin, callbackPage, finishLogin } from "../sso/codeFlow.ts"
@@ -22,6 +22,7 @@ import {
   refuseLocalLogin
 } from "./login.ts"
 import { testClient } from "./testClient.ts"
+import { refuseFrame, withoutScript } from "./whyBlank.ts"
 
 type Handler = (asked: SiteRequest) => Response | Promise<Response>
 
@@ -40,9 +41,12 @@ async (asked) => {
 
 export const dashboardPart = (parts: SiteServices): SitePart => {
   const page: Handler = async (asked) => {
+    const refused = refuseFrame(parts, asked)
+    if (refused !== undefined) return refused
     const principal = await asked.principal()
     const mayRead = !(principal instanceof Response) && readers.includes(principal.role)
-    return startPage(mayRead ? nodeStatus(parts.node) : undefined, parts.settings().http.frameAncestors)
+    const { http } = parts.settings()
+    return startPage(mayRead ? nodeStatus(parts.node) : undefined, withoutScript(asked, http), http.frameAncestors)
   }
   // Some proxies decode paths. A client with the id "../users/ann" could then turn a request to disconnect it into a
   // request to delete the user ann. So the page names the path of a change in the query, which proxies do not change.
@@ -140,7 +144,7 @@ const stateOf = ({ connections, health, node, version }: Status): string =>
  * The HTML that loads the dashboard. Without JavaScript it shows the state of the node to those who are logged in. The
  * browser runs and loads only files of this origin, and no script can turn text into HTML.
  */
-const startPage = (status: Status | undefined, frameAncestors: ReadonlyArray<string>): Response => {
+const startPage = (status: Status | undefined, fallback: Html, frameAncestors: ReadonlyArray<string>): Response => {
   const state = status === undefined ? `"emqttd ctl dashboard" prints a link that logs you in.` : stateOf(status)
   const page = html`
     <!doctype html>
@@ -154,7 +158,7 @@ const startPage = (status: Status | undefined, frameAncestors: ReadonlyArray<str
         <script type="module" src="dashboard/page.js"></script>
       </head>
       <body>
-        <div id="page"></div>
+        <div id="page">${fallback}</div>
         <noscript>
           <main class="login card">
             <h1>emqttd</h1>
