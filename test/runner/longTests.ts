@@ -8,7 +8,7 @@ const groups = {
     "dashboard/{accessRules,charts,devices,fiveJobs,formJobs,forms,login,operator,overview,page,pastValues,topicView}",
     "dashboard/queues",
     "dashboard/sso",
-    "dashboard/uploads",
+    "dashboard/{uploads,whyBlank}",
     "dashboard/onboarding",
     "e2e/websocket",
     "{dashboard,web}/proxyLogin",
