@@ -226,7 +226,7 @@ bench-connections: build #: measure 500,000 clients on this machine, into docs/r
 bench-soak: build #: measure memory during an hour of changing load (MINUTES=60)
 	@$(BUN) scripts/bench/soak.ts
 
-bench-sizing: build #: measure memory, disk and writes for each client and message, into docs/operate/sizing.md
+bench-sizing: build #: measure memory, disk and writes for each client and message, into docs/reference/sizing.md
 	@$(BUN) scripts/bench/sizing.ts
 
 bench-devices: build #: measure the memory of an offline device, and a search on four workers (DEVICES=1000000)
