@@ -156,7 +156,7 @@ check-types: $(READY)
 	@GOGC=400 $(BIN)/tsc -p tsconfig.json --checkers 1 --incremental --tsBuildInfoFile node_modules/.cache/types.tsbuildinfo
 
 check-lint: $(READY)
-	@$(BIN)/oxlint --deny-warnings src test scripts
+	@$(BIN)/oxlint --deny-warnings src test scripts packaging/home-assistant/src
 
 check-effect: $(READY)
 	@$(BIN)/effect-tsgo diagnostics --strict --project tsconfig.json --format text --lspconfig '$(EFFECT_RULES)'

@@ -1,5 +1,5 @@
-# A tag v1.2.3 makes a release: all executables, packages, checksums and documents of `make release`, the container image
-# and the manual on GitHub Pages.
+# A tag v1.2.3 makes a release: all executables, packages, checksums and documents of `make release`, the container image,
+# the app for Home Assistant and the manual on GitHub Pages.
 # Nothing is published before `make release-check` has passed, and each executable its smoke test on its own system.
 # A start by hand publishes nothing.
 # The jobs that run the project's code and its dependencies can only read. The jobs that publish run neither.
@@ -204,6 +204,47 @@ jobs:
           subject-digest: ${{ steps.image.outputs.digest }}
           push-to-registry: true
           create-storage-record: false
+
+  # The Supervisor reads the app from the root of a branch. The branch comes last, because it offers the new images.
+  home-assistant:
+    if: ${{ !contains(github.ref_name, '-') }}
+    needs: publish
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: docker/setup-buildx-action@37fe631027851001ddb9b187196cc803df7f5f0e # v4.3.0
+      - uses: docker/login-action@4907a6ddec9925e35a0a9e82d7399ccc52663121 # v4.1.0
+        with:
+          registry: ghcr.io
+          username: ${{ github.actor }}
+          password: ${{ github.token }}
+      - name: One image for each processor
+        run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}
+          version=${GITHUB_REF_NAME#v}
+          for target in amd64:amd64 arm64:aarch64; do
+            docker buildx build --push --platform "linux/${target%:*}" --provenance=false \
+              --build-arg "BASE=$image:$version" --build-arg "VERSION=$version" --build-arg "ARCH=${target#*:}" \
+              -t "$image/home-assistant-${target#*:}:$version" packaging/home-assistant
+          done
+      - name: Everybody can pull them
+        run: |
+          docker logout ghcr.io
+          for arch in amd64 aarch64; do
+            docker buildx imagetools inspect "ghcr.io/${GITHUB_REPOSITORY,,}/home-assistant-$arch:${GITHUB_REF_NAME#v}"
+          done
+      - name: The branch that users add as a repository
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh auth setup-git
+          packaging/home-assistant/publish-branch "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
 
   # In the repository's settings, Pages needs the source "GitHub Actions", and the environment must allow the tags v*.
   pages:

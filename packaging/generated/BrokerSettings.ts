@@ -55,6 +55,8 @@ export interface BrokerSettings {
     readonly login_proxies?: ReadonlyArray<string> | undefined
     /** The people who are administrators, such as ["ann", "group:ops"]. "*" = all whom the proxy names. */
     readonly login_administrators?: ReadonlyArray<string> | undefined
+    /** A file with the names of further administrators, one a line. The broker reads it for each request, so another program can keep it up to date. While it is missing or unreadable, it names nobody. */
+    readonly login_administrators_file?: string | undefined
     /** The people who are viewers, in the same form. A person in neither list gets no role. */
     readonly login_viewers?: ReadonlyArray<string> | undefined
     /** With a certificate the API uses HTTPS. A PEM file, which is read again when it changes. */
@@ -69,7 +71,7 @@ export interface BrokerSettings {
     readonly ciphers?: string | undefined
     /** Origins of web pages that may use the API, such as "https://example.com". "*" = all. */
     readonly origins?: ReadonlyArray<string> | undefined
-    /** Host names that browsers may use over plain HTTP, such as ["broker.lan"]. IP addresses, localhost, HTTPS and other programs need no entry. */
+    /** Host names that browsers may use over plain HTTP, such as ["broker.lan"]. IP addresses, localhost, HTTPS and other programs need no entry. "*" = all names, which ends the protection against DNS rebinding. Use it only if no browser reaches the broker except through a proxy with its own login. */
     readonly hosts?: ReadonlyArray<string> | undefined
     /** A file with API keys, one a line, as key:secret or key:secret:role. The roles are administrator, viewer and publisher. A reload reads it again. `emqttd ctl keys` makes further keys. */
     readonly keys_file?: string | undefined
@@ -134,6 +136,8 @@ export interface BrokerSettings {
     readonly login_proxies?: ReadonlyArray<string> | undefined
     /** The people who are administrators, such as ["ann", "group:ops"]. "*" = all whom the proxy names. */
     readonly login_administrators?: ReadonlyArray<string> | undefined
+    /** A file with the names of further administrators, one a line. The broker reads it for each request, so another program can keep it up to date. While it is missing or unreadable, it names nobody. */
+    readonly login_administrators_file?: string | undefined
     /** The people who are viewers, in the same form. A person in neither list gets no role. */
     readonly login_viewers?: ReadonlyArray<string> | undefined
     /** With a certificate the API uses HTTPS. A PEM file, which is read again when it changes. */

@@ -111,12 +111,14 @@ const collides = (a: Binding, b: Binding): boolean => {
 
 const proxyLoginErrors = (table: ReadonlyArray<string>, listener: HttpListenerSettings): ReadonlyArray<CrossError> => {
   const { loginAdministrators, loginGroupsHeader, loginHeader, loginProxies, loginViewers } = listener
+  const file = listener.loginAdministratorsFile
   const found: Array<CrossError> = []
   const error = (key: string, cause: string, message: string) =>
     found.push({ paths: [[...table, key], [...table, cause]], message })
   const people = { login_administrators: loginAdministrators, login_viewers: loginViewers }
   if (loginHeader === "") {
-    const given = Object.entries({ ...people, login_groups_header: loginGroupsHeader, login_proxies: loginProxies })
+    const others = { login_administrators_file: file, login_groups_header: loginGroupsHeader }
+    const given = Object.entries({ ...people, ...others, login_proxies: loginProxies })
       .find(([, value]) => value.length > 0)?.[0]
     if (given !== undefined) error("login_header", given, `missing: ${given} has no effect without it`)
     return found
@@ -132,7 +134,7 @@ const proxyLoginErrors = (table: ReadonlyArray<string>, listener: HttpListenerSe
       "a PROXY header can claim any address, so login_header does not work with it. Use trust_forwarded_for"
     error("proxy_protocol", "login_header", message)
   }
-  if (loginAdministrators.length + loginViewers.length === 0) {
+  if (loginAdministrators.length + loginViewers.length === 0 && file === "") {
     error("login_administrators", "login_header", "missing: nobody gets a role without it or login_viewers")
   }
   const withGroup = Object.entries(people).find(([, list]) => list.some((one) => one.startsWith("group:")))?.[0]

@@ -1,11 +1,12 @@
-// Reads the headers in which a trusted proxy names the person who has logged in there, and finds their role. Pure.
+// Reads the headers in which a trusted proxy names the person who has logged in there, and finds their role.
 // Invariant: the headers count only if the peer of the socket is listed. No forwarded address has a part in that.
 import { Buffer } from "node:buffer"
+import { readFileSync } from "node:fs"
 import type { AccountRole } from "../access/accounts/accountRoles.ts"
 import type { HttpListenerSettings } from "../config/Settings.ts"
 import type { HttpHeaders } from "../platform/httpHead.ts"
 import { isWithin, networksOf } from "../platform/network.ts"
-import { tryOr } from "../std/errors.ts"
+import { errorCode, tryOr } from "../std/errors.ts"
 
 export type ProxyLogin =
   | { readonly _tag: "Person"; readonly name: string; readonly role: AccountRole }
@@ -52,12 +53,29 @@ export const proxyLoginOf = (listener: HttpListenerSettings, table: string): Rea
     const matches = (entry: string) =>
       entry.startsWith(groupPrefix) ? groups.includes(entry.slice(groupPrefix.length)) : entry === "*" || entry === name
     if (loginAdministrators.some(matches)) return { _tag: "Person", name, role: "administrator" }
+    const listed = namesIn(listener.loginAdministratorsFile)
+    if (listed.names.includes(name)) return { _tag: "Person", name, role: "administrator" }
     if (loginViewers.some(matches)) return { _tag: "Person", name, role: "viewer" }
+    if (listed.error !== undefined) {
+      return refused(
+        `The role of ${JSON.stringify(name)} cannot be checked, because ` +
+          `${table}.login_administrators_file is unreadable (${listed.error}).`
+      )
+    }
     const ofGroups = loginGroupsHeader === "" ? "" : ` with the groups ${JSON.stringify(groups.slice(0, 20))}`
     return refused(
       `The proxy names ${JSON.stringify(name)}${ofGroups}, who has no role. ` +
         `${table}.login_administrators and ${table}.login_viewers give the roles.`
     )
+  }
+}
+
+const namesIn = (file: string): { readonly names: ReadonlyArray<string>; readonly error?: string } => {
+  try {
+    // `trim` also removes a byte-order mark and a carriage return.
+    return { names: file === "" ? [] : readFileSync(file, "utf8").split("\n").map((line) => line.trim()) }
+  } catch (error) {
+    return { names: [], error: errorCode(error) ?? "unknown error" }
   }
 }
 

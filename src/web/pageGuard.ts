@@ -107,6 +107,7 @@ const embeds = ({ headers }: Request): boolean =>
  * without credentials need this check.
  */
 export const isKnownHost = (request: Request, { hosts }: PageRules): boolean => {
+  if (hosts.includes("*")) return true
   const host = hostOf(request.headers.get("host") ?? "")
   return host === "" || isIP(host) !== 0 || host === "localhost" || host.endsWith(".localhost") || hosts.includes(host)
 }

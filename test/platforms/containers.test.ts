@@ -1,5 +1,4 @@
-// The image under Podman, and the Compose file with Docker Compose on Podman's API. The Dockerfile's base is a local
-// Debian, so no registry is needed.
+// The image under Podman, and the Compose file with Docker Compose on Podman's API.
 import { afterAll, assert, beforeAll, describe, it } from "@effect/vitest"
 import * as fs from "node:fs"
 import * as path from "node:path"
@@ -7,25 +6,12 @@ import packageJson from "../../package.json" with { type: "json" }
 import { projectRoot } from "../support/brokerCommand.ts"
 import { eventually } from "../support/eventually.ts"
 import { condaProgram, untilSocket } from "../support/serverProcess.ts"
-import { debianRoot, formerRelease } from "./support/cached.ts"
+import { formerRelease } from "./support/cached.ts"
 import { canEnclose, Enclosure, outcomeOf, outputOf } from "./support/Enclosure.ts"
 import { login, losesNothing } from "./support/losesNothing.ts"
+import { setUpPodman } from "./support/setUpPodman.ts"
 
 const image = "ghcr.io/emqttd/emqttd"
-
-/** Podman's default limits may be above the hard limits of the machine. crun does not support hybrid cgroups. */
-const containersConf = (folder: string) => `
-[containers]
-default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]
-pids_limit = 0
-[engine]
-runtime = "runc"
-cgroup_manager = "cgroupfs"
-events_logger = "file"
-lock_type = "file"
-[network]
-network_config_dir = "${folder}/networks"
-`
 
 describe("the image", canEnclose, () => {
   let enclosure: Enclosure
@@ -44,19 +30,9 @@ describe("the image", canEnclose, () => {
   }
 
   beforeAll(async () => {
-    const [root, former] = [await debianRoot(), await formerRelease()]
+    const former = await formerRelease()
     enclosure = await Enclosure.open()
-    const { folder } = enclosure
-    put("containers.conf", containersConf(folder))
-    put("storage.conf", `[storage]\ndriver = "overlay"\ngraphroot = "${folder}/storage"\nrunroot = "/run/storage"\n`)
-    environment = {
-      CONTAINERS_CONF: `${folder}/containers.conf`,
-      CONTAINERS_STORAGE_CONF: `${folder}/storage.conf`,
-      DOCKER_HOST: `unix://${folder}/api.sock`
-    }
-    // Podman keeps caches there, whatever its settings say.
-    await run("mount -t tmpfs tmpfs /var/lib")
-    await run(`tar -C '${root}' -c . | podman import - docker.io/library/debian:bookworm-slim`)
+    environment = await setUpPodman(enclosure)
     for (const [tag, checkout] of [["former", former], ["next", projectRoot]]) {
       await run(`cd '${checkout}'
         podman build --pull-never --network=none --format docker -f packaging/Dockerfile -t ${image}:${tag} .`)

@@ -13,6 +13,7 @@ const groups = {
     "e2e/websocket",
     "{dashboard,web}/proxyLogin",
     "helm/render",
+    "homeAssistantApp/app",
     "release/*",
     "web/{dashboard,manual,sso}"
   ],

@@ -1,7 +1,9 @@
 // A trusted proxy names the person in a header. The requests are written byte by byte, as a proxy sends them.
 import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
+import * as fs from "node:fs"
 import { connect } from "node:net"
+import { tmpdir } from "node:os"
 import { onTestFinished, vi } from "vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { type HttpBroker, httpPort, startHttpBroker } from "../http/httpBroker.ts"
@@ -83,6 +85,25 @@ describe("a login by proxy", () => {
     assert.strictEqual(await whoIs(broker, `Tailscale-User-Login: ${encoded}`), "proxy Zoë à: administrator")
     assert.strictEqual(await whoIs(broker, "Tailscale-User-Login: eve"), "proxy eve: viewer")
     assert.match(await whoIs(broker), /^401/)
+  })
+
+  it("reads the file of administrators for each request, and trusts nobody without it", async () => {
+    const folder = fs.mkdtempSync(`${tmpdir()}/emqttd-proxy-`)
+    onTestFinished(() => fs.rmSync(folder, { recursive: true }))
+    const file = `${folder}/administrators`
+    const broker = await start({ login_administrators: [], login_administrators_file: file })
+    assert.match(await whoIs(broker, "Remote-User: eve"), /^401 .* cannot be checked.*ENOENT/)
+    assert.strictEqual(await whoIs(broker, "Remote-User: bob"), "proxy bob: viewer")
+    fs.writeFileSync(file, "\uFEFFeve\r\n*\r\ngroup:ops\r\n")
+    assert.strictEqual(await whoIs(broker, "Remote-User: eve"), "proxy eve: administrator")
+    assert.match(await whoIs(broker, "Remote-User: ann", "Remote-Groups: ops"), /^401 .* no role/)
+    fs.writeFileSync(file, "")
+    assert.match(await whoIs(broker, "Remote-User: eve"), /^401 .* no role/)
+  })
+
+  it("counts under each host name with hosts = *", async () => {
+    const broker = await start({}, `hosts = ["*"]`)
+    assert.strictEqual(await whoIs(broker, "Host: any.example", "Remote-User: ann"), "proxy ann: administrator")
   })
 
   it("counts only on its listener, and from a listed peer whatever the headers claim", async () => {

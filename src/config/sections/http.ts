@@ -53,6 +53,15 @@ const listenerFields = {
     has the address 127.0.0.1.`,
   loginAdministrators: setting("login_administrators", "Login by proxy: administrators", people, [])`
     The people who are administrators, such as ["ann", "group:ops"]. "*" = all whom the proxy names.`,
+  loginAdministratorsFile: setting(
+    "login_administrators_file",
+    "Login by proxy: file with administrators",
+    filePath(`a file, or "" for none`),
+    "",
+    "fileOnly"
+  )`
+    A file with the names of further administrators, one a line. The broker reads it for each request, so another
+    program can keep it up to date. While it is missing or unreadable, it names nobody.`,
   loginViewers: setting("login_viewers", "Login by proxy: viewers", people, [])`
     The people who are viewers, in the same form. A person in neither list gets no role.`,
   certificate: setting("certificate", "Certificate", pemFile, "")`
@@ -85,11 +94,12 @@ export const http = section({
     hosts: setting(
       "hosts",
       "Allowed host names",
-      wordList("host names without port", (value) => /^[\w.-]+$/.test(value)),
+      wordList("host names without port", (value) => /^(?:[\w.-]+|\*)$/.test(value)),
       []
     )`
       Host names that browsers may use over plain HTTP, such as ["broker.lan"]. IP addresses, localhost, HTTPS and other
-      programs need no entry.`,
+      programs need no entry. "*" = all names, which ends the protection against DNS rebinding. Use it only if no
+      browser reaches the broker except through a proxy with its own login.`,
     keysFile: setting(
       "keys_file",
       "File with API keys",

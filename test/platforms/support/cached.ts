@@ -4,7 +4,7 @@ import * as fs from "node:fs"
 import * as path from "node:path"
 import { lastRelease, lastReleaseCommit } from "../../../scripts/bench/lastRelease.ts"
 import { projectRoot } from "../../support/brokerCommand.ts"
-import { cacheFolder } from "../../support/serverProcess.ts"
+import { cacheFolder, condaProgram } from "../../support/serverProcess.ts"
 import { outputOf } from "./Enclosure.ts"
 
 /** Runs the shell command in a new folder, which gets its name only if the command succeeds. */
@@ -46,3 +46,14 @@ export const formerRelease = (): Promise<string> =>
       writePapers(all)
       for (const write of [writeDeb, writeRpm]) write(packageTree("dist/emqttd", all), version, process.arch, process.cwd(), 1)'
     rm node_modules`)
+
+const supervisorCommit = "090ef31ec024952c2469ed5a7c9f3ce8c1a5499e"
+
+/** The source of Home Assistant's Supervisor, with its requirements in `packages`. SUPERVISOR_GIT may name a mirror. */
+export const supervisorSource = (): Promise<string> =>
+  cached(`supervisor-${supervisorCommit}`, () => `
+    git init -q
+    git fetch -q --depth 1 "\${SUPERVISOR_GIT:-https://github.com/home-assistant/supervisor}" ${supervisorCommit}
+    git checkout -q FETCH_HEAD
+    '${condaProgram("python", "uv")}' pip install -q --python '${condaProgram("python", "python")}' \
+      --target packages -r requirements.txt`)
