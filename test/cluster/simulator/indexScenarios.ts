@@ -276,6 +276,24 @@ export const indexScenarios: Record<string, (stage: Stage) => Promise<void>> = {
     assert.equal(a.broker.sessions.size, 0)
   },
 
+  "PAUSE: a node notices a second pause that begins before its next tick": async (stage) => {
+    const { a, b, world } = stage
+    const { resync } = a.broker.clusteredNode.takeover.options.reconciler
+    a.process.frozen = []
+    await world.advance(2_000)
+    // A socket is read, and the process pauses again.
+    world.current = a.process
+    assert.ok(resync.isOpen)
+    world.current = world.outside
+    const client = stage.client()
+    await stage.visit(client, a, 100)
+    client.terms = { cleanStart: true, isDurable: false }
+    assert.equal(await responseTo(stage, client, b), "new")
+    world.thaw(a.process)
+    await world.advance(6_000)
+    assert.equal(a.broker.sessions.size, 0)
+  },
+
   "LINGER: [MQTT-4.6.0-6] [MQTT5-4.6.0-6] a publisher that changes nodes during a move keeps its order": async (
     stage
   ) => {

@@ -312,9 +312,11 @@ export class Resync implements BusPart {
   private noticePause(): void {
     const { bus, now, slowdown } = this.options
     if (now() - this.tickedAt < pauseMillis * slowdown) return
-    // The pause may have begun up to one tick after the last tick.
-    this.pause = { from: this.tickedAt + tickMillisAt(slowdown), until: now() }
-    this.tickedAt = this.endsAt = Infinity
+    // The pause may have begun up to one tick after the last tick. Two pauses in a row count as one.
+    const isRepeat = this.tickedAt - this.pause.until < rereadMillis
+    this.pause = { from: isRepeat ? this.pause.from : this.tickedAt + tickMillisAt(slowdown), until: now() }
+    this.tickedAt = now()
+    this.endsAt = Infinity
     this.round++
     this.responded.clear()
     for (const peer of bus.peers.values()) this.ask(peer)
