@@ -244,7 +244,10 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: |
           gh auth setup-git
-          packaging/home-assistant/publish-branch "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+          # The Supervisor resets its clone to the branch, so the branch needs no history.
+          commit=$(git -c user.name=emqttd -c user.email=emqttd@users.noreply.github.com \
+            commit-tree -m "Publish the app of $GITHUB_REF_NAME" HEAD:packaging/home-assistant/repository)
+          git push --force "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "$commit:refs/heads/home-assistant"
 
   # In the repository's settings, Pages needs the source "GitHub Actions", and the environment must allow the tags v*.
   pages:

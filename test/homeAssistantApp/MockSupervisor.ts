@@ -2,12 +2,41 @@
 // follows the Supervisor's modules auth, api/auth, api/proxy, api/discovery, api/services and api/middleware/security.
 import type { Server, ServerWebSocket } from "bun"
 import * as fs from "node:fs"
+import type { Options } from "../../packaging/home-assistant/src/Options.ts"
+import type { MqttService } from "../../packaging/home-assistant/src/Supervisor.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 
 export const appFolder = `${projectRoot}/packaging/home-assistant`
 
-export const appConfig = (): Record<string, any> =>
-  Bun.YAML.parse(fs.readFileSync(`${appFolder}/repository/emqttd/config.yaml`, "utf8")) as Record<string, any>
+export interface AppConfig {
+  readonly version: string
+  readonly timeout: number
+  readonly watchdog: string
+  readonly tmpfs?: boolean
+  readonly map: ReadonlyArray<{ readonly type: string }>
+  readonly auth_api?: boolean
+  readonly homeassistant_api?: boolean
+  readonly discovery: ReadonlyArray<string>
+  readonly services: ReadonlyArray<string>
+  readonly ingress_port: number
+  readonly backup_pre: string
+  readonly backup_post: string
+  readonly backup_exclude: ReadonlyArray<string>
+  readonly ports: Readonly<Record<string, number>>
+  readonly options: Options
+}
+
+export const appConfig = () =>
+  Bun.YAML.parse(fs.readFileSync(`${appFolder}/repository/emqttd/config.yaml`, "utf8")) as AppConfig
+
+type Access = Partial<MqttService>
+
+interface Command {
+  readonly type: string
+  readonly id: number
+  readonly access_token?: string
+  readonly event_type: string
+}
 
 const user = (name: string, group: string, more: object = {}) => ({
   id: `id-${name}`,
@@ -34,8 +63,8 @@ export class MockSupervisor {
     user("plug", "system-users"),
     user("lamp", "system-users")
   ]
-  discovery: Record<string, any> | undefined = undefined
-  service: Record<string, any> | undefined = undefined
+  discovery: Access | undefined = undefined
+  service: Access | undefined = undefined
   /** False while the Supervisor sets itself up. */
   isReady = true
   /** Runs after the Supervisor has decided about a login. */
@@ -75,10 +104,10 @@ export class MockSupervisor {
     }
   }
 
-  private onCommand(socket: Socket, { access_token, event_type, id, type }: Record<string, any>): void {
+  private onCommand(socket: Socket, { access_token, event_type, id, type }: Command): void {
     const send = (message: object) => void socket.send(JSON.stringify(message))
     if (!socket.data.isAuthenticated) {
-      socket.data.isAuthenticated = access_token === this.token && this.config["homeassistant_api"] === true
+      socket.data.isAuthenticated = access_token === this.token && this.config.homeassistant_api === true
       return send({ type: socket.data.isAuthenticated ? "auth_ok" : "auth_invalid" })
     }
     if (type === "subscribe_events") socket.data.events.set(event_type, id)
@@ -96,27 +125,27 @@ export class MockSupervisor {
       return this.isCoreRunning && this.server.upgrade(request, { data }) ? undefined : plain(502)
     }
     if (route === "GET /core/api/") {
-      if (bearer !== this.token || this.config["homeassistant_api"] !== true) return plain(401)
+      if (bearer !== this.token || this.config.homeassistant_api !== true) return plain(401)
       return this.isCoreRunning ? Response.json({ message: "API running." }) : plain(502)
     }
     const token = headers.get("x-supervisor-token") ?? bearer
     if (token !== this.token) return plain(token === undefined ? 401 : 403)
-    const body = method === "POST" ? await request.json() as Record<string, any> : {}
+    const body = method === "POST" ? await request.json() : {}
     if (route === "POST /auth") {
-      if (this.config["auth_api"] !== true) return error("no access", 403)
+      if (this.config.auth_api !== true) return error("no access", 403)
       if (bearer !== undefined || headers.get("content-type") !== "application/json") return plain(401)
-      const isRight = this.checkLogin(body["username"], body["password"])
+      const isRight = this.checkLogin(body.username, body.password)
       this.afterAuth()
       return isRight ? ok() : plain(401)
     }
     if (route === "POST /discovery") {
-      if (!this.config["discovery"].includes(body["service"])) return error("no access", 403)
-      this.discovery = body["config"]
+      if (!this.config.discovery.includes(body.service)) return error("no access", 403)
+      this.discovery = body.config
       return ok({ uuid: "1" })
     }
-    if (!route.endsWith(" /services/mqtt") || !this.config["services"].includes("mqtt:provide")) return plain(403)
+    if (!route.endsWith(" /services/mqtt") || !this.config.services.includes("mqtt:provide")) return plain(403)
     if (method === "POST") {
-      if (!["3.1", "3.1.1"].includes(body["protocol"])) return error("invalid protocol")
+      if (!["3.1", "3.1.1"].includes(body.protocol)) return error("invalid protocol")
       if (this.service !== undefined) return error("already provided", 409)
       this.service = body
       return ok()

@@ -48,7 +48,7 @@ const prepare = async () => {
     fs.rmSync(root, { recursive: true })
   })
   const launch = (options: object) => {
-    put("data/options.json", JSON.stringify({ ...appConfig()["options"], ...options }))
+    put("data/options.json", JSON.stringify({ ...appConfig().options, ...options }))
     const env = {
       BUN_OPTIONS: `--preload=${root}/main.ts`,
       EMQTTD_CONFIG: `${root}/emqttd.yaml`,
@@ -70,7 +70,7 @@ const prepare = async () => {
 }
 
 describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "Bun" in globalThis), () => {
-  it("has the version of the broker", () => assert.strictEqual(appConfig()["version"], packageJson.version))
+  it("has the version of the broker", () => assert.strictEqual(appConfig().version, packageJson.version))
 
   it("announces itself, and follows Home Assistant's users, roles and outages", async () => {
     const { container, httpFrom, mqtt, start, supervisor } = await prepare()
@@ -80,7 +80,7 @@ describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "B
       const [found, username] of [[supervisor.discovery, "homeassistant"], [supervisor.service, "addons"]] as const
     ) {
       assert.include(found, { host: "localhost", port: container.ports.tcp, username })
-      assert.strictEqual(await connack(mqtt, username, found!["password"]), 0)
+      assert.strictEqual(await connack(mqtt, username, found!.password), 0)
     }
     assert.deepStrictEqual(
       [await connack(mqtt, "plug"), await connack(mqtt, "lamp", "wrong"), await connack(mqtt)],
@@ -162,7 +162,7 @@ describe("the app for Home Assistant", onlyIf(process.platform === "linux" && "B
 
   it("refuses options that it cannot honour, and maps the log options", async () => {
     const { container, put } = await prepare()
-    const settings = (options: object): any => brokerSettings({ ...appConfig()["options"], ...options }, container, "")
+    const settings = (options: object) => brokerSettings({ ...appConfig().options, ...options }, container, "")
     assert.throws(() => settings({ require_certificate: true }), /fullchain.pem is missing/)
     assert.hasAllKeys(settings({}).listeners, ["tcp", "ws"])
     for (const name of ["fullchain", "privkey"]) put(`ssl/${name}.pem`, "")

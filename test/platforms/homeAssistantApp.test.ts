@@ -6,7 +6,7 @@ import { connect } from "node:net"
 import { setTimeout as delay } from "node:timers/promises"
 import * as tls from "node:tls"
 import { connack, connectAs, type Dial, httpGet, retainedOf, roleOf } from "../homeAssistantApp/clients.ts"
-import { appConfig, appFolder, MockSupervisor } from "../homeAssistantApp/MockSupervisor.ts"
+import { type AppConfig, appConfig, appFolder, MockSupervisor } from "../homeAssistantApp/MockSupervisor.ts"
 import { projectRoot } from "../support/brokerCommand.ts"
 import { eventually } from "../support/eventually.ts"
 import { condaProgram, untilSocket } from "../support/serverProcess.ts"
@@ -23,7 +23,7 @@ const host = "0123abcd-emqttd"
 const idleMiB = 45
 
 describe("the app for Home Assistant", canEnclose, () => {
-  let config: Record<string, any>
+  let config: AppConfig
   let enclosure: Enclosure
   let supervisor: MockSupervisor
   let environment: Record<string, string> = {}
@@ -47,24 +47,24 @@ describe("the app for Home Assistant", canEnclose, () => {
   /** Like the Supervisor, this makes a new container for each start. */
   const start = async () => {
     supervisor.service = undefined
-    put("data/options.json", JSON.stringify({ ...config["options"], logins: [login] }))
-    const maps = config["map"].map(({ type }: { type: string }) => `-v "$PWD/${type}:/${type}:ro"`).join(" ")
-    const ports = Object.entries(config["ports"]).map(([inner, outer]) => `-p ${outer}:${inner}`).join(" ")
+    put("data/options.json", JSON.stringify({ ...config.options, logins: [login] }))
+    const maps = config.map.map(({ type }) => `-v "$PWD/${type}:/${type}:ro"`).join(" ")
+    const ports = Object.entries(config.ports).map(([inner, outer]) => `-p ${outer}:${inner}`).join(" ")
     await run(`podman run -d --name app --init --hostname ${host} --network hassio --ip ${addresses.app} ${ports} \
       --add-host supervisor:${addresses.supervisor} -e SUPERVISOR_TOKEN=${supervisor.token} \
-      ${config["tmpfs"] ? "--tmpfs /tmp" : ""} -v "$PWD/data:/data" ${maps} app`)
+      ${config.tmpfs ? "--tmpfs /tmp" : ""} -v "$PWD/data:/data" ${maps} app`)
     await eventually("the app provides the service", () => supervisor.service !== undefined)
       .catch(async () => assert.fail(await run("podman logs app")))
   }
   const stop = async () => {
-    await run(`podman stop --time ${config["timeout"]} app`)
+    await run(`podman stop --time ${config.timeout} app`)
     assert.strictEqual(await inspect(".State.ExitCode"), "0", await run("podman logs app"))
     await run("podman rm app")
   }
   const kill = () => run("podman kill app; podman rm --force app")
-  const hook = (name: string) => run(`podman exec app ${config[name]}`)
+  const hook = (name: "backup_pre" | "backup_post") => run(`podman exec app ${config[name]}`)
   const archive = () =>
-    run(`tar -cf backup.tar --exclude=${config["backup_exclude"].join(" --exclude=")} data || [ $? = 1 ]`)
+    run(`tar -cf backup.tar --exclude=${config.backup_exclude.join(" --exclude=")} data || [ $? = 1 ]`)
   const restore = () => run("rm -r data; tar -xf backup.tar")
   const setDoor = async (state: string) => {
     const client = await connectAs(mqtt, login)
@@ -81,12 +81,12 @@ describe("the app for Home Assistant", canEnclose, () => {
     const build = "podman build --pull-never --network=none --format docker"
     await run(`mkdir data ssl share
       ${build} -f '${projectRoot}/packaging/Dockerfile' -t broker '${projectRoot}'
-      ${build} --build-arg BASE=localhost/broker --build-arg VERSION=${config["version"]} -t app '${appFolder}'
+      ${build} --build-arg BASE=localhost/broker --build-arg VERSION=${config.version} -t app '${appFolder}'
       podman network create --disable-dns --subnet 172.30.32.0/23 --gateway ${addresses.gateway} hassio
       ip address add ${addresses.supervisor}/32 dev lo
       ip address add ${addresses.otherApp}/32 dev lo`)
     enclosure.spawn(`socat TCP-LISTEN:80,bind=${addresses.supervisor},fork UNIX:supervisor.sock 2>/dev/null`)
-    ingress = await relay(config["ingress_port"], "supervisor")
+    ingress = await relay(config.ingress_port, "supervisor")
     putCertificate("first")
     await start()
   }, 1_800_000)
@@ -99,18 +99,23 @@ describe("the app for Home Assistant", canEnclose, () => {
     const source = await supervisorSource()
     const page = fs.readFileSync(`${projectRoot}/docs/reference/home-assistant-app.md`, "utf8")
     const [, url, branch] = /`(https:\S+#(\S+))`/.exec(page) ?? []
+    const { jobs } = Bun.YAML.parse(fs.readFileSync(`${projectRoot}/.github/workflows/release.yml`, "utf8")) as {
+      readonly jobs: Record<string, { readonly steps: ReadonlyArray<{ readonly run?: string }> }>
+    }
     await run(`git init -q --bare remote.git
       git config --global safe.directory '*'
-      '${appFolder}/publish-branch' "$PWD/remote.git"
+      gh() { :; }
+      GITHUB_SERVER_URL=$PWD GITHUB_REPOSITORY=remote.git
+      (cd '${projectRoot}'; ${jobs["home-assistant"]?.steps.at(-1)?.run})
       git clone -q --depth 1 --branch ${branch} "file://$PWD/remote.git" store`)
     const options = await run(`PYTHONPATH='${source}:${source}/packages' '${condaProgram("python", "python")}' \
       '${import.meta.dirname}/checkAppRepository.py' store '${url}'`)
-    assert.deepStrictEqual(JSON.parse(options), config["options"])
+    assert.deepStrictEqual(JSON.parse(options), config.options)
   })
 
   it("has the label of its version, and neither a health check nor a volume", async () => {
     const [{ Config }] = JSON.parse(await run("podman inspect app --type container"))
-    assert.strictEqual(Config.Labels["io.hass.version"], config["version"])
+    assert.strictEqual(Config.Labels["io.hass.version"], config.version)
     assert.isNotOk(Config.Healthcheck)
     assert.notInclude(await inspect("json .Mounts"), "/var/lib/emqttd")
   })
@@ -118,7 +123,7 @@ describe("the app for Home Assistant", canEnclose, () => {
   it("announces logins that work, and asks a device to retry while Home Assistant is down", async () => {
     for (const found of [supervisor.discovery!, supervisor.service!]) {
       assert.include(found, { host, port: 1883 })
-      assert.strictEqual(await connack(mqtt, found["username"], found["password"]), 0)
+      assert.strictEqual(await connack(mqtt, found.username, found.password), 0)
     }
     assert.deepStrictEqual([await connack(mqtt, "plug"), await connack(mqtt, "lamp", "wrong")], [0, 0x86])
     supervisor.setCoreRunning(false)
@@ -133,13 +138,13 @@ describe("the app for Home Assistant", canEnclose, () => {
     assert.strictEqual(await roleOf(ingress, "plug"), "401")
     assert.match(await httpGet(ingress, "/", "Host: my-home.example"), /^HTTP\/1.1 200[^]*frame-ancestors 'self'/)
     for (const from of ["otherApp", "gateway"] as const) {
-      assert.strictEqual(await roleOf(await relay(config["ingress_port"], from), "admin"), "closed")
+      assert.strictEqual(await roleOf(await relay(config.ingress_port, from), "admin"), "closed")
     }
   })
 
   it("responds to the watchdog", async () => {
-    const [, port, path = ""] = /^http:\/\/\[HOST\]:(\d+)(.*)$/.exec(config["watchdog"]) ?? []
-    assert.strictEqual(Number(port), config["ingress_port"])
+    const [, port, path = ""] = /^http:\/\/\[HOST\]:(\d+)(.*)$/.exec(config.watchdog) ?? []
+    assert.strictEqual(Number(port), config.ingress_port)
     assert.match(await httpGet(ingress, path), /^HTTP\/1.1 200/)
   })
 
@@ -185,7 +190,7 @@ describe("the app for Home Assistant", canEnclose, () => {
     await run("head -c 8192 /dev/urandom | dd of=data/broker/store.sqlite conv=notrunc")
     await start()
     assert.strictEqual(await door(), "in the backup")
-    assert.strictEqual(supervisor.discovery!["password"], password)
+    assert.strictEqual(supervisor.discovery!.password, password)
   })
 
   it("rolls nothing back after a kill during a backup", async () => {

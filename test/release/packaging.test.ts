@@ -117,7 +117,7 @@ describe("the workflows", () => {
     for (const [, target] of commands.join("\n").matchAll(/^make (\S+)/gm)) {
       assert.match(makefile, new RegExp(`^${target}:`, "m"))
     }
-    for (const [, file = ""] of textOf(name).matchAll(/(packaging\/\w+)/g)) {
+    for (const [, file = ""] of textOf(name).matchAll(/(packaging\/[\w-]+)/g)) {
       assert.isTrue(fs.existsSync(path.join(projectRoot, file)), file)
     }
   })
@@ -133,7 +133,7 @@ describe("the workflows", () => {
     assert.deepStrictEqual(permissions, { contents: "read" })
     for (const [job, { permissions: own = {}, steps }] of Object.entries(jobs)) {
       if (!Object.values(own).includes("write")) continue
-      assert.include(["publish", "pages"], job)
+      assert.include(["publish", "home-assistant", "pages"], job)
       for (const { run = "" } of steps) assert.notMatch(run, /\b(?:make|npm|npx|node|bun)\b|\.ci\/run/)
     }
   })

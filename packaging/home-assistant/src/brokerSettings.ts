@@ -34,7 +34,7 @@ const logLevelOf = ({ debug, log_dest: destinations, log_type: types }: Options)
   return types.includes("warning") ? "warning" : "error"
 }
 
-export const brokerSettings = (options: Options, container: Container, loginUrl: string): object => {
+export const brokerSettings = (options: Options, container: Container, loginUrl: string) => {
   const { address, ingressAddress, ports, share, ssl } = container
   const files = filesOf(container)
   const tls = tlsOf(options, ssl)

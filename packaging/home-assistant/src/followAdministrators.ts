@@ -31,6 +31,8 @@ const longestBackOffMillis = 5_000
 const follow = ({ token, url }: Supervisor, onUsers: (users: ReadonlyArray<User>) => void) =>
   new Promise<string>((resolve) => {
     const socket = new WebSocket(`${url.replace(/^http/, "ws")}/core/websocket`)
+    const listening = new AbortController()
+    const { signal } = listening
     let id = 0
     let timer: ReturnType<typeof setTimeout> | undefined
     const after = (millis: number, action: () => void) => {
@@ -39,7 +41,7 @@ const follow = ({ token, url }: Supervisor, onUsers: (users: ReadonlyArray<User>
     }
     const end = (reason: string) => {
       clearTimeout(timer)
-      socket.onmessage = socket.onclose = null
+      listening.abort()
       socket.close()
       resolve(reason)
     }
@@ -63,14 +65,14 @@ const follow = ({ token, url }: Supervisor, onUsers: (users: ReadonlyArray<User>
         after(refreshMillis, list)
       }
     }
-    socket.onmessage = ({ data }) => {
+    socket.addEventListener("message", ({ data }) => {
       try {
         receive(JSON.parse(data))
       } catch (error) {
         end(messageOf(error))
       }
-    }
-    socket.onclose = () => end("no connection to Home Assistant")
+    }, { signal })
+    socket.addEventListener("close", () => end("no connection to Home Assistant"), { signal })
     awaitResponse()
   })
 

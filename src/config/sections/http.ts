@@ -57,8 +57,7 @@ const listenerFields = {
     "login_administrators_file",
     "Login by proxy: file with administrators",
     filePath(`a file, or "" for none`),
-    "",
-    "fileOnly"
+    ""
   )`
     A file with the names of further administrators, one a line. The broker reads it for each request, so another
     program can keep it up to date. While it is missing or unreadable, it names nobody.`,

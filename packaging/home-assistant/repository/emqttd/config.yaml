@@ -69,5 +69,6 @@ schema:
     active: bool
     folder: str
   debug: bool?
-  broker_entities: bool
-  copy_retained: bool
+  # Optional, so that the options of Mosquitto's app can be pasted as they are. The Supervisor adds the defaults.
+  broker_entities: bool?
+  copy_retained: bool?
