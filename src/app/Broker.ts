@@ -46,6 +46,7 @@ import { type Backups, makeBackups } from "./backup/makeBackups.ts"
 import { meetPeers } from "./cluster/meetPeers.ts"
 import { AwaitWorkers, meetWorkers } from "./cluster/meetWorkers.ts"
 import { type Extensions, listExtensions, startExtensions } from "./extensions.ts"
+import { startHomeAssistant } from "./homeAssistant/startHomeAssistant.ts"
 import { HttpListeners, lazySite } from "./http/HttpListeners.ts"
 import { loadKeysFile } from "./http/loadKeysFile.ts"
 import { NodeHealth } from "./http/NodeHealth.ts"
@@ -336,6 +337,7 @@ export class Broker {
         yield* monitorOf(broker).start(alertChecks)
         yield* extensions.startNotifier(broker, shutdown)
         yield* startHeartbeat(broker.services, live)
+        yield* startHomeAssistant(broker, live)
       }
       if (adminSocket !== undefined) yield* startAdmin(core.root, adminSocket, broker)
       if (http !== undefined) yield* http.serve(lazySite(broker, yield* startAccessTokens(broker, live)))

@@ -9,6 +9,8 @@ const prefix = text(
 
 const id = text("1 to 64 letters, digits, _ or -", (value) => /^[\w-]{1,64}$/.test(value))
 
+export const maxSensors = 1_000
+
 export const homeAssistant = section({
   explanation: `
     The broker can appear in Home Assistant as a device, with its health, alerts and watched devices
@@ -21,7 +23,7 @@ export const homeAssistant = section({
       The discovery prefix of Home Assistant's MQTT integration.`,
     id: setting("id", "Broker ID", id, "emqttd", "uniform")`
       The name of the broker in Home Assistant, and in its topics. Brokers that a bridge joins need different ones.`,
-    maxDevices: setting("max_devices", "Maximum connectivity sensors", integer(0, 1_000), 100, "uniform")`
+    maxDevices: setting("max_devices", "Maximum connectivity sensors", integer(0, maxSensors), 100, "uniform")`
       The number of watched devices that get a connectivity sensor, {range}. Further ones raise an alert. 0 = no such
       sensors.`
   }

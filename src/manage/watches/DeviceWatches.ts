@@ -2,6 +2,7 @@
 // calls one late. The first node by name also looks for the named devices that no node lists, such as those of a dead
 // node. All times are in ms on the broker's clock, and 0 stands for never.
 import { formatDuration } from "../../config/Quantity.ts"
+import { maxSensors } from "../../config/sections/homeAssistant.ts"
 import type { WatchSettings } from "../../config/sections/watches.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Device } from "../devices/Device.ts"
@@ -21,9 +22,14 @@ export interface Suspect {
   listed: "here" | "elsewhere" | "nowhere"
 }
 
+/** One more than can have a sensor in Home Assistant. */
+const sampleSize = maxSensors + 1
+
 export class DeviceWatches {
   /** Since when a device is awaited if no node has seen it. Late ones are here too, as a crash can lose their entry. */
   expected: ReadonlyMap<string, number> = new Map()
+  /** The first watched devices of the last scan. */
+  sample: ReadonlyArray<string> = []
   private readonly node: ManagedNode
   private readonly list: Devices
   private watches: ReadonlyArray<{ settings: WatchSettings; selects: ReturnType<typeof deviceSelector> }> = []
@@ -47,19 +53,28 @@ export class DeviceWatches {
     return this.watches.filter(({ selects }) => selects(clientId, tags)).map(({ settings }) => settings)
   }
 
+  /** True if the device is expected even if no node has seen it. */
+  isNamed(clientId: string): boolean {
+    return this.list.labels.find(clientId) !== undefined ||
+      this.watches.some(({ settings }) => settings.devices.includes(clientId))
+  }
+
   /** Counts the devices that are in time, and returns the others. */
   *suspects(found: Lateness, now: number, isFirstNode: boolean): Work<Map<string, Suspect>> {
     const suspects = new Map<string, Suspect>()
+    const sample: Array<string> = []
     for (const [clientId, device] of this.candidates()) {
       yield 2
       const covering = clientId === "" ? [] : this.covering(clientId)
       if (covering.length === 0 || (device === undefined && !isFirstNode && !found.wasLate(clientId))) continue
+      if (sample.length < sampleSize) sample.push(clientId)
       const suspect = suspectOf(clientId, device, now)
       const { messageAt, seenAt } = suspect
       if (covering.some((one) => seenAt <= now - one.offlineMillis || messageAt <= now - one.silentMillis || !seenAt)) {
         suspects.set(clientId, suspect)
       } else for (const watch of covering) found.count(watch, false)
     }
+    this.sample = sample
     return suspects
   }
 
