@@ -90,6 +90,8 @@ const readsOwnJson = [
   "store/records/rows.ts",
   "store/transfer/lines.ts",
   "store/workers/storedMember.ts",
+  // Retained messages that the broker itself has published.
+  "app/homeAssistant/",
   // Responses of the management API.
   "manage/server/OtherNodes.ts",
   "manage/server/jointResponse.ts",
@@ -285,6 +287,13 @@ describe("management", () => {
     const ofTokens = /^(?:jose|openid-client)$|^access\/tokens\/(?:Token|KeySet|RemoteKeys)/
     assert.deepStrictEqual(["app/startNode.ts", "web/site.ts"].flatMap((file) => loaded(file, ofTokens)), [])
     assert.isNotEmpty(loaded("access/accounts/SsoClient.ts", ofTokens))
+  })
+
+  it("the start of the broker does not load its entities in Home Assistant", () => {
+    assert.sameMembers(loaded("app/startNode.ts", /^app\/homeAssistant\//), [
+      "app/homeAssistant/startHomeAssistant.ts",
+      "app/homeAssistant/announced.ts"
+    ])
   })
 
   it("the broker loads no subcommand of ctl, and these load neither the API nor its client", () => {

@@ -2,10 +2,13 @@
 // packet each time the socket is readable.
 import { assert, it } from "@effect/vitest"
 import mqtt from "mqtt"
+import * as fs from "node:fs"
 import * as path from "node:path"
 import { setTimeout as delay } from "node:timers/promises"
-import { onTestFinished } from "vitest"
+import { expect, onTestFinished } from "vitest"
 import { canRunGuides, Guide } from "../docs/guides/Guide.ts"
+import { withDocker } from "../docs/guides/withDocker.ts"
+import { projectRoot } from "../support/brokerCommand.ts"
 import { eventually } from "../support/eventually.ts"
 import { HomeAssistant } from "./HomeAssistant.ts"
 
@@ -80,3 +83,93 @@ it.for([
   await retain(many.flatMap(configsOf))
   await assertStates(many, "discovered")
 })
+
+it(
+  "the guide shows the broker's own entities, and the switch removes them",
+  { ...canRunGuides, timeout: 900_000 },
+  async () => {
+    const guide = await withDocker("docs/guides/home-assistant.md")
+    await guide.run("Remove an entity that keeps coming back")
+    const reference = fs.readFileSync(path.join(projectRoot, "docs/reference/home-assistant.md"), "utf8")
+    const automation = /```yaml\n([^]*?)```/.exec(reference)![1]!.replaceAll(/^/gm, "  ")
+    const home = await HomeAssistant.start(guide, `notify:\nautomation:\n${automation}`)
+    const password = await guide.shell("echo -n $MQTT_PASSWORD")
+    await home.addMqtt(1883, {}, password)
+    const patience = { timeout: silenceMillis, interval: 500 }
+    const shows = (states: object) => expect.poll(() => home.states(), patience).toMatchObject(states)
+    const hasOnly = (...entities: Array<string>) =>
+      expect.poll(async () => {
+        const registry = await home.command<Array<{ entity_id: string; platform: string }>>(
+          "config/entity_registry/list"
+        )
+        return registry.filter(({ platform }) => platform === "mqtt").map(({ entity_id }) => entity_id).sort()
+      }, patience).toEqual(entities.sort())
+    const healthy = {
+      "sensor.test": "21.5",
+      "sensor.emqttd_health": "ok",
+      "binary_sensor.emqttd_problem": "off",
+      "sensor.emqttd_alerts": "0",
+      "sensor.emqttd_alert_summary": "No alerts",
+      "sensor.emqttd_clients": "1",
+      "sensor.emqttd_missing_devices": "0",
+      "sensor.emqttd_silent_topics": "0",
+      "sensor.emqttd_disk_free": expect.stringMatching(/^\d+\.\d\d?$/)
+    }
+    await shows(healthy)
+
+    const url = `mqtt://127.0.0.1:${await guide.expose(1883)}`
+    await guide.shell("echo PASSWORD | ctl users password plug-1")
+    const login = { username: "plug-1", password: "PASSWORD", protocolVersion: 5, reconnectPeriod: 0 } as const
+    const clientId = 'plug-{{ 6 * 7 }}/+"ü'
+    const sensor = "binary_sensor.emqttd_plug_6_7_u"
+    const plug = await mqtt.connectAsync(url, { ...login, clientId })
+    onTestFinished(() => void plug.end(true))
+    await shows({ [sensor]: "on", "sensor.emqttd_clients": "2" })
+    expect(await home.attribute(sensor, "friendly_name")).toBe(`emqttd ${clientId}`)
+    await guide.shell("ctl config set watches.plugs.offline_for=2s")
+    await plug.endAsync()
+    const summary = `A watched device is offline or silent: ${clientId}`
+    const missing = {
+      [sensor]: "off",
+      "sensor.emqttd_health": "degraded",
+      "binary_sensor.emqttd_problem": "on",
+      "sensor.emqttd_alerts": "1",
+      "sensor.emqttd_alert_summary": summary,
+      "sensor.emqttd_missing_devices": "1"
+    }
+    await shows(missing)
+    expect(await home.attribute("sensor.emqttd_alerts", "text")).toContain(`The device ${clientId} is offline since`)
+    expect(await home.attribute("sensor.emqttd_missing_devices", "devices")).toEqual([clientId])
+    await expect.poll(() => home.command("persistent_notification/get"), patience)
+      .toContainEqual(expect.objectContaining({ title: "MQTT broker", message: summary }))
+
+    await home.restart()
+    await shows(missing)
+    await guide.shell("kill -9 $container; wait $container || container=")
+    await shows({ "sensor.emqttd_health": "unavailable", [sensor]: "unavailable" })
+    await guide.shell("docker compose up -d; ctl watches remove plugs")
+    await shows(healthy)
+    await hasOnly(...Object.keys(healthy))
+
+    await guide.shell("ctl config set home_assistant.discovery=false")
+    await hasOnly("sensor.test")
+    await guide.shell("ctl config set home_assistant.discovery=true")
+    await shows(healthy)
+
+    await guide.run()
+    await home.addMqtt(8883, await home.trust(path.join(guide.folder, "emqttd-ca.crt")), password)
+    const { "sensor.test": _, ...own } = healthy
+    await shows(own)
+    await guide.shell(`docker compose down; image+=(EMQTTD_HOME_ASSISTANT__DISCOVERY=false); docker compose up -d`)
+    await hasOnly()
+    assert.notInclude(await guide.shell("ctl retained list"), "emqttd")
+    const complaint = /(?:WARNING|ERROR).*\[homeassistant\.(?:components\.(?:mqtt\.(?!client)|sensor|automation)|helpers\.template).*/g
+  expect(guide.brokerLogs.match(complaint)).toBeNull()
+
+    // The guide's device may neither read nor forge the state.
+    const stranger = await mqtt.connectAsync(url, login)
+    onTestFinished(() => void stranger.end(true))
+    await expect(stranger.subscribeAsync("emqttd/emqttd/state")).rejects.toThrow("Not authorized")
+    await expect(stranger.publishAsync("emqttd/emqttd/state", "{}", { qos: 1 })).rejects.toThrow("Not authorized")
+  }
+)

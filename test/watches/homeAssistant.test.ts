@@ -219,7 +219,7 @@ it("keeps odd client IDs out of topics and templates, and bounds the sensors", a
 it("follows the access rules, repairs a forged config, and deletes no message of a client", async () => {
   const file = join(temporaryFolder(), "acl.config")
   writeFileSync(file, `{deny, {user, "plug"}, pubsub, ["emqttd/#"]}.\n{allow, all}.\n`)
-  const node = await start(`${on}authorization.file = ${JSON.stringify(file)}\n`)
+  const node = await start(`${on}authorization.sources = [{ type = "acl_config", path = ${JSON.stringify(file)} }]\n`)
   const [home, plug] = [await startHome(node), await startHome(node, "homeassistant", "plug")]
   await until([node], "the state", () => home.state() !== null)
   const [config, foreign] = ["homeassistant/device/emqttd/config", "homeassistant/binary_sensor/emqttd/own/config"]

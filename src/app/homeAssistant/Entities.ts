@@ -21,7 +21,8 @@ import { StateSender } from "./StateSender.ts"
 const settleMillis = 2_000
 /** A crash can lose the entry of a device. It keeps its sensor for this long after a start, so that it can return. */
 const graceMillis = 2 * 60_000
-const pauseMillis = 250
+/** Joins the changes of alerts that come together. */
+const pauseMillis = 50
 
 export class Entities {
   private readonly node: ManagedNode

@@ -7,16 +7,12 @@ import { expect, onTestFinished } from "vitest"
 import { writeArchives } from "../../../scripts/release/archive.ts"
 import { checksumsOf } from "../../../scripts/release/checksums.ts"
 import { targets } from "../../../scripts/release/targets.ts"
-import { projectRoot, sourceProgram } from "../../support/brokerCommand.ts"
+import { projectRoot } from "../../support/brokerCommand.ts"
 import { eventually } from "../../support/eventually.ts"
 import { programAt } from "../../support/serverProcess.ts"
 import { brokerInShell } from "../../support/Terminal.ts"
 import { canRunGuides, Guide } from "./Guide.ts"
-
-const inShell = (file: string): string => {
-  const { args, command } = sourceProgram(file)
-  return [command, ...args].map((word) => `'${word}'`).join(" ")
-}
+import { withDocker } from "./withDocker.ts"
 
 it("installs a working broker with the script, and removes it", canRunGuides, async () => {
   const guide = new Guide("docs/start/install.md")
@@ -56,14 +52,6 @@ it("connects devices with a password, and none from the network without", canRun
   await expect(guide.shell("emqttd pub -h 192.0.2.1 -t a -m b")).rejects.toThrow("not authorized")
   assert.include(await guide.shell("emqttd ctl attention || true"), "refused")
 })
-
-const withDocker = async (page: string): Promise<Guide> => {
-  const guide = new Guide(page)
-  await guide.shell(`
-    compose_service() { ${inShell("test/docs/guides/composeService.ts")}; }
-    source "$REPOSITORY/test/docs/guides/docker.sh"`)
-  return guide
-}
 
 /** Returns the status of a login to the dashboard. The password is a word of the shell. */
 const logIn = (guide: Guide, password: string): Promise<string> =>
