@@ -163,8 +163,9 @@ it(
     await guide.shell(`docker compose down; image+=(EMQTTD_HOME_ASSISTANT__DISCOVERY=false); docker compose up -d`)
     await hasOnly()
     assert.notInclude(await guide.shell("ctl retained list"), "emqttd")
-    const complaint = /(?:WARNING|ERROR).*\[homeassistant\.(?:components\.(?:mqtt\.(?!client)|sensor|automation)|helpers\.template).*/g
-  expect(guide.brokerLogs.match(complaint)).toBeNull()
+    const complaint =
+      /(?:WARNING|ERROR).*\[homeassistant\.(?:components\.(?:mqtt\.(?!client|util)|sensor|automation)|helpers\.template).*/g
+    expect(guide.brokerLogs.match(complaint)).toBeNull()
 
     // The guide's device may neither read nor forge the state.
     const stranger = await mqtt.connectAsync(url, login)

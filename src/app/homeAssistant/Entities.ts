@@ -8,8 +8,7 @@ import { monitorOf } from "../../manage/alerts/AlertMonitor.ts"
 import { absentMembers } from "../../manage/cluster/checks.ts"
 import { isOutOfCluster } from "../../manage/cluster/ClusteredNode.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
-import { watcherOf } from "../../manage/watches/checks.ts"
-import { sensorsLeftOut } from "../../manage/watches/alerts.ts"
+import { sensorsOf, watcherOf } from "../../manage/watches/checks.ts"
 import { announcedIn } from "./announced.ts"
 import { brokerConfig, refreshMillis, sensorConfig, sensorStateTopic, stateTopic, toJson } from "./discovery.ts"
 import { brokerStateOf, devicesOf, type Report, reportOf } from "./report.ts"
@@ -32,7 +31,10 @@ export class Entities {
   private readonly subscribedAt = new WeakMap<Route, number>()
   /** The last report of each linked node. One that is slow to respond must not make the states flap. */
   private peerReports = new Map<string, Report>()
+  /** All members have responded. */
   private isComplete = true
+  /** A linked node has never responded, and may be the first one. */
+  private hasUnknownPeer = false
   private isFirst = true
   private collectedAt = -Infinity
 
@@ -47,7 +49,6 @@ export class Entities {
   readonly run: Effect.Effect<void> = Effect.gen({ self: this }, function* () {
     const { log, retainer, scheduler } = this.node.services
     this.collectedAt = -Infinity
-    log.alerts.update([sensorsLeftOut], [])
     while (this.settings.discovery || announcedIn(retainer).length > 0) {
       this.due.closeUnsafe()
       yield* Effect.catchDefect(
@@ -87,8 +88,8 @@ export class Entities {
       scheduler.enqueue({
         run: () => {
           try {
-            if (this.isFirst) this.announce(reports)
-            else node.services.log.alerts.update([sensorsLeftOut], [])
+            if (!this.isFirst) this.setFull(false)
+            else if (!this.hasUnknownPeer) this.announce(reports)
             if (hasReceivers) this.sender.send(this.statesOf(reports))
             resume(Effect.void)
           } catch (error) {
@@ -104,15 +105,18 @@ export class Entities {
     if (clusteredNode === undefined) return
     const reports = new Map<string, Report>()
     let isComplete = absentMembers(this.node).length === 0
+    let hasUnknownPeer = false
     await Promise.all(Array.from(clusteredNode.links.peers.keys(), async (name) => {
       const result = await clusteredNode.requests.ask(reportRequest, name, undefined, { signal })
       const report = "response" in result ? result.response : this.peerReports.get(name)
       if (report !== undefined) reports.set(name, "response" in result ? report : { ...report, discovered: [] })
+      else hasUnknownPeer ||= "error" in result && result.error !== "unsupported"
       isComplete &&= "response" in result
     }))
     if (signal.aborted) return
     this.peerReports = reports
     this.isComplete = isComplete
+    this.hasUnknownPeer = hasUnknownPeer
   })
 
   /** Only a client that has read the discovery message subscribes to exactly this topic. */
@@ -136,20 +140,21 @@ export class Entities {
   /** A device that has a sensor keeps it, also while its node is absent. */
   private chooseSensors(reports: ReadonlyArray<Report>): ReadonlyArray<string> {
     const { node, settings, settings: { maxDevices } } = this
-    const { log, scheduler, startedAt } = node.services
+    const { scheduler, startedAt } = node.services
     const known = devicesOf(reports)
     const knowsAll = this.isComplete && scheduler.now - startedAt >= graceMillis
     const kept = this.configs.withSensor(settings).filter((clientId) => !knowsAll || known.has(clientId))
     const watches = watcherOf(node).value?.devices
     const watched = [...new Set([...kept.sort(), ...[...known.keys()].sort()])]
       .filter((clientId) => watches !== undefined && watches.covering(clientId).length > 0)
-    const message = `More than ${maxDevices} devices are watched.`
-    const isFull = maxDevices > 0 && watched.length > maxDevices
-    log.alerts.update(
-      [sensorsLeftOut],
-      isFull ? [{ kind: sensorsLeftOut, subject: "home_assistant.max_devices", message }] : []
-    )
+    this.setFull(maxDevices > 0 && watched.length > maxDevices)
     return watched.slice(0, maxDevices)
+  }
+
+  private setFull(isFull: boolean): void {
+    const sensors = sensorsOf(this.node)
+    if (sensors.isFull !== isFull) monitorOf(this.node).soon()
+    sensors.isFull = isFull
   }
 
   /** A device that no node has seen gets no state until it is late. */

@@ -20,6 +20,7 @@ export class RetainedConfigs {
   private readonly queue: PublishQueue
   /** The recent changes, by topic. */
   private readonly tried = new Map<string, { readonly payload: string; readonly at: number }>()
+  private readonly clientIds = new WeakMap<Message, string | undefined>()
   private waitsSince: number | undefined
 
   constructor(services: ConnectionServices) {
@@ -28,9 +29,10 @@ export class RetainedConfigs {
   }
 
   withSensor(place: Announced): ReadonlyArray<string> {
-    return this.ownMessages(sensorConfigFilter(place)).flatMap(({ payload }) =>
-      clientIdOfConfig(payload.toString()) ?? []
-    )
+    return this.ownMessages(sensorConfigFilter(place)).flatMap((message) => {
+      if (!this.clientIds.has(message)) this.clientIds.set(message, clientIdOfConfig(message.payload.toString()))
+      return this.clientIds.get(message) ?? []
+    })
   }
 
   /** `wanted` has the payloads by topic, for the place `current`. `discovered` are broker IDs. */

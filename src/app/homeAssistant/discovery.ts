@@ -2,7 +2,10 @@
 // Invariant: no text of a client is part of a topic or a template.
 import { Result } from "effect"
 import { createHash } from "node:crypto"
+import { maxSensors } from "../../config/sections/homeAssistant.ts"
 import { healthStates } from "../../metrics/AlertRow.ts"
+import { BoundedMap } from "../../std/BoundedMap.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import type { Announced } from "./announced.ts"
 import packageJson from "../../../package.json" with { type: "json" }
 
@@ -10,7 +13,10 @@ export const refreshMillis = 30_000
 /** Home Assistant shows an entity as unavailable after this many seconds without a state. */
 const expire_after = 3 * refreshMillis / 1000
 
-const keyOf = (clientId: string): string => createHash("sha256").update(clientId).digest("hex").slice(0, 24)
+const keys = new BoundedMap<string, string>(2 * maxSensors)
+
+const keyOf = (clientId: string): string =>
+  getOrInsert(keys, clientId, () => createHash("sha256").update(clientId).digest("hex").slice(0, 24))
 
 export const stateTopic = (id: string): string => `emqttd/${id}/state`
 
@@ -79,8 +85,8 @@ export const brokerConfig = (place: Announced): Config => {
 /** Home Assistant ignores `client_id`. */
 export const sensorConfig = (place: Announced, clientId: string, name: string): Config => [
   `${place.prefix}/binary_sensor/${place.id}/${keyOf(clientId)}/config`,
-  toJson({
-    name,
+  JSON.stringify({
+    name: name.toWellFormed(),
     client_id: clientId,
     unique_id: `emqttd_${place.id}_${keyOf(clientId)}`,
     device_class: "connectivity",

@@ -5,11 +5,14 @@ import { counted } from "../../std/text.ts"
 import type { AlertCheck } from "../alerts/AlertCheck.ts"
 import { absentMembers } from "../cluster/checks.ts"
 import { oncePerNode } from "../server/ManagedNode.ts"
-import { deviceMissing, topicSilent, watchIncomplete } from "./alerts.ts"
+import { deviceMissing, sensorsLeftOut, topicSilent, watchIncomplete } from "./alerts.ts"
 import { isPattern } from "./selection.ts"
 import type { Watcher } from "./Watcher.ts"
 
 export const watcherOf = oncePerNode(() => new SetOnce<Watcher>())
+
+/** The node that announces the sensors to Home Assistant sets this. */
+export const sensorsOf = oncePerNode(() => ({ isFull: false }))
 
 export const checks: ReadonlyArray<AlertCheck> = [{
   kinds: [deviceMissing, topicSilent],
@@ -28,5 +31,13 @@ export const checks: ReadonlyArray<AlertCheck> = [{
       const message = `The watch ${subject} cannot see ${unseen.join(" and ")}, unless they connect to another node.`
       yield { kind: watchIncomplete, subject, message }
     }
+  }
+}, {
+  kinds: [sensorsLeftOut],
+  *find(node) {
+    const { discovery, maxDevices } = node.currentSettings.home_assistant
+    if (!discovery || !sensorsOf(node).isFull) return
+    const message = `More than ${maxDevices} devices are watched.`
+    yield { kind: sensorsLeftOut, subject: "home_assistant.max_devices", message }
   }
 }]
