@@ -32,6 +32,8 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
     if (kind === memberDataLost) history.givenUp.push({ node: name, member, at: world.now })
     return report(kind, member, ...more)
   }
+  /** The peers that had a link when the session began to leave. */
+  const linkedAtMove = new Map<string, ReadonlyArray<string>>()
   const storedAt = new Map<string, number>()
   /** Sessions that have left, and whose end is not on disk yet. A crash brings them back. */
   const ending = new Set<string>()
@@ -49,13 +51,15 @@ export const observe = ({ clusteredNode, services }: Broker, history: RunHistory
       history.stalledMoves.push({ clientId, node: name, at: world.now })
     }
     if (event === "complete") history.arrivals.push({ clientId, node: name, at: world.now })
+    if (event === "detached") linkedAtMove.set(clientId, [...links.peers.keys()])
     if (transition === "sending, stored") storedAt.set(clientId, world.now)
     if (transition === "finishing, late stored") ending.add(clientId)
     if (event !== "barrier missing") return
     // The link of a silent node may break between the end of the second and the next tick.
     const isLate = world.now - storedAt.get(clientId) >= 1_000
     for (const node of takeover.departures.moves.of(clientId).flatMap(({ awaited }) => [...awaited])) {
-      if (isLate || links.peers.has(node)) history.missedBarriers.push({ clientId, node, at: world.now })
+      const wasLinked = links.peers.has(node) || linkedAtMove.get(clientId).includes(node)
+      if (isLate || wasLinked) history.missedBarriers.push({ clientId, node, at: world.now })
     }
   }
   const send = links.send.bind(links)
