@@ -19,8 +19,8 @@ import { setUpPodman } from "./support/setUpPodman.ts"
 const addresses = { gateway: "172.30.32.1", supervisor: "172.30.32.2", app: "172.30.33.1", otherApp: "172.30.33.2" }
 const host = "0123abcd-emqttd"
 
-/** docs/operate/sizing.md has 31 MiB for an idle broker. The rest is for the glue, and for the noise of the collector. */
-const idleMiB = 45
+/** Anonymous memory, with TLS and the entities. The app has about 45 MiB, and the rest is for the noise of the collector. */
+const idleMiB = 52
 
 describe("the app for Home Assistant", canEnclose, () => {
   let config: AppConfig
@@ -161,6 +161,10 @@ describe("the app for Home Assistant", canEnclose, () => {
   it("stays within the memory of a small machine, and writes nothing while it is idle", async () => {
     await stop()
     await start()
+    const home = await connectAs(mqtt, supervisor.discovery!)
+    const topics = new Set<string>()
+    home.on("message", (topic) => topics.add(topic))
+    await home.subscribeAsync(["homeassistant/#", "emqttd/emqttd/state"])
     await delay(30_000)
     const pid = await run(`pgrep --parent ${await inspect(".State.Pid")}`)
     const traces = () => run("find data -printf '%p %s %T@\\n'; podman logs app; podman diff app")
@@ -168,6 +172,8 @@ describe("the app for Home Assistant", canEnclose, () => {
     // Each timer of the glue runs in this time.
     await delay(70_000)
     assert.strictEqual(await traces(), before)
+    await home.endAsync()
+    assert.includeMembers([...topics], ["homeassistant/device/emqttd/config", "emqttd/emqttd/state"])
     assert.strictEqual(await run(`pgrep --parent ${pid} || true`), "")
     const usedMiB = Number(await run(`awk '/^RssAnon/ { print $2 }' /proc/${pid}/status`)) / 1024
     assert.isBelow(usedMiB, idleMiB)
