@@ -4,8 +4,9 @@
 //   bridge   "bridge:cloud"
 //   rule     "rule:history:NODE". Its messages have the publisher "rule:history"
 //   client   its client id. If that begins with "bridge:" or "rule:", U+001F stands in place of this colon.
+//            With a tenant: "tenant" U+001F KEY U+001F CLIENT-ID
 //
-// Invariant: a client id from outside passes `sessionIdOf`, so it never names a session of another kind.
+// Invariant: a client id from outside passes `sessionIdOf`, so it never names a session of another kind or tenant.
 
 export type SessionKind = "client" | "bridge" | "rule"
 
@@ -32,16 +33,41 @@ export const isOfClient = (sessionId: string): boolean => kindOf(sessionId) === 
 
 const imitatedKind = kindBefore(substitute)
 
+const tenantPrefix = `tenant${substitute}`
+
+/** Takes the id of a session, or the publisher of a message. */
+export const isOfTenant = (sessionId: string): boolean =>
+  sessionId.length > tenantPrefix.length && sessionId.charCodeAt(6) === 0x1f && sessionId.startsWith(tenantPrefix)
+
 /** No client may have such a client id, because it is the session id of another client. */
-export const isReservedClientId = (clientId: string): boolean => imitatedKind(clientId) !== "client"
+export const isReservedClientId = (clientId: string): boolean =>
+  imitatedKind(clientId) !== "client" || isOfTenant(clientId)
 
-/** The id of this client's session, and the publisher of its messages. A second call changes nothing. */
-export const sessionIdOf = (clientId: string): string =>
-  isOfClient(clientId) ? clientId : clientId.replace(":", substitute)
+/** The id of this client's session, and the publisher of its messages. A second call without a tenant changes nothing. */
+export const sessionIdOf = (clientId: string, tenant?: string): string => {
+  if (tenant !== undefined) return `${tenantPrefix}${tenant}${substitute}${clientId}`
+  return isOfClient(clientId) ? clientId : clientId.replace(":", substitute)
+}
 
-/** The name that operators, rules and plugins see for a session or a publisher. A second call changes nothing. */
-export const shownId = (sessionId: string): string =>
-  isReservedClientId(sessionId) ? sessionId.replace(substitute, ":") : sessionId
+/** The position of the separator behind the tenant's key, or -1. */
+const endOfTenant = (sessionId: string): number =>
+  isOfTenant(sessionId) ? sessionId.indexOf(substitute, tenantPrefix.length) : -1
+
+/** The key of the tenant that a session or a publisher belongs to. */
+export const tenantOfSession = (sessionId: string): string | undefined => {
+  const end = endOfTenant(sessionId)
+  return end < 0 ? undefined : sessionId.slice(tenantPrefix.length, end)
+}
+
+/**
+ * The name that operators, rules and plugins see for a session or a publisher. Two tenants can have the same one, so it
+ * is no key. A second call changes nothing.
+ */
+export const shownId = (sessionId: string): string => {
+  const end = endOfTenant(sessionId)
+  if (end >= 0) return sessionId.slice(end + 1)
+  return imitatedKind(sessionId) === "client" ? sessionId : sessionId.replace(substitute, ":")
+}
 
 /**
  * The id of a session from the store. Earlier versions gave a client that is called "bridge:x" the
