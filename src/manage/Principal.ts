@@ -21,6 +21,8 @@ export interface Principal {
   readonly subject: Subject
   /** The mount point of the principal's topics. It is empty if there is none. */
   readonly mountpoint: string
+  /** A principal of a tenant may use only the endpoints that declare `forTenants`. */
+  readonly tenant?: string | undefined
 }
 
 /** The principal on the socket of `emqttd ctl`. Only root and the broker's user can open the socket. */
@@ -46,6 +48,8 @@ export class Forbidden extends Schema.TaggedError<Forbidden>()("Forbidden", {
 }, { httpApiStatus: 403 }) {}
 
 export const withoutPayloads = "The role viewer may read payloads only with the setting http.viewer_payloads = true."
+
+export const closedToTenants = "Only the operator of the broker may use this request."
 
 /** Viewers may read, and administrators may do everything. */
 export const rolesOfMethod = (method: string): ReadonlyArray<PrincipalRole> =>

@@ -20,6 +20,11 @@ export interface Declaration<A> extends About {
   readonly combining: Combining<A>
   /** By default viewers may use a GET, and administrators every method. */
   readonly roles?: ReadonlyArray<PrincipalRole>
+  /**
+   * Opens the endpoint to the principals of tenants, and says in a sentence what they get. The handler has to keep to
+   * `CurrentPrincipal.tenant`. Without this field they get 403.
+   */
+  readonly forTenants?: string
   /** The response contains payloads, so viewers get it only with `http.viewer_payloads`. */
   readonly showsPayloads?: true
   /** The reason why the endpoint has no entry in the audit log. Otherwise each method but GET has one. */

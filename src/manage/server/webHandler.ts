@@ -13,6 +13,7 @@ import { Invalid } from "../errors.ts"
 import {
   type ApiHandler,
   Author,
+  closedToTenants,
   CurrentPrincipal,
   Forbidden,
   type Principal,
@@ -97,6 +98,9 @@ const roleCheck = (principalOf: (request: object) => Principal | undefined, node
     RoleCheck.of(Effect.fnUntraced(function* (response, { endpoint }) {
       const { source } = yield* HttpServerRequest.HttpServerRequest
       const principal = principalOf(source)
+      if (principal?.tenant !== undefined && declarationOf(endpoint).forTenants === undefined) {
+        return yield* new Forbidden({ message: closedToTenants })
+      }
       const message = principal?.role === "viewer" && declarationOf(endpoint).showsPayloads
         ? showsPayloads(node, principal.role) ? undefined : withoutPayloads
         : refusalOf(principal, rolesFor(endpoint))
