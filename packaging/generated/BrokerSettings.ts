@@ -1262,6 +1262,15 @@ export interface BrokerSettings {
     /** How long an offline device stays in the list, "1h" to "3650d". Named and watched devices stay for ever. An id that has connected only once, for less than ten minutes, stays for 25 hours at most. */
     readonly forget_after?: string | number | undefined
   } | undefined
+  /** Tenants: isolated topics and client ids for each customer. `emqttd ctl tenants add NAME` makes one (docs/reference/tenants.md). */
+  readonly tenants?: {
+    /** The number of tenants, 0 to 1,000,000, about 500 bytes each. The name of a removed tenant counts too. Above it a new tenant is rejected. */
+    readonly max_tenants?: number | undefined
+    /** Whether a verified login that names an unknown tenant creates it, with the default quotas. false: the client is refused. A login never creates a tenant that was removed. */
+    readonly create_at_login?: boolean | undefined
+    /** Logins create tenants only while there are fewer tenants than this, 0 to 1,000,000. Above it: CONNACK 0x97 (3.x: 3), and an alert. */
+    readonly create_up_to?: number | undefined
+  } | undefined
   readonly store?: {
     /** The store for durable state: "sqlite" (a file in node.data_dir), "postgres" (see url), or "memory" (nothing survives the process). */
     readonly engine?: "sqlite" | "postgres" | "memory" | undefined

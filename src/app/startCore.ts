@@ -208,6 +208,7 @@ const makeServices = (
     settings,
     rules: rules.inForce,
     authentication: authentication.inForce,
+    tenants: builtIn.tenants,
     scram: builtIn.scram,
     clientCertificates: builtIn.clientCertificates,
     isStillSuperuser: superuserCheck(authentication.inForce, builtIn.scram, () => builtIn.settings().auth_users.key),

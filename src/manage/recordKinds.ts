@@ -9,6 +9,7 @@ import { clientCertificateKind } from "../access/certificates/ClientCertificates
 import { keyKind } from "../access/keys/ApiKeys.ts"
 import { ruleKind } from "../access/rules/RuleDatabase.ts"
 import { scramKind } from "../access/scram/Scram.ts"
+import { tenantKind } from "../access/tenants/Tenant.ts"
 import { uploadKind } from "../access/uploads/Upload.ts"
 import { userKind } from "../access/users/User.ts"
 import { bridgeKind } from "../session/bridges/BridgeRegister.ts"
@@ -20,6 +21,7 @@ import { deviceLabelKind } from "./devices/DeviceLabel.ts"
 
 export const recordKinds: ReadonlyArray<RecordKind> = [
   revisionKind,
+  tenantKind,
   userKind,
   keyKind,
   accountKind,

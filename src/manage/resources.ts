@@ -39,6 +39,7 @@ export const resources = [
   resource(() => import("./delayed/api.ts"), () => import("./delayed/handlers.ts")),
   resource(() => import("./streams/api.ts"), () => import("./streams/handlers.ts")),
   resource(() => import("./bans/api.ts"), () => import("./bans/handlers.ts")),
+  resource(() => import("./tenants/api.ts"), () => import("./tenants/handlers.ts")),
   resource(() => import("./users/api.ts"), () => import("./users/handlers.ts")),
   resource(() => import("./onboarding/api.ts"), () => import("./onboarding/handlers.ts")),
   resource(() => import("./accessRules/api.ts"), () => import("./accessRules/handlers.ts")),

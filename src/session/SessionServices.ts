@@ -3,6 +3,7 @@
 // adds the parts that only connections use.
 import type { InForce } from "../access/rules/Authorization.ts"
 import type { Subject } from "../access/rules/Rule.ts"
+import type { Tenants } from "../access/tenants/Tenants.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { Ledger } from "../ledger/Ledger.ts"
 import type { Counters } from "../metrics/Counters.ts"
@@ -33,6 +34,7 @@ export interface SessionServices {
   /** `Sessions.changeSettings` keeps them current for the node and all sessions. A connection keeps its first ones. */
   settings: Settings
   readonly rules: InForce
+  readonly tenants: Tenants
   /** Says whether a client that was a superuser at its CONNECT would be one now. */
   readonly isStillSuperuser: (subject: Subject) => boolean
   readonly clientHooks: { readonly subscribing: SubscribingHook | null }

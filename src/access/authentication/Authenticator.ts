@@ -1,6 +1,7 @@
 // An authenticator is one step of the authentication chain. It is asked who a client is, and returns allow, deny or
 // ignore. The folder `authenticators` has a file for each type. A failure or a time-out never counts as an allow.
 import type { Effect } from "effect"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
 import type { Applicant } from "../../otp/AdmissionQueue.ts"
 import type { RuleFile } from "../rules/Rule.ts"
@@ -36,6 +37,10 @@ export interface Allow {
   readonly superuser: boolean
   /** The user name that was checked, as the source spells it. Undefined means that none was checked. */
   readonly userName?: string | undefined
+  /** The name of the client's tenant. `userName` is then the name within that tenant. */
+  readonly tenant?: string | undefined
+  /** Set if the login is stored for one generation of that tenant. */
+  readonly tenantKey?: TenantKey | undefined
   /** Replaces the client id. Undefined keeps the one that the client gave. */
   readonly clientId?: string | undefined
   /** Access rules for this client alone, from claims of a JWT. They are asked before all other sources. */

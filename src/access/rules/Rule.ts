@@ -1,5 +1,6 @@
 // An access rule as plain data, the same for all file formats. The parsers make rules, RuleSet.ts evaluates them.
 // Every rule has the file and the line that it comes from, so a decision can be traced to it.
+import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Signer } from "../tokens/claims.ts"
 import type { AddressRange } from "./AddressRange.ts"
 import { claimValues } from "./clientClaims.ts"
@@ -92,7 +93,10 @@ export interface ParsedRules {
 /** The client of one connection, as the rules see it. */
 export interface Subject {
   readonly clientId: string
+  /** For a client of a tenant it is qualified, as in "acme/dev1". */
   readonly userName: string | undefined
+  /** From the verified login. Undefined for the clients of the operator. */
+  readonly tenant?: TenantKey | undefined
   /** The address as the socket gives it. */
   readonly address: string | undefined
   readonly listener: string | undefined

@@ -1,9 +1,12 @@
 // A user that the node keeps itself, and its record in the store. The record is JSON, so `emqttd store export` shows
 // it. The record never contains the password itself.
 import { Result, Schema } from "effect"
+import { shortUserName, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
+import type { Allow } from "../authentication/Authenticator.ts"
 import { formatPasswordHash, parsePasswordHash, type PasswordHash } from "../authentication/passwords/PasswordHash.ts"
 import { type ScramKeys, type ScramMechanism, scramMechanisms } from "../scram/ScramKeys.ts"
+import { StoredTenantKey } from "../tenants/Tenant.ts"
 
 export interface User {
   /** The user name, or the client id if `auth_users.key` says so. */
@@ -15,6 +18,8 @@ export interface User {
   readonly isDisabled?: boolean | undefined
   /** The only client id that the user may connect with. */
   readonly clientId?: string | undefined
+  /** The name of a tenant's user is qualified, as in "acme/dev1". A slash alone does not make it one. */
+  readonly tenant?: TenantKey | undefined
 }
 
 const Keys = Schema.Struct({
@@ -33,13 +38,18 @@ const Login = Schema.Struct({
 const Stored = Schema.fromJsonString(Schema.Struct({
   ...Login.fields,
   restricted: Schema.optional(
-    Schema.Struct({ ...Login.fields, disabled: Schema.Boolean, client_id: Schema.optional(Schema.String) })
+    Schema.Struct({
+      ...Login.fields,
+      disabled: Schema.Boolean,
+      client_id: Schema.optional(Schema.String),
+      tenant: Schema.optional(StoredTenantKey)
+    })
   )
 }))
 
 /**
  * Releases before 0.4.0 ignore `restricted`, and read this in its place. No password has this hash, so they refuse a
- * disabled or bound user.
+ * disabled or bound user, and the user of a tenant.
  */
 const noLogin = { password: `$pbkdf2-sha256$i=1$${"A".repeat(22)}$${"A".repeat(43)}`, superuser: false, scram: {} }
 
@@ -52,7 +62,7 @@ export const isRestricted = (user: User | undefined): boolean =>
   user?.isDisabled === true || user?.clientId !== undefined
 
 export const storedUser = (user: User): Uint8Array => {
-  const { clientId, isDisabled = false, passwordHash, scram, superuser } = user
+  const { clientId, isDisabled = false, passwordHash, scram, superuser, tenant } = user
   const login = {
     password: formatPasswordHash(passwordHash),
     superuser,
@@ -65,9 +75,17 @@ export const storedUser = (user: User): Uint8Array => {
       }])
     )
   }
-  const restricted = { ...login, disabled: isDisabled, client_id: clientId }
-  return new TextEncoder().encode(JSON.stringify(isRestricted(user) ? { ...noLogin, restricted } : login))
+  const restricted = { ...login, disabled: isDisabled, client_id: clientId, tenant }
+  const isPlain = !isRestricted(user) && tenant === undefined
+  return new TextEncoder().encode(JSON.stringify(isPlain ? login : { ...noLogin, restricted }))
 }
+
+/** The tenant and the user name of a login with this user's password. `key` is `auth_users.key`. */
+export const loginOf = ({ name, tenant }: User, key: string): Pick<Allow, "tenant" | "tenantKey" | "userName"> => ({
+  // The password of a client id says nothing about the user name.
+  userName: key === "client_id" ? undefined : shortUserName(name, tenant),
+  ...tenant && { tenant: tenantNameOf(tenant), tenantKey: tenant }
+})
 
 /** Returns undefined if the value does not have the format of `storedUser`. */
 export const userOf = (name: string, value: Uint8Array): User | undefined => {
@@ -89,7 +107,9 @@ export const userOf = (name: string, value: Uint8Array): User | undefined => {
     })
   }
   const user = { name, passwordHash, superuser, scram: keys }
-  return restricted === undefined ? user : { ...user, isDisabled: restricted.disabled, clientId: restricted.client_id }
+  if (restricted === undefined) return user
+  const { client_id: clientId, disabled: isDisabled, tenant } = restricted
+  return { ...user, isDisabled, clientId, ...tenant && { tenant } }
 }
 
 export const userKind = {

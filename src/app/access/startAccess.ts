@@ -13,6 +13,8 @@ import type { InForce } from "../../access/rules/Authorization.ts"
 import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
 import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { Scram } from "../../access/scram/Scram.ts"
+import { tenantKind } from "../../access/tenants/Tenant.ts"
+import { Tenants } from "../../access/tenants/Tenants.ts"
 import { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import { Uploads } from "../../access/uploads/Uploads.ts"
 import { userKind } from "../../access/users/User.ts"
@@ -86,6 +88,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   let inUse = settings
   const rules = new RuleDatabase(journal, () => ruleKind.limit(inUse))
   rules.onChange.listen((changed) => inForce.authorization = inForce.authorization.replacing(changed))
+  const tenants = new Tenants(journal, () => tenantKind.limit(inUse))
   const users = new UserDatabase(journal, () => userKind.limit(inUse))
   const keys = new ApiKeys(journal)
   const accounts = new NamedRecords(journal, accountKind, accountKind.limit)
@@ -98,6 +101,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const isInMemory = settings.store.durability === "memory" || settings.store.engine === "memory"
   const own = [
     rules,
+    tenants,
     users,
     keys,
     accounts,
@@ -118,6 +122,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   inForce.authorization = inForce.authorization.replacing(rules.set)
   return {
     rules,
+    tenants,
     users,
     keys,
     accounts,

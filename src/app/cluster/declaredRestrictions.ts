@@ -2,6 +2,7 @@
 import { Context } from "effect"
 import { rotatedCas } from "../../access/certificates/rotatedCas.ts"
 import { claimRules } from "../../access/rules/claimRules.ts"
+import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { largeUploads } from "../../access/uploads/Uploads.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
 import type { Restriction } from "../../cluster/membership/Restrictions.ts"
@@ -21,5 +22,6 @@ const noLocalLogins: Restriction = {
 }
 
 export const DeclaredRestrictions = Context.Reference<ReadonlyArray<Restriction>>("emqttd/DeclaredRestrictions", {
-  defaultValue: () => [alternativeNames, claimRules, largeUploads, noLocalLogins, restrictedUsers, rotatedCas]
+  defaultValue:
+    () => [alternativeNames, claimRules, largeUploads, noLocalLogins, restrictedUsers, rotatedCas, usedTenants]
 })

@@ -19,6 +19,7 @@ import { declaration as fileSink } from "../../messageRules/sinks/file/declarati
 import { tables as devicesTables } from "../../manage/devices/settings.ts"
 import { tables as delayedTables } from "../../manage/delayed/settings.ts"
 import { tables as bansTables } from "../../manage/bans/settings.ts"
+import { tables as tenantsTables } from "../../manage/tenants/settings.ts"
 
 export const authenticatorDeclarations = {
   client_id_file: clientIdFileAuthenticator,
@@ -46,5 +47,6 @@ export const sinkDeclarations = {
 export const resourceTables = {
   ...devicesTables,
   ...delayedTables,
-  ...bansTables
+  ...bansTables,
+  ...tenantsTables
 }

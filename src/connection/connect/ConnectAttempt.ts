@@ -12,6 +12,7 @@ import { checkedUserName, type Credentials } from "../../access/authentication/A
 import { withToken } from "../../access/rules/clientClaims.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Auth, Connect } from "../../mqtt/Packet.ts"
 import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
 import type { ClientTrust } from "../../platform/ClientTrust.ts"
@@ -59,6 +60,8 @@ export class ConnectAttempt {
   clientId: string
   /** Undefined until authentication has checked a name. A name that the client only claims gives it no rights. */
   userName: string | undefined = undefined
+  /** Undefined until authentication has named one, and for the clients of the operator. */
+  tenant: TenantKey | undefined = undefined
   /** The user name in `connect` is from a certificate that the listener has verified. */
   isNameCertified = false
   /**
@@ -168,7 +171,8 @@ export class ConnectAttempt {
       superuser: allowed?.superuser === true,
       isBridge: connect.bridge,
       rules: allowed?.rules,
-      by: allowed?.by
+      by: allowed?.by,
+      ...this.tenant && { tenant: this.tenant }
     }
     if (allowed?.claims !== undefined) return withToken(subject, allowed)
     return this.isNameCertified && subject.by === "anonymous" ? { ...subject, owner: `user ${userName}` } : subject

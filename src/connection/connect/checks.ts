@@ -7,6 +7,7 @@ import type { Awaited } from "../../access/authentication/Authentication.ts"
 import { checkedUserName } from "../../access/authentication/Authenticator.ts"
 import { distrustOf } from "../../access/certificates/distrustOf.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
+import { identityOf } from "../../access/tenants/identityOf.ts"
 import { isReservedClientId } from "../../config/sessionIds.ts"
 import { ownBridgeAdvice } from "../../config/settingsWarnings.ts"
 import { markName } from "../../mqtt/bridgeMark.ts"
@@ -197,11 +198,15 @@ function authenticate(attempt: ConnectAttempt): CheckResult {
   if (result._tag === "Deny") return { ...result, reasonForClient: reasonName(result.reasonCode) }
   if (result._tag !== "Allow") return result
   attempt.allowed = result
-  attempt.userName = checkedUserName(
+  attempt.clientId = result.clientId ?? attempt.clientId
+  const userName = checkedUserName(
     { userName: attempt.connect.username, isNameCertified: attempt.isNameCertified },
     result
   )
-  attempt.clientId = result.clientId ?? attempt.clientId
+  const identity = identityOf(attempt.connection.services, userName, result)
+  if ("reasonCode" in identity) return identity
+  attempt.userName = identity.userName
+  attempt.tenant = identity.tenant
   return undefined
 }
 

@@ -12,6 +12,7 @@ import type { LoginLinks } from "../../access/keys/LoginLinks.ts"
 import type { RulesInvalid } from "../../access/rules/loadRules.ts"
 import type { RuleDatabase } from "../../access/rules/RuleDatabase.ts"
 import type { Scram } from "../../access/scram/Scram.ts"
+import type { Tenants } from "../../access/tenants/Tenants.ts"
 import type { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import type { Uploads } from "../../access/uploads/Uploads.ts"
 import type { UserDatabase } from "../../access/users/UserDatabase.ts"
@@ -65,6 +66,7 @@ export const noProgram: HostProgram = {
 }
 
 export interface BuiltInAccess {
+  readonly tenants: Tenants
   readonly users: UserDatabase
   readonly scram: Scram
   /** The keys of identity providers. */

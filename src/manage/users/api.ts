@@ -15,7 +15,9 @@ export const KeptUser = Schema.Struct({
   /** Only a disabled user has this field. */
   disabled: Schema.optional(Schema.Boolean),
   /** The only client id that the user may connect with. */
-  client_id: Schema.optional(Schema.String)
+  client_id: Schema.optional(Schema.String),
+  /** Only the user of a tenant has this field. Its name is TENANT/NAME. */
+  tenant: Schema.optional(Schema.String)
 })
 export const UsersPage = Schema.Struct({ total: Schema.Int, users: Schema.Array(KeptUser) })
 export const NewUser = Schema.Struct({
@@ -23,12 +25,15 @@ export const NewUser = Schema.Struct({
   password: Schema.String,
   superuser: Schema.optional(Schema.Boolean),
   /** Adds two access rules that limit the user to the topics below its name. */
-  own_topics: Schema.optional(Schema.Boolean)
+  own_topics: Schema.optional(Schema.Boolean),
+  /** The user belongs to this tenant, and logs in as TENANT/NAME. */
+  tenant: Schema.optional(Schema.String)
 })
 export const UsersToGenerate = Schema.Struct({
   names: Schema.Array(Schema.String),
   superuser: NewUser.fields.superuser,
-  own_topics: NewUser.fields.own_topics
+  own_topics: NewUser.fields.own_topics,
+  tenant: NewUser.fields.tenant
 })
 export const UserWithPassword = Schema.Struct({ name: Schema.String, password: Schema.String })
 

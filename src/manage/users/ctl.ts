@@ -3,6 +3,7 @@
 import { Array, Effect } from "effect"
 import { Command } from "effect/cli"
 import { nameError } from "../../access/users/nameError.ts"
+import { qualifiedUserName } from "../../config/tenantNames.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
 import { choiceFlag, namedArgument, numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
@@ -80,23 +81,27 @@ const add = Command.make("add", {
   generate,
   superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
   ownTopics: switchFlag("own-topics", "Limit this user to the topics NAME/#, with two access rules"),
+  tenant: textFlag("tenant", "TENANT", "Add the user to this tenant. It logs in as TENANT/NAME"),
   enable: enableFlag
-}, ({ enable, generate, name, ownTopics, superuser }) =>
+}, ({ enable, generate, name, ownTopics, superuser, tenant }) =>
   Effect.gen(function* () {
+    // A node of an earlier release would ignore the tenant, and add a user of the operator.
+    if (tenant !== undefined) yield* ask((api) => api.tenants.show({ params: { name: tenant } }))
     if (generate) {
       if (ownTopics && name === "-") {
         return yield* wrongUsage(`--own-topics takes one name. For many users, add one access rule that allows "%u/#".`)
       }
       const names = yield* Effect.andThen(nodeClient, readNames(name, nameError))
       if (ownTopics) yield* offerActivation("rules", enable)
-      yield* addGenerated({ names, superuser, own_topics: ownTopics })
+      yield* addGenerated({ names, superuser, own_topics: ownTopics, tenant })
       return yield* offerActivation("users", enable)
     }
     const password = yield* askSecret(name)
     if (ownTopics) yield* offerActivation("rules", enable)
-    yield* ask((api) => api.users.add({ payload: { name, password, superuser, own_topics: ownTopics } }))
-    if (ownTopics) yield* confirmOwnTopics(name)
-    yield* print({ added: name }, () => [`added: ${plain(name)}`])
+    yield* ask((api) => api.users.add({ payload: { name, password, superuser, own_topics: ownTopics, tenant } }))
+    if (ownTopics && tenant === undefined) yield* confirmOwnTopics(name)
+    const added = tenant === undefined ? name : qualifiedUserName(tenant, name)
+    yield* print({ added }, () => [`added: ${plain(added)}`])
     yield* offerActivation("users", enable)
   })).pipe(
     Command.withDescription(

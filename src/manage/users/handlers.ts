@@ -5,6 +5,7 @@ import { makeUser, type NewPassword, userError } from "../../access/users/makeUs
 import { nameError } from "../../access/users/nameError.ts"
 import { restrictedUsers } from "../../access/users/restrictedUsers.ts"
 import { isRestricted, type User } from "../../access/users/User.ts"
+import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { hasMoreBytes } from "../../mqtt/Topic.ts"
 import { InputError } from "../../std/InputError.ts"
 import { logRule } from "../accessRules/handlers.ts"
@@ -21,6 +22,7 @@ import {
   requireWritable
 } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
+import { noTenant } from "../tenants/handlers.ts"
 import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 import { limitToOwnTopics } from "./limitToOwnTopics.ts"
@@ -51,12 +53,13 @@ export const handlers: Handlers<typeof UsersApi> = (node) => ({
 
 const noUser = (name: string): string => `there is no user ${name}`
 
-const asListed = ({ clientId, isDisabled, name, scram, superuser }: User): KeptUser => ({
+const asListed = ({ clientId, isDisabled, name, scram, superuser, tenant }: User): KeptUser => ({
   name,
   superuser,
   scram: [...scram.keys()],
   ...isDisabled && { disabled: true },
-  ...clientId !== undefined && { client_id: clientId }
+  ...clientId !== undefined && { client_id: clientId },
+  ...tenant && { tenant: tenantNameOf(tenant) }
 })
 
 /** Lists the users in the order of their names. It starts after the name `after` and omits the next `skip` users. */
@@ -81,7 +84,18 @@ export const addUser = Effect.fnUntraced(function* (node: ManagedNode, wanted: N
   yield* requireWritable(node)
   const error = userError(name, password)
   if (error !== undefined) return yield* refuse(error)
-  yield* storeNewUsers(node, [yield* hashed(node, name, password, superuser)], ownTopics)
+  const user = yield* inTenant(node, wanted.tenant, yield* hashed(node, name, password, superuser))
+  yield* storeNewUsers(node, [user], ownTopics)
+})
+
+/** Gives a new user its tenant and its qualified name. */
+const inTenant = Effect.fnUntraced(function* ({ builtIn }: ManagedNode, tenantName: string | undefined, user: User) {
+  if (tenantName === undefined) return user
+  const tenant = builtIn.tenants.keyOf(tenantName)
+  if (tenant === undefined) return yield* refuse(noTenant(tenantName))
+  const name = qualifiedUserName(tenantName, user.name)
+  const error = nameError(name)
+  return error === undefined ? { ...user, name, tenant } : yield* refuse(error)
 })
 
 const generateUsers = Effect.fnUntraced(function* (node: ManagedNode, wanted: UsersToGenerate) {
@@ -95,8 +109,9 @@ const generateUsers = Effect.fnUntraced(function* (node: ManagedNode, wanted: Us
   const users: Array<UserWithPassword> = []
   for (const name of names) {
     const generated = generatePassword()
-    made.push(yield* hashed(node, name, generated, superuser))
-    users.push({ name, password: generated.password })
+    const user = yield* inTenant(node, wanted.tenant, yield* hashed(node, name, generated, superuser))
+    made.push(user)
+    users.push({ name: user.name, password: generated.password })
   }
   yield* storeNewUsers(node, made, ownTopics)
   return { users }

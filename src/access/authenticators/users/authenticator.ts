@@ -14,6 +14,7 @@ import type { PasswordChecks } from "../../authentication/passwords/PasswordChec
 import { generatedIterations, pbkdf2Template } from "../../authentication/passwords/PasswordHash.ts"
 import { hashToCheck } from "../../authentication/passwords/verifyPassword.ts"
 import { iterations } from "../../users/makeUser.ts"
+import { loginOf } from "../../users/User.ts"
 import type { UserDatabase } from "../../users/UserDatabase.ts"
 import type { AuthUsersSettings } from "./declaration.ts"
 
@@ -41,8 +42,7 @@ export const usersAuthenticator = (
         // The user was changed or removed during the check.
         if (users.find(name) !== user) return wrongPassword
         if (!right) return wrongPassword
-        // With this setting the password belongs to the client id, so it says nothing about the user name.
-        return { _tag: "Allow", superuser: user.superuser, userName: key === "client_id" ? undefined : userName }
+        return { _tag: "Allow", superuser: user.superuser, ...loginOf(user, key) }
       })
     },
     hashOf: ({ clientId, userName = "" }) => users.find(key === "client_id" ? clientId : userName)?.passwordHash,

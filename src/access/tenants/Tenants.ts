@@ -1,0 +1,111 @@
+// The tenants of the cluster. All are in memory, and a look-up by name or key takes constant time.
+// The markers of removed tenants are records too, but only `recordOf` and `records` return them.
+import { type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
+import { Signal } from "../../std/hooks.ts"
+import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { keyOfTenant, type Tenant, tenantKind, type TenantQuotas } from "./Tenant.ts"
+
+/** `before` and `after` are undefined if there was or is no such tenant. Their generations may differ. */
+export interface TenantChange {
+  readonly name: string
+  readonly before: Tenant | undefined
+  readonly after: Tenant | undefined
+}
+
+export class Tenants extends ReplicatedRecords<Tenant> {
+  /** Called after each change, wherever it came from. The records that the start reads are no change. */
+  readonly changed = new Signal<[TenantChange]>()
+  /** All clients of a tenant share the text of its key. */
+  private readonly present = new Map<string, { readonly tenant: Tenant; readonly key: TenantKey }>()
+
+  constructor(journal: RecordJournal, limit: () => number) {
+    super(journal, tenantKind, limit)
+  }
+
+  /** Without the markers. */
+  override get size(): number {
+    return this.present.size
+  }
+
+  /** Markers count, so that the records have a bound. */
+  override get isFull(): boolean {
+    return this.entries.size >= this.limit
+  }
+
+  /** False if there is no tenant, and none was removed. */
+  get wereUsed(): boolean {
+    return this.entries.size > 0
+  }
+
+  find(name: string): Tenant | undefined {
+    return this.present.get(name)?.tenant
+  }
+
+  keyOf(name: string): TenantKey | undefined {
+    return this.present.get(name)?.key
+  }
+
+  /** False if the tenant was removed, also if there is a later one of that name. */
+  isCurrent(key: TenantKey): boolean {
+    return this.keyOf(tenantNameOf(key)) === key
+  }
+
+  /** In no particular order. */
+  *all(): Iterable<Tenant> {
+    for (const { tenant } of this.present.values()) yield tenant
+  }
+
+  /** The tenant, or the marker of its removal. */
+  recordOf(name: string): Tenant | undefined {
+    return this.entries.get(name)
+  }
+
+  /** The tenants and the markers. */
+  records(): Iterable<Tenant> {
+    return this.entries.values()
+  }
+
+  /** The caller checks the name, `hasRoomFor`, and that there is no such tenant. */
+  add(name: string, createdAt: number, quotas: TenantQuotas = {}): { readonly tenant: Tenant; readonly batch: number } {
+    const { generation = 1, removedAt } = this.entries.get(name) ?? {}
+    const tenant = { name, generation, createdAt, isSuspended: false, quotas, removedAt }
+    return { tenant, ...this.put(tenant) }
+  }
+
+  put(tenant: Tenant): { readonly batch: number } {
+    return { batch: this.write(tenant.name, tenant) }
+  }
+
+  /** Leaves the marker. Returns undefined if there is no such tenant. */
+  remove(name: string, removedAt: number): { readonly batch: number } | undefined {
+    const tenant = this.find(name)
+    if (tenant === undefined) return undefined
+    const generation = tenant.generation + 1
+    return this.put({ name, generation, createdAt: 0, isSuspended: false, quotas: {}, removedAt, isRemoved: true })
+  }
+
+  protected override restore(name: string, tenant: Tenant): void {
+    super.restore(name, tenant)
+    this.index(name, tenant)
+  }
+
+  protected override write(name: string, tenant: Tenant): number {
+    return this.announce(name, tenant, super.write(name, tenant))
+  }
+
+  protected override erase(name: string): number {
+    return this.announce(name, undefined, super.erase(name))
+  }
+
+  private announce(name: string, record: Tenant | undefined, batch: number): number {
+    const before = this.find(name)
+    this.index(name, record)
+    this.changed.emit({ name, before, after: this.find(name) })
+    return batch
+  }
+
+  private index(name: string, tenant: Tenant | undefined): void {
+    if (tenant === undefined || tenant.isRemoved === true) this.present.delete(name)
+    else this.present.set(name, { tenant, key: keyOfTenant(tenant) })
+  }
+}

@@ -1,0 +1,41 @@
+// The names, keys and topics of tenants. Pure.
+// Invariant: all that is stored for a tenant has its key, so a later tenant of the same name inherits nothing.
+
+/** The name and the generation of a tenant, as in "acme@1". */
+export type TenantKey = `${string}@${number}`
+
+/** Capitals and inner spaces are for the O and OU of certificates. No name has a character that a key or topic needs. */
+const namePattern = /^[A-Za-z0-9](?:[A-Za-z0-9_. -]{0,61}[A-Za-z0-9_.-])?$/
+
+export const isTenantName = (name: string): boolean => namePattern.test(name)
+
+export const tenantNameError = (name: string): string | undefined =>
+  isTenantName(name)
+    ? undefined
+    : `the name of a tenant has 1 to 63 ASCII letters, digits, inner spaces, "_", "." and "-", and begins with a letter or digit`
+
+export const tenantKey = (name: string, generation: number): TenantKey => `${name}@${generation}`
+
+export const tenantNameOf = (key: TenantKey): string => key.slice(0, key.lastIndexOf("@"))
+
+export const isTenantKey = (text: unknown): text is TenantKey =>
+  typeof text === "string" && /@[1-9]\d{0,14}$/.test(text) && isTenantName(text.slice(0, text.lastIndexOf("@")))
+
+/** The topics of all tenants begin with this. */
+export const tenantsRoot = "tenants/"
+
+export const tenantMountpoint = (name: string): string => `${tenantsRoot}${name}/`
+
+/** Returns the name of the tenant whose mount point the topic would be in. That tenant need not exist. */
+export const tenantOfTopic = (topic: string): string | undefined => {
+  if (!topic.startsWith(tenantsRoot)) return undefined
+  const end = topic.indexOf("/", tenantsRoot.length)
+  return end <= tenantsRoot.length ? undefined : topic.slice(tenantsRoot.length, end)
+}
+
+/** The name of a tenant's user for logins, access rules, bans and lists, as in "acme/dev1". */
+export const qualifiedUserName = (tenantName: string, shortName: string): string => `${tenantName}/${shortName}`
+
+/** The user name within its tenant. Without a tenant it stays as it is. */
+export const shortUserName = (userName: string, tenant: TenantKey | undefined): string =>
+  tenant === undefined ? userName : userName.slice(tenant.lastIndexOf("@") + 1)

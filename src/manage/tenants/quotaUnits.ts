@@ -1,0 +1,19 @@
+// The quotas that a tenant can have, and what they count.
+import type { TenantQuota } from "../../access/tenants/Tenant.ts"
+
+export const quotaUnits: Readonly<Record<TenantQuota, "count" | "bytes">> = {
+  connections: "count",
+  sessions: "count",
+  subscriptions: "count",
+  queued_bytes: "bytes",
+  retained_messages: "count",
+  retained_bytes: "bytes",
+  delayed_messages: "count",
+  message_rate: "count",
+  history_bytes: "bytes"
+}
+
+export const isTenantQuota = (name: string): name is TenantQuota => Object.hasOwn(quotaUnits, name)
+
+export const unknownQuota = (name: string): string =>
+  `there is no quota ${JSON.stringify(name.slice(0, 100))}. The quotas are ${Object.keys(quotaUnits).join(", ")}`

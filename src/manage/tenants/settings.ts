@@ -1,0 +1,29 @@
+// `[tenants]`: how many tenants there may be, and whether a login creates one.
+import { integer, trueOrFalse } from "../../config/settingCodecs.ts"
+import { inCategory, section, setting } from "../../config/table.ts"
+
+const tenants = section({
+  isLive: true,
+  explanation: `
+    Tenants: isolated topics and client ids for each customer. \`emqttd ctl tenants add NAME\` makes one
+    (docs/reference/tenants.md).`,
+  fields: {
+    maxTenants: setting("max_tenants", "Maximum tenants", integer(0, 1_000_000), 100_000, "uniform")`
+      The number of tenants, {range}, about 500 bytes each. The name of a removed tenant counts too. Above it a new
+      tenant is rejected.`,
+    createsAtLogin: setting("create_at_login", "Create tenants at their first login", trueOrFalse, false, "uniform")`
+      Whether a verified login that names an unknown tenant creates it, with the default quotas. false: the client is
+      refused. A login never creates a tenant that was removed.`,
+    createUpTo: setting(
+      "create_up_to",
+      "Limit for tenants that logins create",
+      integer(0, 1_000_000),
+      1_000,
+      "uniform"
+    )`
+      Logins create tenants only while there are fewer tenants than this, {range}. Above it: CONNACK 0x97 (3.x: 3), and
+      an alert.`
+  }
+})
+
+export const tables = { tenants: inCategory("Authentication", tenants) }
