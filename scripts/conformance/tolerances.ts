@@ -42,6 +42,13 @@ export const tolerances: ReadonlyArray<Tolerance> = [
     strict: "none"
   },
   {
+    clause: "MQTT5-3.3.2-15",
+    client: "sends or gets a Response Topic in a tenant, below a mount point or over a bridge",
+    broker:
+      "adds or removes the prefix, as for the topic, so that [the reply arrives](tenants.md#topics-and-client-ids). Two clients of one tenant see it unaltered",
+    strict: "none for tenants; leave `mount_response_topic` of a listener and `map_response_topic` of a bridge off"
+  },
+  {
     clause: "MQTT 5.0, section 3.7.2.1",
     client: "sends PUBREL for any other unknown identifier",
     broker: "responds with Success and not 0x92, because clients repeat the PUBREL of a delivered message",

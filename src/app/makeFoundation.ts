@@ -113,7 +113,7 @@ export class SlowActors {
 
 /** Names a session or a connection by its client. */
 const fieldsOf = (task: Task): LogFields => {
-  if (task instanceof Connection) return { actor: task.name, client_id: task.clientId }
+  if (task instanceof Connection) return { actor: task.name, client_id: task.sessionId }
   if (task instanceof Session) return { actor: "session", client_id: task.clientId }
   return { actor: task instanceof Actor ? task.name : task.constructor.name }
 }

@@ -93,7 +93,12 @@ export const startCore = Effect.fn("startCore")(function* (
   const router = makeRouter(
     foundation,
     clusteredNode,
-    { marks, queues: groups, onSystemWanted: ticker.rouse },
+    {
+      marks,
+      queues: groups,
+      onSystemWanted: ticker.rouse,
+      isTenant: (name) => services.tenants.find(name) !== undefined
+    },
     () => sessions.subscriptions()
   )
   clusteredNode?.routes.use(router)
@@ -159,7 +164,7 @@ const makeRetainer = (
 const makeRouter = (
   { counters, log, scheduler, settings }: Foundation,
   clusteredNode: PreparedNode | undefined,
-  parts: Pick<RouterOptions, "marks" | "queues" | "onSystemWanted">,
+  parts: Pick<RouterOptions, "isTenant" | "marks" | "queues" | "onSystemWanted">,
   subscriptionsOfSessions: () => ReturnType<Sessions["subscriptions"]>
 ): Router =>
   new Router({

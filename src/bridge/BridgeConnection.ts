@@ -380,6 +380,7 @@ export class BridgeConnection extends Actor implements RemoteOwner, Timed {
         sendsRetain: sendsRetain(settings),
         takesRetain: connection.retainAvailable,
         maxHops: settings.maxHops,
+        mapsResponseTopic: settings.mapResponseTopic,
         version: login.version,
         loops
       }),

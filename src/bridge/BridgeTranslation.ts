@@ -25,6 +25,7 @@ export interface TranslationParts {
   /** False: messages of the remote broker enter without RETAIN. */
   readonly takesRetain: boolean
   readonly maxHops: number
+  readonly mapsResponseTopic?: boolean
   readonly version: ProtocolVersion
   /** All connections of a bridge share it. */
   readonly loops: LoopWatch
@@ -79,7 +80,14 @@ export class BridgeTranslation implements Translation {
       tally.drop("too_old", { topic }, "it has waited longer than max_age allows")
       return undefined
     }
-    const oversize = sizeError(limits, message, version === 5, this.sendsRetain)
+    const responseTopic = this.responseTopicOf(message)
+    const there = responseTopic && mappings.responseToRemote(responseTopic, mapped.entry)
+    if (responseTopic !== undefined && there === undefined) {
+      tally.drop("refused", owed(message, mapped.entry), "its Response Topic would be empty or too long")
+      return undefined
+    }
+    const sent = there === responseTopic ? message : message.withResponseTopic(there)
+    const oversize = sizeError(limits, sent, version === 5, this.sendsRetain)
     if (oversize !== undefined) {
       tally.drop("too_large", owed(message, mapped.entry), oversize)
       return undefined
@@ -95,9 +103,9 @@ export class BridgeTranslation implements Translation {
     const isMarked = message.mark !== undefined && version === 5
     if (isMarked && this.isTooFar(message)) return undefined
     tally.messagesOut++
-    if (mapped.topic === topic) return isMarked ? message.forBridge(message.topicName) : message
+    if (mapped.topic === topic) return isMarked ? sent.forBridge(sent.topicName) : sent
     if (this.lastName?.text !== mapped.topic) this.lastName = topics.of(mapped.topic)
-    return isMarked ? message.forBridge(this.lastName) : message.withTopic(this.lastName)
+    return isMarked ? sent.forBridge(this.lastName) : sent.withTopic(this.lastName)
   }
 
   toBroker(message: Message): Message | undefined {
@@ -113,12 +121,29 @@ export class BridgeTranslation implements Translation {
       tally.drop("refused", message, `the remote broker sent it, but its topic here ${mapped.error}`)
       return undefined
     }
+    const given = this.responseTopicOf(message)
+    const responseTopic = given && mappings.responseToBroker(given, mapped.entry)
+    if (given !== undefined && responseTopic === undefined) {
+      tally.drop(
+        "refused",
+        message,
+        "the remote broker sent it, but its Response Topic here would be empty or too long"
+      )
+      return undefined
+    }
     if (this.isTooFar(message)) return undefined
     if (message.mark === undefined) loops.comes(message, mapped.topic, scheduler.now)
     tally.messagesIn++
     const retain = message.retain && this.parts.takesRetain
-    if (mapped.topic === topic && retain === message.retain) return message
-    return renamedMessage(message, mapped.topic, topics, retain)
+    if (mapped.topic === topic && retain === message.retain && responseTopic === given) return message
+    const properties = responseTopic === given ? message.properties : { ...message.properties, responseTopic }
+    return renamedMessage(message, mapped.topic, topics, { properties, retain })
+  }
+
+  /** Undefined if the message has none, or if it stays as it is. */
+  private responseTopicOf(message: Message): string | undefined {
+    const { mapsResponseTopic, version } = this.parts
+    return mapsResponseTopic === true && version === 5 ? message.properties?.responseTopic : undefined
   }
 
   /** Counts and drops a message that crosses more bridges than the settings allow. */

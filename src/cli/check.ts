@@ -46,7 +46,7 @@ export const check = Effect.fnUntraced(function* (loaded: LoadedSettings) {
   ]
   if (errors.length > 0) return yield* exitWith(ExitCode.Configuration, errors)
   const ofFiles = [...yield* fileWarnings(settings), ...yield* pluginWarnings(settings), ...spaceWarnings(settings)]
-  for (const warning of [...webSocketWarnings(loaded), ...ofRules, ...ofFiles]) {
+  for (const warning of [...webSocketWarnings(loaded), ...responseTopicWarnings(loaded), ...ofRules, ...ofFiles]) {
     yield* Console.error(`warning: ${warning}`)
   }
   return yield* Console.log(`ok: ${filesOf(loaded).join(", ") || "no file, defaults"}`)
@@ -60,6 +60,20 @@ const webSocketWarnings = ({ originOf, settings: { listeners } }: LoadedSettings
       "these settings name a listener, so the default WebSocket listener on port 8083 is closed. " +
       "Add the table [listeners.ws] with enabled = true to keep it, or with enabled = false to end this warning."
     ]
+
+/** The default suits services that add the prefix themselves. Whoever has written the setting has decided. */
+const responseTopicWarnings = ({ originOf, settings: { bridges, listeners } }: LoadedSettings): ReadonlyArray<string> =>
+  [
+    ...listeners.filter(({ enabled, mountpoint }) => enabled && mountpoint !== "")
+      .map(({ name }) => ["listeners", name, "mount_response_topic"]),
+    ...bridges.filter(({ protocol, topics }) =>
+      protocol !== "3.1.1" &&
+      topics.some(({ direction, localPrefix, remotePrefix }) => direction !== "out" && localPrefix !== remotePrefix)
+    ).map(({ name }) => ["bridges", name, "map_response_topic"])
+  ].filter((key) => originOf(key) === undefined).map((key) =>
+    `${key.join(".")} is not set, so a Response Topic gets no prefix: a reply misses its client, and can be aimed at ` +
+    "the topics of others. Set it to true, or to false if your services add the prefix themselves."
+  )
 
 const pluginWarnings = (settings: Settings): Effect.Effect<ReadonlyArray<string>> =>
   settings.plugins.directory === ""

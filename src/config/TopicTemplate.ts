@@ -2,11 +2,14 @@
 // `[auto_subscribe]`. `${username}` and `${clientid}` count anywhere, and `%u` and `%c` are their short forms. Pure.
 // A name stays within its level of the topic, so no client can choose the topics of another one.
 import { isPlainLevel } from "../mqtt/topicRelations.ts"
+import { shortUserName, type TenantKey } from "./tenantNames.ts"
 
 export interface ClientNames {
   readonly clientId: string
   readonly userName: string | undefined
   readonly address: string | undefined
+  /** With a tenant, a topic gets the user name within that tenant. */
+  readonly tenant?: TenantKey | undefined
 }
 
 /** Says why there is no topic. The text follows a colon in the log. */
@@ -80,7 +83,8 @@ export class TopicTemplate {
       if (index % 2 === 0) topic += part
       else if (name === undefined) topic += groups[groupOf(part)] ?? ""
       else {
-        const value = client[name.field] ?? ""
+        const given = client[name.field] ?? ""
+        const value = name === userName ? shortUserName(given, client.tenant) : given
         if (value === "") return { error: `the client has no ${name.noun}` }
         if (!isPlainLevel(value)) return { error: `the ${name.noun} has /, + or #` }
         if (topic === "" && value.startsWith("$")) return { error: `the ${name.noun} begins with $` }

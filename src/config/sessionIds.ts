@@ -7,6 +7,7 @@
 //            With a tenant: "tenant" U+001F KEY U+001F CLIENT-ID
 //
 // Invariant: a client id from outside passes `sessionIdOf`, so it never names a session of another kind or tenant.
+import { type TenantKey, tenantNameOf } from "./tenantNames.ts"
 
 export type SessionKind = "client" | "bridge" | "rule"
 
@@ -44,7 +45,7 @@ export const isReservedClientId = (clientId: string): boolean =>
   imitatedKind(clientId) !== "client" || isOfTenant(clientId)
 
 /** The id of this client's session, and the publisher of its messages. A second call without a tenant changes nothing. */
-export const sessionIdOf = (clientId: string, tenant?: string): string => {
+export const sessionIdOf = (clientId: string, tenant?: TenantKey): string => {
   if (tenant !== undefined) return `${tenantPrefix}${tenant}${substitute}${clientId}`
   return isOfClient(clientId) ? clientId : clientId.replace(":", substitute)
 }
@@ -54,9 +55,9 @@ const endOfTenant = (sessionId: string): number =>
   isOfTenant(sessionId) ? sessionId.indexOf(substitute, tenantPrefix.length) : -1
 
 /** The key of the tenant that a session or a publisher belongs to. */
-export const tenantOfSession = (sessionId: string): string | undefined => {
+export const tenantOfSession = (sessionId: string): TenantKey | undefined => {
   const end = endOfTenant(sessionId)
-  return end < 0 ? undefined : sessionId.slice(tenantPrefix.length, end)
+  return end < 0 ? undefined : sessionId.slice(tenantPrefix.length, end) as TenantKey
 }
 
 /**
@@ -68,6 +69,30 @@ export const shownId = (sessionId: string): string => {
   if (end >= 0) return sessionId.slice(end + 1)
   return imitatedKind(sessionId) === "client" ? sessionId : sessionId.replace(substitute, ":")
 }
+
+/** The field that outputs have beside `shownId`. Empty without a tenant. */
+export const shownTenant = (sessionId: string): { readonly tenant?: string } => {
+  const tenant = tenantOfSession(sessionId)
+  return tenant === undefined ? noTenant : { tenant: tenantNameOf(tenant) }
+}
+
+const noTenant = Object.freeze({})
+
+/** The id and the tenant in one text, for sentences and the subjects of alerts. */
+export const shownClient = (sessionId: string): string => {
+  const { tenant } = shownTenant(sessionId)
+  return tenant === undefined ? shownId(sessionId) : `${shownId(sessionId)} (tenant ${tenant})`
+}
+
+/**
+ * The key of a client among events and alerts: its client id, or with a tenant the id of its session. `sessionIdOf`,
+ * `shownId` and `shownTenant` take it too.
+ */
+export const clientKeyOf = (sessionId: string): string => isOfTenant(sessionId) ? sessionId : shownId(sessionId)
+
+/** For a client id that no check has passed yet. A reserved one must not appear as the client whose id it imitates. */
+export const sessionIdOfClaim = (clientId: string, tenant?: TenantKey): string =>
+  sessionIdOf(isOfTenant(clientId) ? clientId.replace(substitute, "\ufffd") : clientId, tenant)
 
 /**
  * The id of a session from the store. Earlier versions gave a client that is called "bridge:x" the

@@ -3,7 +3,7 @@
 // are the CONNECT until CONNACK (connect/), PUBLISH (publish/), SUBSCRIBE (FilterRequest.ts) and the idle timer.
 // Packets are handled in the order in which they came, and none before CONNECT is acknowledged.
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
-import { sessionIdOf } from "../config/sessionIds.ts"
+import { clientKeyOf, sessionIdOf, sessionIdOfClaim } from "../config/sessionIds.ts"
 import type { LimitsSettings } from "../config/Settings.ts"
 import { type Owner, ownerOf } from "../ledger/Owner.ts"
 import { decodeAcknowledgement } from "../mqtt/acknowledgement.ts"
@@ -161,7 +161,10 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
 
   /** Part of `ClientConnection`. */
   get sessionId(): string {
-    return sessionIdOf(this.clientId)
+    const { attempt, subject } = this
+    return attempt === null
+      ? sessionIdOf(subject.clientId, subject.tenant)
+      : sessionIdOfClaim(attempt.clientId, attempt.tenant)
   }
 
   /** Part of `ClientConnection`. */
@@ -703,13 +706,13 @@ export class Connection extends Actor implements ConnectingClient, FollowedClien
   }
 
   private adviceOn({ because, clause }: Ending): string | undefined {
-    const { clientId, connectedAt, incoming, scheduler, services, session, version } = this
+    const { connectedAt, incoming, scheduler, services, session, sessionId, version } = this
     // Only a client that leaves or falls silent by itself may have given up at a packet.
     const inflight = because === "closed" || because === "keepalive_timeout"
       ? session?.details.outgoing?.inflight
       : undefined
     const repeatsRefused = incoming?.repeatsRefused === true
-    const last = { clientId, version, connectedAt, clause, repeatsRefused, inflight }
+    const last = { clientId: clientKeyOf(sessionId), version, connectedAt, clause, repeatsRefused, inflight }
     return loopAdvice(last, services.log.history, scheduler.now)
   }
 

@@ -8,6 +8,7 @@ import type { Subject } from "../access/rules/Rule.ts"
 import type { Scram } from "../access/scram/Scram.ts"
 import { acceptedTopicAliases } from "../config/sections/connection.ts"
 import type { LimitsSettings, ListenerSettings, Settings } from "../config/Settings.ts"
+import type { TenantKey } from "../config/tenantNames.ts"
 import { zonedSettings } from "../config/zonedSettings.ts"
 import type { ProtocolVersion } from "../mqtt/Packet.ts"
 import type { PublishLimits } from "../mqtt/PublishDecoder.ts"
@@ -111,6 +112,7 @@ export interface ListenerHandle<Connection> {
 
 export interface PresentClient {
   readonly clientId: string
+  readonly tenant?: TenantKey | undefined
   /** "(a token)" if the client sends a token as its user name. */
   readonly userName: string | undefined
   /** "address:port" */
@@ -131,7 +133,7 @@ export interface PresentTerms {
  * connection is reported.
  */
 export interface Presence {
-  /** False: nobody subscribes to these messages, so the caller need not make them. */
+  /** False: nobody subscribes to these messages, so the caller need not make them, except for a tenant. */
   readonly isWanted: boolean
   connected(client: PresentClient, terms: PresentTerms): void
   /** `reason` is one word, as in EMQX: normal, closed, keepalive_timeout, conflict, kick and so on. */

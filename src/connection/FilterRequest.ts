@@ -237,7 +237,7 @@ const logUnfit = (
   topicFilter: string,
   reason: string
 ): void => {
-  const fields = { client_id: subject.clientId, user_name: subject.userName, topic_filter: topicFilter, reason }
+  const fields = { client_id: sessionId, user_name: subject.userName, topic_filter: topicFilter, reason }
   log.about(sessionId, "warning", "subscription refused for its filter", fields, accessDenied)
   log.history.record(sessionId, { event: "subscription_denied", topic: topicFilter, reason })
 }

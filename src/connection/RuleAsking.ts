@@ -113,7 +113,7 @@ const marked = (packet: Subscribe, decisions: ReadonlyArray<Decision>, asker: As
     const topic = request.replaced ?? request.topicFilter
     counters.subscriptions_denied_total++
     log.warning("subscription denied", {
-      client_id: subject.clientId,
+      client_id: asker.sessionId,
       user_name: subject.userName,
       topic_filter: topic,
       by: decision?.by

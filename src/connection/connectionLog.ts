@@ -2,6 +2,7 @@
 // No password and no token gets into the log.
 import { clientsLockedOut } from "../access/alerts.ts"
 import type { Subject } from "../access/rules/Rule.ts"
+import { sessionIdOfClaim, tenantOfSession } from "../config/sessionIds.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
 import { setupProblem, strangersCauseIt } from "../metrics/generalAlerts.ts"
@@ -49,7 +50,7 @@ const refused = (
   const { counters, log } = connection.services
   counters.connections_refused_total++
   log.warning("connection refused", () => ({
-    client_id: clientId,
+    client_id: sessionIdOfClaim(clientId, tenantOfSession(connection.sessionId)),
     user_name: shownName(userName),
     peer: connection.remoteAddress,
     reason_code: reasonCode,
@@ -71,7 +72,7 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
   const { by, superuser, userName } = connection.subject
   if (claimed !== undefined && userName === undefined) {
     connection.services.log.about(claimed, "info", "user name ignored: nothing has checked it", () => ({
-      client_id: connection.clientId,
+      client_id: connection.sessionId,
       claimed_user_name: shownName(claimed),
       peer: connection.remoteAddress,
       by
@@ -79,7 +80,7 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
   }
   if (claimed !== undefined && connection.services.ledger.hasUser(claimed)) warnIfUnverified(connection, claimed)
   connection.services.log.debug("client authenticated", () => ({
-    client_id: connection.clientId,
+    client_id: connection.sessionId,
     user_name: userName,
     peer: connection.remoteAddress,
     by,
@@ -87,11 +88,11 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
   }))
 }
 
-const warnIfUnverified = ({ clientId, services: { log }, subject }: Logged, claimed: string): void => {
+const warnIfUnverified = ({ services: { log }, sessionId, subject }: Logged, claimed: string): void => {
   const owner = ownerOf(subject)
   if (owner.startsWith("user ")) return
   log.about(claimed, "warning", "quotas of a user not applied: no authenticator has verified its name", {
-    client_id: clientId,
+    client_id: sessionId,
     user_name: claimed,
     limit: "quotas.users",
     owner
@@ -114,12 +115,12 @@ const connected = (
     sessionPresent
   })
   log.debug("client connected", () => {
-    const { clientId, remoteAddress: peer, version } = connection
-    return { client_id: clientId, peer, version, session_present: sessionPresent }
+    const { remoteAddress: peer, sessionId, version } = connection
+    return { client_id: sessionId, peer, version, session_present: sessionPresent }
   })
   const terms = { cleanStart: connect.cleanStart, keepAliveSeconds, expiryMillis }
   counters.follower?.connected(followedClient(connection), { ...terms, connect, mountpoint: connection.mountpoint })
-  if (presence === null || !presence.isWanted) return
+  if (presence === null || (!presence.isWanted && connection.subject.tenant === undefined)) return
   presence.connected(presentClient(connection), terms)
 }
 
@@ -136,6 +137,7 @@ const followedClient = (connection: Logged): FollowedClientInfo => {
 
 const presentClient = ({ clientId, remoteAddress, subject, version }: Logged): PresentClient => ({
   clientId,
+  tenant: subject.tenant,
   userName: shownName(subject.userName),
   remoteAddress,
   version
@@ -154,8 +156,8 @@ const protocolError = (connection: Logged, { clause, message, reasonCode }: Prot
   const reason = isTooLarge && !message.includes(setting) ? `${message}: ${setting}` : message
   if (!connection.accepting) {
     log.warning("protocol error", () => {
-      const { clientId, remoteAddress: peer } = connection
-      return { client_id: clientId, peer, reason_code: reasonCode, clause, reason }
+      const { remoteAddress: peer, sessionId } = connection
+      return { client_id: sessionId, peer, reason_code: reasonCode, clause, reason }
     }, strangersCauseIt)
   }
   return reason
@@ -173,7 +175,7 @@ const timedOut = (connection: Logged, phase: Phase, idleMillis: number): string 
     "info",
     what,
     () => ({
-      client_id: connection.clientId,
+      client_id: connection.sessionId,
       peer: connection.remoteAddress,
       seconds,
       limit: "connection.connect_timeout"
@@ -190,7 +192,8 @@ const notAccepted = (
   ending: Ending,
   attempt: ConnectAttempt | null
 ): void => {
-  const { claimedId = "", login, names } = attempt ?? {}
+  const { claimedId: claimed = "", login, names, tenant } = attempt ?? {}
+  const claimedId = claimed === "" ? "" : sessionIdOfClaim(claimed, tenant)
   const userName = (names?.userName?.length ?? 0) > longestRecordedName ? undefined : shownName(names?.userName)
   const address = withoutPort(peer)
   if (ending === withoutDisconnect) {
@@ -216,15 +219,15 @@ const youngMillis = 30_000
 
 /** Tells all followers at one moment, so that they all see the same order of connections. */
 const disconnected = (connection: Logged, { because, reason, reasonCode }: Ending, advice?: string): void => {
-  const { clientId, remoteAddress: peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
+  const { remoteAddress: peer, services: { counters, log, pendingEnds, presence }, sessionId } = connection
   counters.clients_disconnected_total++
   connection.services.clientHooks.observer?.disconnected(connection, because, reason)
   const info = { event: "disconnected", peer, reason, reasonCode, advice } as const
   const isConflict = because === "conflict" && connection.services.scheduler.now - connection.connectedAt < youngMillis
   log.history.record(sessionId, isConflict ? { ...info, isConflict } : info)
   if (reason !== undefined && because !== stopping) {
-    log.about(clientId, "info", "client disconnected", () => ({
-      client_id: clientId,
+    log.about(sessionId, "info", "client disconnected", () => ({
+      client_id: sessionId,
       user_name: shownName(connection.subject.userName),
       peer,
       reason,
@@ -232,7 +235,7 @@ const disconnected = (connection: Logged, { because, reason, reasonCode }: Endin
     }))
   }
   counters.follower?.disconnected(followedClient(connection), because)
-  const isWanted = presence?.isWanted === true
+  const isWanted = presence !== null && (presence.isWanted || connection.subject.tenant !== undefined)
   if (isWanted) presence.disconnected(presentClient(connection), because)
   if (isWanted || counters.follower !== null) pendingEnds.add(sessionId)
 }

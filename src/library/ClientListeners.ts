@@ -1,7 +1,8 @@
 // Tells the host program's listeners about alerts and the events of clients. Bridges and message rules are no clients.
 // The listeners run after the turn of the broker, in the order of the events. A broker without listeners has
 // no follower, so its events cost nothing.
-import { isOfClient, shownId } from "../config/sessionIds.ts"
+import { isOfClient, shownId, shownTenant } from "../config/sessionIds.ts"
+import { tenantNameOf } from "../config/tenantNames.ts"
 import type { AlertRow } from "../metrics/AlertRow.ts"
 import type { EventFollower, EventFollowers, FollowedClientInfo } from "../metrics/EventFollower.ts"
 import { withoutPort } from "../platform/hostPort.ts"
@@ -12,8 +13,9 @@ import type { BrokerEvents, ConnectedClient } from "./LibraryApi.ts"
 type EventName = keyof BrokerEvents
 type Listener<Name extends EventName> = (event: BrokerEvents[Name]) => unknown
 
-const clientOf = ({ clientId, remoteAddress, userName }: FollowedClientInfo): ConnectedClient => ({
+const clientOf = ({ clientId, remoteAddress, tenant, userName }: FollowedClientInfo): ConnectedClient => ({
   clientId,
+  ...tenant && { tenant: tenantNameOf(tenant) },
   userName,
   address: withoutPort(remoteAddress)
 })
@@ -58,11 +60,15 @@ export class ClientListeners implements EventFollower {
   }
 
   subscribed(sessionId: string, topicFilter: string, qos: number): void {
-    if (isOfClient(sessionId)) this.emit("subscribed", { clientId: shownId(sessionId), topicFilter, qos })
+    if (isOfClient(sessionId)) {
+      this.emit("subscribed", { clientId: shownId(sessionId), ...shownTenant(sessionId), topicFilter, qos })
+    }
   }
 
   unsubscribed(sessionId: string, topicFilter: string): void {
-    if (isOfClient(sessionId)) this.emit("unsubscribed", { clientId: shownId(sessionId), topicFilter })
+    if (isOfClient(sessionId)) {
+      this.emit("unsubscribed", { clientId: shownId(sessionId), ...shownTenant(sessionId), topicFilter })
+    }
   }
 
   readonly alertChanged = ({ advice, count, ended_at, id, kind, message, severity, started_at, subject }: AlertRow) => {

@@ -107,8 +107,13 @@ export interface BrokerEvents {
   readonly connected: ConnectedClient
   /** `reason` is one word, such as normal, closed, keepalive_timeout, conflict or kick. */
   readonly disconnected: ConnectedClient & { readonly reason: string }
-  readonly subscribed: { readonly clientId: string; readonly topicFilter: string; readonly qos: number }
-  readonly unsubscribed: { readonly clientId: string; readonly topicFilter: string }
+  readonly subscribed: {
+    readonly clientId: string
+    readonly tenant?: string
+    readonly topicFilter: string
+    readonly qos: number
+  }
+  readonly unsubscribed: { readonly clientId: string; readonly tenant?: string; readonly topicFilter: string }
   /** An alert has begun, or has ended if it has `endedAt`. Silenced alerts are left out. */
   readonly alert: BrokerAlert
 }
@@ -129,6 +134,8 @@ export interface BrokerAlert {
 
 export interface ConnectedClient {
   readonly clientId: string
+  /** The tenant of the client, if it has one. */
+  readonly tenant?: string
   readonly userName: string | undefined
   readonly address: string
 }

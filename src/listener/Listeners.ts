@@ -392,6 +392,7 @@ const looseKeys: ReadonlySet<string> = new Set<keyof ListenerSettings>([
   "allow",
   "deny",
   "mountpoint",
+  "mountResponseTopic",
   "zone",
   "authentication",
   "certificateAs"

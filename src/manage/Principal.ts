@@ -3,6 +3,7 @@
 // An endpoint that changes something is for administrators, unless the endpoint names other roles.
 import { Context, Schema } from "effect"
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
+import type { TenantKey } from "../config/tenantNames.ts"
 
 /** The roles of API keys. */
 export const roles = ["administrator", "viewer", "publisher"] as const
@@ -22,7 +23,7 @@ export interface Principal {
   /** The mount point of the principal's topics. It is empty if there is none. */
   readonly mountpoint: string
   /** A principal of a tenant may use only the endpoints that declare `forTenants`. */
-  readonly tenant?: string | undefined
+  readonly tenant?: TenantKey | undefined
 }
 
 /** The principal on the socket of `emqttd ctl`. Only root and the broker's user can open the socket. */

@@ -1,6 +1,6 @@
 // The fields of a message for the SQL of message rules, with the names that EMQX gives them. A field is computed when
 // a rule reads it, and all rules share the decoded payload.
-import { kindOf, shownId } from "../config/sessionIds.ts"
+import { isOfTenant, kindOf, shownId, shownTenant } from "../config/sessionIds.ts"
 import { messageOwner } from "../ledger/Owner.ts"
 import { firstPublisher } from "../mqtt/firstPublisher.ts"
 import type { Message } from "../mqtt/Message.ts"
@@ -36,6 +36,7 @@ const names: ReadonlyArray<string> = [
   "event"
 ]
 const namesOfBridge = [...names, "retain", "dup", "message_received_at"]
+const namesOfTenant = [...names, "tenant"]
 
 /** DUP in the first byte of a PUBLISH. */
 const dupFlag = 8
@@ -86,7 +87,8 @@ export class MessageColumns implements Columns {
   }
 
   get names(): ReadonlyArray<string> {
-    return kindOf(firstPublisher(this.message.publisher)) === "bridge" ? namesOfBridge : names
+    const publisher = firstPublisher(this.message.publisher)
+    return kindOf(publisher) === "bridge" ? namesOfBridge : isOfTenant(publisher) ? namesOfTenant : names
   }
 
   get owner(): string | undefined {
@@ -109,6 +111,8 @@ export class MessageColumns implements Columns {
         return info.id
       case "clientid":
         return shownId(firstPublisher(message.publisher))
+      case "tenant":
+        return shownTenant(firstPublisher(message.publisher)).tenant
       case "username":
         return message.userName ?? null
       case "payload":

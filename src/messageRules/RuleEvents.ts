@@ -1,6 +1,6 @@
 // Gives events to the message rules that select them. Only alerts and the sessions of clients have events. Messages that rules
 // have published cause none, because a rule would otherwise feed itself.
-import { isOfClient, kindOf, sessionIdOf, shownId } from "../config/sessionIds.ts"
+import { isOfClient, kindOf, sessionIdOf, shownId, shownTenant } from "../config/sessionIds.ts"
 import { alarmOf } from "../metrics/alarmOf.ts"
 import type { AlertRow } from "../metrics/AlertRow.ts"
 import type { EventFollower, FollowedClientInfo } from "../metrics/EventFollower.ts"
@@ -32,7 +32,13 @@ export class RuleEvents implements EventFollower {
   private tell(event: EventName, sessionId: string, fields: () => ValueMap): void {
     const { node, tell, wanted } = this.parts
     if (!wanted.has(event) || !isOfClient(sessionId)) return
-    const common = { event: event.replace("_", "."), clientid: shownId(sessionId), timestamp: Date.now(), node }
+    const common = {
+      event: event.replace("_", "."),
+      clientid: shownId(sessionId),
+      ...shownTenant(sessionId),
+      timestamp: Date.now(),
+      node
+    }
     tell(event, columnsOf({ ...common, ...this.parts.infoOf(sessionId), ...fields() }), new JsonMemo())
   }
 
@@ -43,17 +49,25 @@ export class RuleEvents implements EventFollower {
     if (hasReceiver && !isOfClient(sessionId)) return
     // All deliveries of a message share its parsed payload.
     const { columns, json } = this.parts.runner.readingOf(message)
+    const [{ tenant }, { tenant: from_tenant }] = [
+      shownTenant(sessionId),
+      shownTenant(firstPublisher(message.publisher))
+    ]
     const own: { readonly [name: string]: Value } = {
       event: event.replace("_", "."),
       clientid: shownId(sessionId),
       ...(hasReceiver ? this.parts.infoOf(sessionId) : {}),
       from_clientid: shownId(firstPublisher(message.publisher)),
+      ...from_tenant && { from_tenant },
+      ...tenant && { tenant },
       from_username: columns.get("username") ?? null,
       timestamp: Date.now(),
       ...(reason === undefined ? {} : { reason })
     }
-    const names = [...new Set([...columns.names, ...Object.keys(own)])]
-    this.parts.tell(event, { names, get: (name) => Object.hasOwn(own, name) ? own[name] : columns.get(name) }, json)
+    // The column `tenant` of the message is that of its publisher.
+    const names = [...new Set([...columns.names.filter((name) => name !== "tenant"), ...Object.keys(own)])]
+    const get = (name: string) => name === "tenant" || Object.hasOwn(own, name) ? own[name] : columns.get(name)
+    this.parts.tell(event, { names, get }, json)
   }
 
   /** `activated_at` and `deactivated_at` are in microseconds, as in EMQX. */
@@ -67,7 +81,7 @@ export class RuleEvents implements EventFollower {
   }
 
   connected(client: FollowedClientInfo, terms: Parameters<EventFollower["connected"]>[1]): void {
-    this.tell("client_connected", sessionIdOf(client.clientId), () => ({
+    this.tell("client_connected", sessionIdOf(client.clientId, client.tenant), () => ({
       ...infoOf(client),
       is_bridge: terms.connect.bridge,
       mountpoint: terms.mountpoint === "" ? null : terms.mountpoint,
@@ -80,7 +94,7 @@ export class RuleEvents implements EventFollower {
   }
 
   disconnected(client: FollowedClientInfo, reason: string): void {
-    this.tell("client_disconnected", sessionIdOf(client.clientId), () => ({
+    this.tell("client_disconnected", sessionIdOf(client.clientId, client.tenant), () => ({
       ...infoOf(client),
       reason,
       disconnected_at: client.at

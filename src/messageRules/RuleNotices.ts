@@ -100,7 +100,13 @@ export class RuleNotices {
       this.rule,
       "warning",
       message,
-      () => ({ rule: this.rule, client_id: clientId, topic, ...fields }),
+      () => ({
+        rule: this.rule,
+        client_id: clientId,
+        tenant: textOf(columns.get("tenant") ?? null) || undefined,
+        topic,
+        ...fields
+      }),
       messageRuleNotice
     )
   }

@@ -2,6 +2,7 @@
 // broken store stops no alert. Events are reported by the part where they happen. Checks find lasting conditions.
 // Invariant: a kind has one active alert for each subject, and at most `maxSubjects` beside that for all others.
 import { randomBytes } from "node:crypto"
+import { clientKeyOf, shownClient } from "../config/sessionIds.ts"
 import { getOrInsert, increment } from "../std/collections.ts"
 import { Signal } from "../std/hooks.ts"
 import { type AlertKind, fiveMinutes } from "./AlertKind.ts"
@@ -38,7 +39,7 @@ export interface Alert {
   count: number
   /** The cause of the last event, or the message of the check. */
   detail: string
-  /** The events of this client have the details. */
+  /** The events of this client have the details. A `clientKeyOf`. */
   clientId: string | undefined
   acknowledgedBy: string | undefined
   /** For an ended alert of a member that has left: that member. */
@@ -100,8 +101,8 @@ export class Alerts {
   }
 
   /** Like `report`, for an event whose subject is a client. */
-  reportOfClient(kind: AlertKind, clientId: string, detail: string, count = 1): void {
-    this.report(kind, clientId, detail, count).clientId = shortened(clientId)
+  reportOfClient(kind: AlertKind, sessionId: string, detail: string, count = 1): void {
+    this.report(kind, shownClient(sessionId), detail, count).clientId = shortened(clientKeyOf(sessionId))
   }
 
   /** Takes the result of a check. The alerts of `kinds` that it has not found end. */

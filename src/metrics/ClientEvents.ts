@@ -4,7 +4,7 @@
 // Events of bridges and message rules only go to a live trace. So the methods that record take the id of a session.
 // Invariant: the number of clients, the events of each client and the memory are limited. At a limit, the oldest events
 // are dropped first.
-import { isOfClient, sessionIdOf, shownId } from "../config/sessionIds.ts"
+import { clientKeyOf, isOfClient, sessionIdOf } from "../config/sessionIds.ts"
 import type { Blame, RefusalCause } from "../mqtt/ReasonCode.ts"
 
 export const eventNames = [
@@ -204,7 +204,7 @@ class Subjects {
   }
 }
 
-/** Follows the events of clients as they come. A live trace implements it. */
+/** Follows the events of clients as they come. A live trace implements it. `clientId` is a `clientKeyOf`. */
 export interface EventFollower {
   onEvent(clientId: string, address: string, info: EventInfo): void
 }
@@ -225,7 +225,7 @@ export class ClientEvents {
 
   /** `times` is how often the event happened. Returns undefined if the settings keep no events. */
   record(sessionId: string, info: EventInfo, times = 1): RecordedEvent | undefined {
-    const clientId = shownId(sessionId)
+    const clientId = clientKeyOf(sessionId)
     this.follower?.onEvent(clientId, "", info)
     return isOfClient(sessionId) ? this.clients.add(clientId, info, this.clock(), times) : undefined
   }
@@ -253,7 +253,7 @@ export class ClientEvents {
     reason: string,
     by?: string
   ): RecordedEvent | undefined {
-    const clientId = shownId(sessionId)
+    const clientId = clientKeyOf(sessionId)
     this.follower?.onEvent(clientId, "", { event: "messages_dropped", topic, reason, by })
     if (!isOfClient(sessionId)) return undefined
     if (last?.isKept !== true || last.info.reason !== reason || last.info.by !== by) {
@@ -267,11 +267,11 @@ export class ClientEvents {
   /** Records that the broker has acknowledged and dropped a message. A trace also gets those that a bridge brought. */
   droppedFrom(publisher: string, topic: string, reason: string): void {
     const info = { event: "messages_dropped", reason, isPublisher: true } as const
-    this.follower?.onEvent(shownId(publisher), "", { ...info, topic })
-    if (isOfClient(publisher)) this.clients.add(shownId(publisher), info, this.clock(), 1)
+    this.follower?.onEvent(clientKeyOf(publisher), "", { ...info, topic })
+    if (isOfClient(publisher)) this.clients.add(clientKeyOf(publisher), info, this.clock(), 1)
   }
 
-  /** Returns the events in the order in which they first happened. */
+  /** Takes a `clientKeyOf`. Returns the events in the order in which they first happened. */
   ofClient(clientId: string): ReadonlyArray<RecordedEvent> {
     return this.clients.get(clientId)
   }

@@ -1,10 +1,12 @@
 // Message rules can be about events, such as a client that connects. The code that causes an event tells the follower,
 // if there is one. Without such a rule this costs one comparison. A follower never throws and never waits.
+import type { TenantKey } from "../config/tenantNames.ts"
 import type { Message } from "../mqtt/Message.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 
 export interface FollowedClientInfo {
   readonly clientId: string
+  readonly tenant?: TenantKey | undefined
   readonly userName: string | undefined
   /** "address:port" */
   readonly remoteAddress: string

@@ -3,7 +3,7 @@
 // Each warning and each error names its kind of alert, or says why it has none. The level of the log stops no alert.
 // No field is much longer than `longestField`. So a long client id cannot make a line that a journal would split.
 import { historyDefaults } from "../config/sections/history.ts"
-import { shownId } from "../config/sessionIds.ts"
+import { clientKeyOf, isOfTenant, shownClient, shownId, shownTenant } from "../config/sessionIds.ts"
 import { SetOnce } from "../std/hooks.ts"
 import { type Alerting, isAlertKind } from "./AlertKind.ts"
 import { Alerts, thisNode } from "./Alerts.ts"
@@ -49,7 +49,13 @@ export const fieldsAsTexts = (fields: LogFields): Record<string, string> =>
 /** Sessions and messages know a client only by the id of its session. */
 const withShownId = (fields: LogFields): LogFields => {
   const id = fields["client_id"]
-  return typeof id === "string" && shownId(id) !== id ? { ...fields, client_id: shownId(id) } : fields
+  if (typeof id !== "string" || shownId(id) === id) return fields
+  const shown = { client_id: shownId(id), ...shownTenant(id) }
+  // The tenant stands beside the id.
+  return Object.assign(
+    {},
+    ...Object.entries(fields).map(([name, value]) => name === "client_id" ? shown : { [name]: value })
+  )
 }
 
 const shortened = (value: LogFields[string]): LogFields[string] =>
@@ -181,7 +187,9 @@ export class EventLog {
   private raise(kind: Alerting | undefined, message: string, given: LazyFields): void {
     if (kind === undefined || !isAlertKind(kind)) return
     if (kind.ends === "check") return this.alerts.suspected.emit(kind)
-    const fields = made(given)
+    const raw = typeof given === "function" ? given() : given
+    const fields = made(raw)
+    const sessionId = raw["client_id"]
     const { messages, reason = fields["fault"] ?? fields["limit"] } = fields
     const { subjectField } = kind
     const isOwnSubject = subjectField === "message"
@@ -189,10 +197,12 @@ export class EventLog {
       ? message
       : subjectField === undefined
       ? thisNode
+      : subjectField === "client_id" && typeof sessionId === "string" && isOfTenant(sessionId)
+      ? shownClient(sessionId)
       : String(fields[subjectField] ?? thisNode)
     const detail = isOwnSubject ? withFields(message, fields) : reason === undefined ? message : `${message}: ${reason}`
     const alert = this.alerts.report(kind, subject, detail, typeof messages === "number" ? messages : 1)
-    if (typeof fields["client_id"] === "string") alert.clientId = fields["client_id"]
+    if (typeof sessionId === "string") alert.clientId = String(shortened(clientKeyOf(sessionId)))
   }
 
   private allConditions(): ReadonlyArray<Condition> {

@@ -18,7 +18,7 @@ import {
   writeString
 } from "./publishProperties.ts"
 import { ReasonCode } from "./ReasonCode.ts"
-import { levelsOf, validateTopicName } from "./Topic.ts"
+import { hasMoreBytes, levelsOf, validateTopicName } from "./Topic.ts"
 import { TopicName, type TopicTable } from "./TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "./variableByteInteger.ts"
 
@@ -257,6 +257,16 @@ export class Message implements Frame, PublishBytes {
     return new Message(topicName, origin, buffer, start, end, payloadLength, otherShape, receivedAt, expiresAt)
   }
 
+  /** Returns an independent message with this Response Topic, or without one. The rest stays, also its expiry. */
+  withResponseTopic(responseTopic: string | undefined): Message {
+    const { expiresAt, mark, origin: publisher, payload, qos, receivedAt: now, retain, topicName: topic } = this
+    const properties = { ...this.properties, responseTopic }
+    const changed = Message.make({ topic, payload, qos, retain, publisher, properties, now })
+    if (expiresAt !== 0) changed.ownExtras.expiresAt = expiresAt
+    if (mark !== undefined) changed.mark = mark
+    return changed
+  }
+
   /**
    * Returns the message for a bridge, with this topic and its mark. Like `withTopic`, the result must neither be
    * published nor stored. It shares the cached frames of this message, so do not call `frame` on it.
@@ -334,6 +344,16 @@ const nameOf = (topic: string): TopicName => {
   return new TopicName(topic, levelsOf(topic))
 }
 
+/** Throws ProtocolError if the result is too long. */
+export const prefixedResponseTopic = (prefix: string, responseTopic: string): string => {
+  if (!hasMoreBytes(prefix + responseTopic, 65_535)) return prefix + responseTopic
+  throw new ProtocolError(
+    ReasonCode.TopicNameInvalid,
+    "MQTT5-1.5.4",
+    "a Response Topic that is too long for its prefix"
+  )
+}
+
 /**
  * Returns an independent message, which may be published. Throws ProtocolError if the topic is too long or not valid.
  */
@@ -341,9 +361,9 @@ export const renamedMessage = (
   message: Message,
   topic: string,
   topics: TopicTable,
-  retain = message.retain
+  { properties = message.properties, retain = message.retain }: Partial<Pick<Message, "properties" | "retain">> = {}
 ): Message => {
-  const { mark, origin: publisher, payload, properties, qos, receivedAt: now } = message
+  const { mark, origin: publisher, payload, qos, receivedAt: now } = message
   const renamed = Message.make({ topic: topics.of(topic), payload, qos, retain, publisher, properties, now })
   renamed.mark = mark
   return renamed

@@ -1,6 +1,6 @@
 // A message as plugins and the host programs of the library get it.
 import { Buffer } from "node:buffer"
-import { shownId } from "../config/sessionIds.ts"
+import { shownId, shownTenant } from "../config/sessionIds.ts"
 import { firstPublisher } from "../mqtt/firstPublisher.ts"
 import type { Message as Published } from "../mqtt/Message.ts"
 import { JsonError, readRoundedJson } from "../platform/json/readJson.ts"
@@ -19,6 +19,7 @@ export class HookMessage implements Message {
   readonly qos: 0 | 1 | 2
   readonly retain: boolean
   readonly clientId: string
+  declare readonly tenant?: string
   readonly userName: string | undefined
   readonly receivedAt: number
   readonly properties: Properties
@@ -32,6 +33,7 @@ export class HookMessage implements Message {
     this.qos = input.qos
     this.retain = input.retain
     this.clientId = input.clientId
+    if (input.tenant !== undefined) this.tenant = input.tenant
     this.userName = input.userName
     this.receivedAt = input.receivedAt
     this.properties = input.properties ?? noProperties
@@ -61,6 +63,7 @@ export const inputOf = (message: Published, toSystemTime: (at: number) => number
     qos,
     retain,
     clientId: shownId(firstPublisher(publisher)),
+    ...shownTenant(firstPublisher(publisher)),
     userName,
     receivedAt: Math.round(toSystemTime(receivedAt)),
     properties

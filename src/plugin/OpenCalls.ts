@@ -5,7 +5,7 @@
 import type { Origin } from "../mqtt/Message.ts"
 import { increment } from "../std/collections.ts"
 import type { Call } from "./batch.ts"
-import type { Hook, HookCall, Outcome } from "./calls.ts"
+import { callerOf, type Hook, type HookCall, type Outcome } from "./calls.ts"
 import { senderOf } from "./HostedPlugin.ts"
 
 /** Further calls wait for the next batch. Unpacking a much larger one would look like a thread that hangs. */
@@ -26,7 +26,7 @@ export interface OpenCall extends Call {
 }
 
 const senderKey = ({ origin, question }: OpenCall): string => `${question.hook} ${senderOf(origin)}`
-const clientKey = ({ question }: OpenCall): string => `${question.hook} client ${question.input.clientId}`
+const clientKey = ({ question }: OpenCall): string => `${question.hook} client ${callerOf(question.input)}`
 
 export class OpenCalls {
   private readonly calls = new Map<number, OpenCall>()

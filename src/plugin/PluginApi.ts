@@ -33,6 +33,8 @@ export interface Message {
   readonly retain: boolean
   /** The client id of the publisher. "" for the broker itself. */
   readonly clientId: string
+  /** The tenant of the publisher, if it has one. Two tenants can have the same client id. */
+  readonly tenant?: string | undefined
   readonly userName: string | undefined
   /** In milliseconds since 1970. */
   readonly receivedAt: number
@@ -74,6 +76,8 @@ export interface Refusal {
 
 export interface Client {
   readonly clientId: string
+  /** The tenant of the client, if it has one. Two tenants can have the same client id. */
+  readonly tenant?: string | undefined
   /** Undefined if nobody has checked it. */
   readonly userName: string | undefined
   readonly address: string

@@ -5,6 +5,7 @@
 import { Buffer } from "node:buffer"
 import { sumOf } from "../std/collections.ts"
 import {
+  callerOf,
   failed,
   type HookCall,
   late,
@@ -54,10 +55,10 @@ export class PluginRunner {
   ask(question: HookCall, done: (outcome: Outcome) => void, id = 0): void {
     const call = { question, done, id }
     if (question.hook !== "onMessage") return void this.run(call)
-    const { clientId } = question.input
-    const queue = this.queues.size === 0 ? undefined : this.queues.get(clientId)
+    const caller = callerOf(question.input)
+    const queue = this.queues.size === 0 ? undefined : this.queues.get(caller)
     if (queue !== undefined) queue.push(call)
-    else if (!this.run(call)) this.queues.set(clientId, [])
+    else if (!this.run(call)) this.queues.set(caller, [])
   }
 
   /** Returns false if the result comes later. */
@@ -86,7 +87,7 @@ export class PluginRunner {
       isOver = true
       stop()
       done(outcome)
-      if (message !== undefined) this.runQueue(message.clientId)
+      if (message !== undefined) this.runQueue(callerOf(message))
     }
     const stop = this.timeLimit.start(() => once(late))
     Promise.resolve(result).then((value) => readOutcome(question.hook, value, message)).then(
@@ -95,10 +96,10 @@ export class PluginRunner {
     )
   }
 
-  private runQueue(clientId: string): void {
-    const queue = this.queues.get(clientId) ?? []
+  private runQueue(caller: string): void {
+    const queue = this.queues.get(caller) ?? []
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) if (!this.run(next)) return
-    this.queues.delete(clientId)
+    this.queues.delete(caller)
   }
 }
 

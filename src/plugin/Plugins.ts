@@ -3,7 +3,9 @@
 import { Effect, Exit, Fiber, FiberSet, Scope, Semaphore } from "effect"
 import type { Subject } from "../access/rules/Rule.ts"
 import { applicantOf, loginWaitMillis } from "../access/whenAdmitted.ts"
+import { sessionIdOf } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
+import { tenantNameOf } from "../config/tenantNames.ts"
 import type { ConnectionServices } from "../connection/ConnectionServices.ts"
 import { type Extension, type ExtensionFailed, type ExtensionHost, failIfAny } from "../extension/Extension.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
@@ -306,8 +308,9 @@ const byName = (one: Entry, other: Entry): number => ascending(one.name, other.n
 
 type Refused = Extract<Verdict, { readonly _tag: "Refuse" }>
 
-const clientOf = ({ address = "", clientId, listener = "", userName }: Subject): Client => ({
+const clientOf = ({ address = "", clientId, listener = "", tenant, userName }: Subject): Client => ({
   clientId,
+  ...tenant && { tenant: tenantNameOf(tenant) },
   userName,
   address,
   listener
@@ -364,8 +367,9 @@ const askForAll = (
     askEach(plugins, client, { hook: "onSubscribe", input }, (refusal, plugin) => {
       if (refusal !== undefined) {
         refused.add(index)
-        const fields = { client_id: client.clientId, topic_filter: topicFilter, plugin, reason: refusal.reason }
-        log.about(client.clientId, "warning", "subscription refused by a plugin", fields, operatorForbids)
+        const sessionId = sessionIdOf(client.clientId, client.tenant)
+        const fields = { client_id: sessionId, topic_filter: topicFilter, plugin, reason: refusal.reason }
+        log.about(sessionId, "warning", "subscription refused by a plugin", fields, operatorForbids)
       }
       onResult()
     })

@@ -23,7 +23,8 @@ type Packed = readonly [
   clientId: string,
   userName: string | null,
   receivedAt: number,
-  payloadLength: number
+  payloadLength: number,
+  tenant: string | null
 ]
 
 type MessageQuestion = Extract<HookCall, { readonly hook: "onMessage" }>
@@ -45,8 +46,8 @@ export const packCalls = (calls: ReadonlyArray<Call>): Batch => {
       others.push({ id, question: question.hook === "onMessage" ? withOwnBytes(question) : question })
       continue
     }
-    const { clientId, payload, qos, receivedAt, retain, topic, userName } = question.input
-    packed.push([id, topic, qos, retain, clientId, userName ?? null, receivedAt, payload.length])
+    const { clientId, payload, qos, receivedAt, retain, tenant, topic, userName } = question.input
+    packed.push([id, topic, qos, retain, clientId, userName ?? null, receivedAt, payload.length, tenant ?? null])
     payloads.push(payload)
     size += payload.length
   }
@@ -70,7 +71,7 @@ export const unpackCalls = ({ messages, others, payloads }: Batch): ReadonlyArra
       calls.push(...others.slice(taken, ++taken))
       continue
     }
-    const [id, topic, qos, retain, clientId, userName, receivedAt, length] = one
+    const [id, topic, qos, retain, clientId, userName, receivedAt, length, tenant] = one
     // A plugin may keep or change its payload, so the plugin gets a copy.
     const payload = payloads.slice(at, at += length)
     const input = {
@@ -79,6 +80,7 @@ export const unpackCalls = ({ messages, others, payloads }: Batch): ReadonlyArra
       qos,
       retain,
       clientId,
+      ...tenant === null ? {} : { tenant },
       userName: userName ?? undefined,
       receivedAt,
       properties: null

@@ -10,6 +10,10 @@ export interface MessageInput extends Omit<Message, "text" | "json" | "propertie
   readonly properties: Properties | null
 }
 
+/** Tells clients apart, also those of two tenants. No client id has U+0000. */
+export const callerOf = ({ clientId, tenant }: Pick<Client, "clientId" | "tenant">): string =>
+  tenant === undefined ? clientId : `${tenant}\0${clientId}`
+
 export type HookCall =
   | { readonly hook: "onMessage"; readonly input: MessageInput }
   | { readonly hook: "onConnect"; readonly input: Client }

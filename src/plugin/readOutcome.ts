@@ -69,7 +69,7 @@ const readRefusal = (hook: Hook, { reasonCode, refuse }: Fields): Outcome => {
 
 const changeable: ReadonlySet<string> = new Set(["topic", "payload", "qos", "retain", "properties"])
 /** A result may have these fields, because `{ ...message, topic: "…" }` copies them. */
-const fixed = ["clientId", "userName", "receivedAt"] as const
+const fixed = ["clientId", "tenant", "userName", "receivedAt"] as const
 
 const invalid = (reason: string): Outcome => failed(`onMessage: ${reason}`)
 

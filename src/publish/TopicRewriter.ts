@@ -7,7 +7,7 @@ import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import { afterRewrite, unmountedTopic } from "../access/rules/Rule.ts"
 import type { RewriteRule } from "../config/sections/rewrite.ts"
-import { shownId } from "../config/sessionIds.ts"
+import { shownId, tenantOfSession } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
 import { regexOf } from "../config/topicErrors.ts"
 import { type ClientNames, type TopicError, TopicTemplate } from "../config/TopicTemplate.ts"
@@ -144,7 +144,7 @@ export class TopicRewriter {
 
   private rewriteOf(written: Message, { mountpoint }: Source): Rewrite | TopicError {
     const { address, publisher, receivedAt, userName } = written
-    const client = { clientId: shownId(publisher), userName, address }
+    const client = { clientId: shownId(publisher), userName, address, tenant: tenantOfSession(publisher) }
     const destination = this.destinationOf(unmountedTopic(mountpoint, written.topic), client, receivedAt)
     if ("error" in destination) return destination
     const topic = mountpoint + destination.topic

@@ -4,12 +4,14 @@
 import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import { type Decision, unmountedTopic } from "../access/rules/Rule.ts"
+import { isOfTenant } from "../config/sessionIds.ts"
 import { messageOwner, noOwner, type Owner } from "../ledger/Owner.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { isValidUtf8 } from "../mqtt/scanUtf8.ts"
+import { isSystemTopic } from "../mqtt/Topic.ts"
 import type { Retainer } from "../retain/Retainer.ts"
 import { hasDurableSubscriber } from "../router/Matches.ts"
 import { type Forward, noRemoteRoutes } from "../router/RemoteRoutes.ts"
@@ -234,8 +236,17 @@ export const isAllowed = (message: Message, { mountpoint, permissions }: Source)
 const decisionOf = (
   permissions: NonNullable<Source["permissions"]>,
   mountpoint: string,
-  { qos, retain, topic, topicName }: Message
-): Decision => topicName.isSystem ? brokersOwn : permissions.publish(unmountedTopic(mountpoint, topic), qos, retain)
+  message: Message
+): Decision => {
+  const { qos, retain, topic, topicName } = message
+  if (topicName.isSystem) return brokersOwn
+  if (mountpoint === "") return permissions.publish(topic, qos, retain)
+  const written = unmountedTopic(mountpoint, topic)
+  // A tenant has its own `$SYS`.
+  return isSystemTopic(written) && isOfTenant(message.publisher)
+    ? brokersOwn
+    : permissions.publish(written, qos, retain)
+}
 
 /** A will was accepted with its CONNECT, and a delayed message at its arrival. So a full store takes them too. */
 const retainAccepted = ({ journal, retainer }: PublishParts, message: Message, source: Source): boolean => {

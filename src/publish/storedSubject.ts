@@ -4,6 +4,7 @@
 import { RuleSet } from "../access/rules/RuleSet.ts"
 import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../access/rules/Rule.ts"
 import { unmountedTopic } from "../access/rules/Rule.ts"
+import { shownId, tenantOfSession } from "../config/sessionIds.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { Will } from "../mqtt/Packet.ts"
 import { tryOr } from "../std/errors.ts"
@@ -47,9 +48,15 @@ export const storedNode = (text: string): string | undefined => {
   return typeof node === "string" ? node : undefined
 }
 
+/** A client of which only the id of its session is known. That id has the tenant. */
+export const subjectOfSession = (sessionId: string): Subject => {
+  const [subject, tenant] = [nobodyKnown(shownId(sessionId)), tenantOfSession(sessionId)]
+  return tenant === undefined ? subject : { ...subject, tenant }
+}
+
 export const storedSubject = (
   text: string,
-  clientId: string
+  sessionId: string
 ): { readonly subject: Subject; readonly mountpoint: string } => {
   const fields = fieldsOf(text)
   const at = (index: number) => {
@@ -57,7 +64,7 @@ export const storedSubject = (
     return typeof field === "string" ? field : undefined
   }
   const subject: Subject = {
-    clientId,
+    ...subjectOfSession(sessionId),
     userName: at(0),
     listener: at(1),
     address: at(2),

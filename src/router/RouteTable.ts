@@ -4,13 +4,14 @@
 //
 // A change of a filter without wildcards invalidates the result for one topic. A change of a filter with wildcards
 // invalidates all results. The cache is bounded. So invalidating results never costs more than computing them did.
-import { isOfClient } from "../config/sessionIds.ts"
+import { isOfClient, isOfTenant } from "../config/sessionIds.ts"
 import type { SharedStrategy } from "../config/Settings.ts"
 import { Tally } from "../ledger/Tally.ts"
 import { hasWildcard, isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import { sumOf } from "../std/collections.ts"
 import { FilterSubscribers } from "./FilterSubscribers.ts"
+import { hidingTenant } from "./hiddenTopics.ts"
 import { Matches, noGroups, noRoutes } from "./Matches.ts"
 import { noQueues, type Queues } from "./Queues.ts"
 import { noRemoteRoutes, type RemoteRoutes, RouteLevel } from "./RemoteRoutes.ts"
@@ -28,6 +29,8 @@ export interface RouteTableOptions {
   readonly topicCache?: number
   readonly remote?: RemoteRoutes
   readonly queues?: Queues
+  /** Says whether there is a tenant of this name. */
+  readonly isTenant?: (name: string) => boolean
   /** Called with the cost of a result that was not in the cache: the nodes visited plus the subscriptions found. */
   readonly spend?: (visits: number) => void
 }
@@ -46,6 +49,7 @@ export class RouteTable {
   private readonly queues: Queues
   private readonly topicCache: number
   private readonly spend: ((visits: number) => void) | undefined
+  private readonly isTenant: ((name: string) => boolean) | undefined
   /** Gets a call for each filter and each group that changes. */
   remote: RemoteRoutes
   private readonly trie = new TopicTrie<Leaf>()
@@ -67,6 +71,7 @@ export class RouteTable {
     this.topicCache = Math.max(1, options.topicCache ?? 65_536)
     this.remote = options.remote ?? noRemoteRoutes
     this.spend = options.spend
+    this.isTenant = options.isTenant
   }
 
   changeStrategy(strategy: SharedStrategy): void {
@@ -305,13 +310,36 @@ export class RouteTable {
     this.cache.delete(next.value)
   }
 
+  /** True if the matching filter is a leading wildcard for a tenant, and the topic begins with "$" for it. */
+  hides(filter: string, topic: string): boolean {
+    const tenant = hidingTenant(filter, topic)
+    return tenant !== undefined && this.isTenant?.(tenant) === true
+  }
+
+  /** A group whose filter hides the topic belongs to the tenant, whoever its members are. */
+  private collect(trie: TopicTrie<Leaf>, topic: string): void {
+    const { found } = this
+    const before = found.length
+    trie.match(topic, found)
+    if (found.length === before || !topic.includes("/$")) return
+    for (const leaf of found.splice(before)) {
+      if (!this.hides(filterOf(leaf), topic)) {
+        found.push(leaf)
+        continue
+      }
+      for (const route of leaf instanceof Route ? [leaf] : leaf.routes) {
+        if (!isOfTenant(route.subscriber.clientId)) found.push(route)
+      }
+    }
+  }
+
   private compute(topic: string): Matches {
     const { found, localTrie, trie } = this
     const before = trie.visits + localTrie.visits
     found.length = 0
-    trie.match(topic, found)
+    this.collect(trie, topic)
     const notLocal = found.length
-    if (localTrie.size > 0) localTrie.match(topic, found)
+    if (localTrie.size > 0) this.collect(localTrie, topic)
     this.spend?.(trie.visits + localTrie.visits - before + found.length)
     if (found.length === 0) return new Matches(noRoutes, noGroups, this)
     const only = found.length === 1 ? found[0] : undefined
@@ -332,6 +360,11 @@ const widen = (trie: TopicTrie<Leaf>, filter: string, only: Route | undefined): 
   if (only !== undefined) several.add(only)
   trie.set(filter, several)
   return several
+}
+
+const filterOf = (leaf: Leaf): string => {
+  const route = leaf instanceof Route ? leaf : leaf.routes[0] ?? leaf.groups[0]?.routes[0]
+  return parseSharedFilter(route?.topicFilter ?? "")?.filter ?? ""
 }
 
 /** Returns what one subscription needs from other nodes. */

@@ -146,6 +146,11 @@ export class Router extends MailboxActor<Request> {
     this.table = this.makeTable(this.remote)
   }
 
+  /** See `RouteTable.hides`. */
+  hides(filter: string, topic: string): boolean {
+    return this.table.hides(filter, topic)
+  }
+
   /** The number of subscriptions on this node, including shared ones. */
   get subscriptionCount(): number {
     return this.table.size

@@ -2,8 +2,7 @@
 // DISCONNECT 0x00, it is published after the Will Delay Interval, or earlier if the session ends first. Plain state of
 // one Session. A will is published at most once, and never after it was cancelled.
 import { Permissions } from "../access/rules/Permissions.ts"
-import { type Decision, nobodyKnown, type Subject, unmountedTopic } from "../access/rules/Rule.ts"
-import { shownId } from "../config/sessionIds.ts"
+import { type Decision, type Subject, unmountedTopic } from "../access/rules/Rule.ts"
 import { lostByFailure, operatorForbids } from "../metrics/generalAlerts.ts"
 import { Message } from "../mqtt/Message.ts"
 import type { Will } from "../mqtt/Packet.ts"
@@ -11,7 +10,7 @@ import { Shape } from "../mqtt/publishLayout.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { PublishQueue } from "../publish/PublishQueue.ts"
 import { AckMode, originOf, type Source } from "../publish/Source.ts"
-import { storedNode, storedSubject, subjectText, withNode } from "../publish/storedSubject.ts"
+import { storedNode, storedSubject, subjectOfSession, subjectText, withNode } from "../publish/storedSubject.ts"
 import type { SessionRow } from "../store/Engine.ts"
 import type { Journal } from "../store/Journal.ts"
 import { contentOf, readableMessage } from "../store/storedMessage.ts"
@@ -82,7 +81,7 @@ export class LastWill {
     )
     if (message === undefined) return null
     const { payload, properties, qos, retain, topic } = message
-    const { mountpoint, subject } = storedSubject(row.by ?? "", shownId(clientId))
+    const { mountpoint, subject } = storedSubject(row.by ?? "", clientId)
     const node = storedNode(row.by ?? "") ?? from
     const will = new LastWill(
       { topic, payload, qos, retain, properties, delayIntervalSeconds: row.delaySeconds },
@@ -149,7 +148,7 @@ export class LastWill {
     this.dueAt = Infinity
     // The current access rules apply, not the rules at the time of CONNECT. The same applies to the rights of a
     // superuser.
-    const before = this.subject ?? nobodyKnown(shownId(clientId))
+    const before = this.subject ?? subjectOfSession(clientId)
     const subject = before.superuser && !services.isStillSuperuser(before) ? { ...before, superuser: false } : before
     const source: Source = {
       permissions: new Permissions(services.rules, subject, 0),

@@ -14,6 +14,7 @@ import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { Actor } from "../otp/Actor.ts"
 import type { Timed, Timer } from "../otp/TimerWheel.ts"
 import type { RetainedReading } from "../retain/RetainedTree.ts"
+import { withoutHidden } from "../router/hiddenTopics.ts"
 import { Route } from "../router/Route.ts"
 import { isForBridge, isShared, type Subscription } from "../router/Subscription.ts"
 import { invariant } from "../std/invariant.ts"
@@ -629,7 +630,7 @@ export class Session extends Actor implements CheckedSession, MovingSession, Ses
 
   /** The retained messages for a new subscription. */
   protected retained(topicFilter: string): RetainedReading {
-    return this.services.retainer.cursor(topicFilter)
+    return withoutHidden(this.clientId, topicFilter, this.services.retainer.cursor(topicFilter))
   }
 
   // --- the store ---------------------------------------------------------------------------------------------------

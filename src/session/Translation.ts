@@ -34,7 +34,9 @@ export class BridgeClientTranslation implements Translation {
 
   toClient(message: Message): Message | undefined {
     const shown = this.mounted === undefined ? message : this.mounted.toClient(message)
-    return shown === undefined || message.mark === undefined ? shown : message.forBridge(shown.topicName)
+    if (shown === undefined || message.mark === undefined) return shown
+    shown.mark = message.mark
+    return shown.forBridge(shown.topicName)
   }
 
   toBroker(message: Message): Message | undefined {

@@ -2,11 +2,13 @@
 // topics that the client gets. So clients of different mount points never get each other's messages. "" means none and
 // costs one comparison. Plain functions. Within the broker every topic is complete; the prefix is removed
 // only on the way to the client.
+import { tenantOfSession } from "../config/sessionIds.ts"
 import type { Settings } from "../config/Settings.ts"
+import { type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../config/tenantNames.ts"
 import { TopicTemplate } from "../config/TopicTemplate.ts"
-import { type Message, renamedMessage } from "../mqtt/Message.ts"
-import type { Connect, Subscribe, Unsubscribe } from "../mqtt/Packet.ts"
-import { parseSharedFilter, validateTopicFilter } from "../mqtt/Topic.ts"
+import { type Message, prefixedResponseTopic, renamedMessage } from "../mqtt/Message.ts"
+import type { Connect, PublishProperties, Subscribe, Unsubscribe, Will } from "../mqtt/Packet.ts"
+import { hasMoreBytes, parseSharedFilter, validateTopicFilter } from "../mqtt/Topic.ts"
 import type { TopicTable } from "../mqtt/TopicTable.ts"
 import type { Translation } from "./Translation.ts"
 
@@ -54,33 +56,91 @@ export const mountUnsubscribe = (settings: Settings, mountpoint: string, packet:
     topicFilters: packet.topicFilters.map((topicFilter) => mountedFilter(settings, mountpoint, topicFilter))
   }
 
-export const mountedConnect = (mountpoint: string, connect: Connect): Connect =>
-  mountpoint === "" || connect.will === undefined
-    ? connect
-    : { ...connect, will: { ...connect.will, topic: mountpoint + connect.will.topic } }
+/** The mount point of a client, and what it does to a Response Topic. */
+export interface Mount {
+  readonly mountpoint: string
+  /** True: a Response Topic gets the mount point too, which deviates from [MQTT5-3.3.2-15]. */
+  readonly coversResponseTopic: boolean
+  readonly isOfTenant: boolean
+}
+
+export const noMount: Mount = { mountpoint: "", coversResponseTopic: false, isOfTenant: false }
+
+export const tenantMount = (tenant: TenantKey): Mount => ({
+  mountpoint: tenantMountpoint(tenantNameOf(tenant)),
+  coversResponseTopic: true,
+  isOfTenant: true
+})
+
+/** False if the session belongs to a tenant, and the filter lies outside of it. Nobody can subscribe it to that. */
+export const isWithinTenant = (sessionId: string, filter: string): boolean => {
+  const tenant = tenantOfSession(sessionId)
+  return tenant === undefined || tenantOfTopic(filter) === tenantNameOf(tenant)
+}
+
+export const listenerMount = (mountpoint: string, coversResponseTopic: boolean): Mount =>
+  mountpoint === "" ? noMount : { mountpoint, coversResponseTopic, isOfTenant: false }
+
+/** Throws ProtocolError if the Response Topic is too long for the mount point. */
+const mountedProperties = (mount: Mount, properties: PublishProperties | null): PublishProperties | null =>
+  !mount.coversResponseTopic || properties?.responseTopic === undefined
+    ? properties
+    : { ...properties, responseTopic: prefixedResponseTopic(mount.mountpoint, properties.responseTopic) }
+
+/**
+ * Returns the Response Topic as the client gets it. One outside of the mount point stays as it is, so a reply to it
+ * lands inside. A tenant does not get one that names another tenant.
+ */
+export const unmountedResponseTopic = (mount: Mount, responseTopic: string): string | undefined => {
+  const { coversResponseTopic, isOfTenant, mountpoint } = mount
+  if (!coversResponseTopic) return responseTopic
+  if (responseTopic.startsWith(mountpoint)) return responseTopic.slice(mountpoint.length) || undefined
+  return isOfTenant && tenantOfTopic(responseTopic) !== undefined ? undefined : responseTopic
+}
+
+/** Throws ProtocolError if a topic is too long for the mount point. */
+export const mountedMessage = (mount: Mount, message: Message, topics: TopicTable): Message =>
+  mount.mountpoint === "" ? message : renamedMessage(message, mount.mountpoint + message.topic, topics, {
+    properties: mountedProperties(mount, message.properties)
+  })
+
+export const fitsMount = ({ coversResponseTopic, mountpoint }: Mount, { properties, topic }: Will): boolean =>
+  !hasMoreBytes(mountpoint + topic, 65_535) &&
+  !(coversResponseTopic && hasMoreBytes(mountpoint + (properties?.responseTopic ?? ""), 65_535))
+
+/** The will must fit the mount point. */
+export const mountedConnect = (mount: Mount, connect: Connect): Connect => {
+  const { will } = connect
+  if (mount.mountpoint === "" || will === undefined) return connect
+  const properties = mountedProperties(mount, will.properties)
+  return { ...connect, will: { ...will, topic: mount.mountpoint + will.topic, properties } }
+}
 
 /** For clients below a mount point. */
 export class MountTranslation implements Translation {
   readonly maximumQoS = 2
   readonly sendsRetain = true
-  private readonly mountpoint: string
+  private readonly mount: Mount
   private readonly topics: TopicTable
 
-  constructor(mountpoint: string, topics: TopicTable) {
-    this.mountpoint = mountpoint
+  constructor(mount: Mount, topics: TopicTable) {
+    this.mount = mount
     this.topics = topics
   }
 
   /** A message that the session got under another mount point stays as it is. */
   toClient(message: Message): Message {
-    const { mountpoint, topics } = this
+    const { mount, mount: { mountpoint }, topics } = this
     const { topic } = message
     if (!topic.startsWith(mountpoint) || topic.length === mountpoint.length) return message
-    return message.withTopic(topics.of(topic.slice(mountpoint.length)))
+    const inBroker = mount.coversResponseTopic ? message.properties?.responseTopic : undefined
+    const responseTopic = inBroker === undefined ? undefined : unmountedResponseTopic(mount, inBroker)
+    const shown = responseTopic === inBroker ? message : message.withResponseTopic(responseTopic)
+    return shown.withTopic(topics.of(topic.slice(mountpoint.length)))
   }
 
-  /** Throws ProtocolError if the whole topic is too long. */
+  /** Throws ProtocolError if a topic is too long for the mount point. */
   toBroker(message: Message): Message {
-    return renamedMessage(message, this.mountpoint + message.topic, this.topics)
+    return mountedMessage(this.mount, message, this.topics)
   }
 }

@@ -4,7 +4,7 @@
 //   is connected               an alert that stays          an alert that ends by itself
 //   is away                    an alert that stays          none
 //   is away for over a week    one informational alert      none
-import { kindOf, shownId } from "../config/sessionIds.ts"
+import { kindOf } from "../config/sessionIds.ts"
 import type { AlertKind } from "../metrics/AlertKind.ts"
 import { thisNode } from "../metrics/Alerts.ts"
 import { qos0Dropped } from "../metrics/generalAlerts.ts"
@@ -59,7 +59,7 @@ export const reportDrops = (
   if (kindOf(clientId) !== "client") alerts.report(raised, zone, reason, count)
   else if (!connected && at - leftAt >= abandonedMillis) alerts.report(abandonedSessions, thisNode, reason, count)
   else if (audience !== undefined) alerts.report(raised, clientId, reason, count)
-  else alerts.reportOfClient(raised, shownId(clientId), reason, count)
+  else alerts.reportOfClient(raised, clientId, reason, count)
 }
 
 // --- the end of a session --------------------------------------------------------------------------------------------

@@ -1,8 +1,10 @@
 // Publishes a message when a client connects or disconnects: `clients/<client id>/connected` and `…/disconnected` below
 // the node's prefix. The JSON has the fields of the original emqttd and those that EMQX 5 has added. The client's
 // connection only queues a task, so a defect here does not affect the connection. Without a subscription
-// or a plugin for `$SYS` this does nothing.
+// or a plugin for `$SYS` this does nothing. The event of a tenant's client is published twice: for the operator below
+// `tenants/<name>/` of the node's prefix, and for the tenant under its own `$SYS`.
 import { Buffer } from "node:buffer"
+import { tenantMountpoint, tenantNameOf } from "../config/tenantNames.ts"
 import type { Presence, PresentClient, PresentTerms } from "../connection/ConnectionServices.ts"
 import { Message } from "../mqtt/Message.ts"
 import type { QoS } from "../mqtt/Packet.ts"
@@ -47,15 +49,22 @@ export class ClientPresence implements Presence {
     this.leave(client, "disconnected", (now) => disconnectedJson(client, reason, now))
   }
 
-  private leave({ clientId }: PresentClient, event: string, payload: (now: number) => string): void {
-    const { scheduler } = this.options
+  private leave({ clientId, tenant }: PresentClient, event: string, payload: (now: number) => string): void {
+    const { prefix, scheduler } = this.options
     const at = scheduler.now
-    scheduler.enqueue({ run: () => this.say(clientId, event, at, payload) })
+    const say = (below: string) => this.say(presenceTopic(below, clientId, event), at, payload)
+    scheduler.enqueue({
+      run: () => {
+        if (tenant === undefined) return say(prefix)
+        const mountpoint = tenantMountpoint(tenantNameOf(tenant))
+        if (this.isWanted) say(prefix + mountpoint)
+        say(mountpoint + prefix)
+      }
+    })
   }
 
-  private say(clientId: string, event: string, now: number, payload: (now: number) => string): void {
-    const { prefix, publish, qos, router } = this.options
-    const topic = presenceTopic(prefix, clientId, event)
+  private say(topic: string | undefined, now: number, payload: (now: number) => string): void {
+    const { publish, qos, router } = this.options
     if (topic === undefined) return
     // This topic is rarely used again, so it stays out of the table of known topics.
     const name = new TopicName(topic, levelsOf(topic))
@@ -82,8 +91,9 @@ export const presenceTopic = (prefix: string, clientId: string, event: string): 
   return validateTopicName(topic) ? topic : undefined
 }
 
-const whoItIs = ({ clientId, remoteAddress, userName }: PresentClient) => ({
+const whoItIs = ({ clientId, remoteAddress, tenant, userName }: PresentClient) => ({
   clientid: clientId,
+  ...tenant && { tenant: tenantNameOf(tenant) },
   username: userName ?? null,
   ipaddress: withoutPort(remoteAddress)
 })

@@ -1,6 +1,7 @@
 // Says which clients or messages a live trace follows. The filter compares bytes without decoding them, because a trace
 // of topics has to check the messages of all clients.
 import { Buffer } from "node:buffer"
+import { shownId, shownTenant } from "../config/sessionIds.ts"
 import { matches, validateTopicFilter } from "../mqtt/Topic.ts"
 import { isWithin, networkOf, type Networks } from "../platform/network.ts"
 import type { FollowedClient } from "../session/outgoing/Outlet.ts"
@@ -11,11 +12,14 @@ export type TraceSubject = typeof traceSubjects[number]
 export class TraceFilter {
   readonly subject: TraceSubject
   readonly value: string
+  /** The name of the tenant whose client it follows. Undefined: a client of the operator. */
+  private readonly tenant: string | undefined
   private readonly networks: Networks
   /** The bytes with which every matching topic begins. */
   private readonly begin: Buffer
 
-  private constructor(subject: TraceSubject, value: string, networks: Networks) {
+  private constructor(subject: TraceSubject, value: string, networks: Networks, tenant?: string) {
+    this.tenant = tenant
     this.subject = subject
     this.value = value
     this.networks = networks
@@ -23,15 +27,19 @@ export class TraceFilter {
   }
 
   /** Returns undefined if the value is not a client id, a topic filter or a network. */
-  static of(subject: TraceSubject, value: string): TraceFilter | undefined {
+  static of(subject: TraceSubject, value: string, tenant?: string): TraceFilter | undefined {
     if (value === "" || (subject === "topic" && !validateTopicFilter(value))) return undefined
-    if (subject !== "address") return new TraceFilter(subject, value, [])
+    if (subject !== "address") return new TraceFilter(subject, value, [], tenant)
     const network = networkOf(value)
     return network === undefined ? undefined : new TraceFilter(subject, value, [network])
   }
 
-  followsClient(clientId: string, address: string): boolean {
-    if (this.subject === "client") return clientId === this.value
+  /** `isUnverified`: the client has not logged in, so it may be of any tenant. */
+  followsClient(sessionId: string, address: string, isUnverified: boolean): boolean {
+    if (this.subject === "client") {
+      const { tenant } = shownTenant(sessionId)
+      return shownId(sessionId) === this.value && (tenant === this.tenant || (isUnverified && tenant === undefined))
+    }
     return this.subject === "address" && isWithin(this.networks, address)
   }
 

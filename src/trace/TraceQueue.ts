@@ -11,6 +11,8 @@ export interface TraceLine {
   readonly name: string
   /** Empty while the client id is not known. */
   readonly client_id: string
+  /** The name of the client's tenant, if it has one. */
+  readonly tenant?: string
   readonly peer: string
   /** The fields of a packet, or the sentence about an event. */
   readonly text: string

@@ -4,6 +4,7 @@
 // each tenth of a second, however fast its clients are.
 import { Buffer } from "node:buffer"
 import type { RuleTexts } from "../access/rules/RuleTexts.ts"
+import { clientKeyOf, sessionIdOfClaim, shownId, shownTenant } from "../config/sessionIds.ts"
 import { admitsPrincipal, type LimitedPrincipal } from "../http/principalLimits.ts"
 import { Tally } from "../ledger/Tally.ts"
 import type { ClientEvents, EventFollower, EventInfo } from "../metrics/ClientEvents.ts"
@@ -166,7 +167,9 @@ export class Tracer implements PacketFollower, EventFollower {
       return alias === undefined ? undefined : client.topicOfAlias(alias, isSent)
     }
     // The client id of a CONNECT is only in its bytes.
-    const clientId = type === PacketType.Connect ? String(describe("size").fields["client_id"] ?? "") : client.clientId
+    const clientId = type === PacketType.Connect
+      ? sessionIdOfClaim(String(describe("size").fields["client_id"] ?? ""))
+      : client.sessionId
     let mayFollow = !client.accepting
     for (const { filter, knownIds, now, payload, queue } of this.traces) {
       if (filter.subject === "topic") {
@@ -174,14 +177,14 @@ export class Tracer implements PacketFollower, EventFollower {
         if (type !== PacketType.Publish || !filter.followsPublish(client, buffer, bodyOf(buffer, start), alias)) {
           continue
         }
-      } else if (!filter.followsClient(clientId, withoutPort(client.remoteAddress))) continue
+      } else if (!filter.followsClient(clientId, withoutPort(client.remoteAddress), !client.accepting)) continue
       mayFollow = true
-      if (filter.subject === "address" && knownIds.size < maxKnownIds) knownIds.add(clientId)
+      if (filter.subject === "address" && knownIds.size < maxKnownIds) knownIds.add(clientKeyOf(clientId))
       if (queue.refuses) continue
       const { alias: number, fields: own, name } = describe(payload)
       const fields = number === undefined ? own : { topic: alias() ?? "(unknown)", ...own }
       const kind = isSent ? "sent" : "received"
-      queue.push({ at: now, kind, name, client_id: clientId, peer: client.remoteAddress, text: textOf(fields), fields })
+      queue.push({ at: now, kind, name, ...whose(clientId), peer: client.remoteAddress, text: textOf(fields), fields })
     }
     if (!mayFollow) client.unfollowed = this.serial
   }
@@ -191,12 +194,12 @@ export class Tracer implements PacketFollower, EventFollower {
       const { event, peer = "", topic } = info
       const follows = filter.subject === "topic"
         ? topic !== undefined && filter.followsTopic(topic)
-        : filter.followsClient(clientId, address === "" ? withoutPort(peer) : address) ||
+        : filter.followsClient(clientId, address === "" ? withoutPort(peer) : address, event === "refused") ||
           (peer === "" && clientId !== "" && knownIds.has(clientId))
       if (!follows || queue.refuses) continue
       const text = describeEvent(info)
       const by_text = this.parts.ruleTexts.explain(info.by)
-      queue.push({ at: now, kind: "event", name: event, client_id: clientId, peer, text, by_text, fields: {} })
+      queue.push({ at: now, kind: "event", name: event, ...whose(clientId), peer, text, by_text, fields: {} })
     }
   }
 }
@@ -207,6 +210,8 @@ const bodyOf = (buffer: Buffer, start: number): number => {
   while ((buffer[at] ?? 0) >= 0x80) at++
   return at + 1
 }
+
+const whose = (sessionId: string) => ({ client_id: shownId(sessionId), ...shownTenant(sessionId) })
 
 const textOf = (fields: Fields): string =>
   Object.entries(fields).map(([name, value]) => `${name}=${typeof value === "string" ? JSON.stringify(value) : value}`)

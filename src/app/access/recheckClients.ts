@@ -88,13 +88,13 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
     // The client is not authenticated yet. The chain in force will authenticate it, or will check its result again
     // (ConnectAttempt.ts).
     if (!connection.connected && connection.subject.by === undefined) return
-    const { clientId } = connection
+    const { sessionId } = connection
     const objection = objectionTo(listener, connection)
     if (objection !== undefined) {
       const { alert, reason } = objection
       services.counters.connections_revoked_total++
       services.log.warning("client disconnected: not allowed any more", {
-        client_id: clientId,
+        client_id: sessionId,
         user_name: connection.subject.userName,
         reason,
         listener: listener.settings.name
@@ -105,7 +105,7 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
     }
     if (extent === "certificates") return
     // The session may be attached already while the CONNACK still waits for the store.
-    const session = sessions.ofClient(clientId)
+    const session = sessions.get(sessionId)
     session?.command({ _tag: "Step", run: () => applyChangedRules(session, "the rules have changed") })
   }
   for (const listener of broker.listeners.open) {

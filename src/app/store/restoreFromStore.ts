@@ -2,7 +2,7 @@
 // listens. Queued messages stay in the store until their clients connect. When this is done, every published message
 // reaches every durable subscription.
 import { Effect } from "effect"
-import { type SessionKind, shownId } from "../../config/sessionIds.ts"
+import { type SessionKind, shownClient } from "../../config/sessionIds.ts"
 import { lostByFailure } from "../../metrics/generalAlerts.ts"
 import { inSlices } from "../../otp/inSlices.ts"
 import type { Scheduler } from "../../otp/Scheduler.ts"
@@ -249,7 +249,7 @@ const queueState = (
       const unnamed = [...losses.filter(({ table }) => ofAnyQueue.includes(table)), ...bySession.get(undefined) ?? []]
       const found = new Map<Loss, string | undefined>(unnamed.map((loss) => [loss, undefined]))
       for (const { clientId, number = 0 } of bySession.size === 0 ? [] : queues()) {
-        for (const loss of bySession.get(number) ?? []) found.set(loss, shownId(clientId))
+        for (const loss of bySession.get(number) ?? []) found.set(loss, shownClient(clientId))
         yield 1
       }
       return found

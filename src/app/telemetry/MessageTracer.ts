@@ -3,7 +3,7 @@
 // (W3C Trace Context). Subscribers get this property unchanged, so their spans belong to the same trace.
 // Invariant: the number of spans stays within the limit, however many messages ask for one.
 import { Context, Exit, Option, Tracer } from "effect"
-import { shownId } from "../../config/sessionIds.ts"
+import { shownId, shownTenant } from "../../config/sessionIds.ts"
 import type { OpenTelemetrySettings } from "../../config/openTelemetry.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { PublishTracer, TurnSource } from "../../metrics/PublishTimes.ts"
@@ -65,6 +65,8 @@ export class MessageTracer implements PublishTracer {
     span.attribute("messaging.operation.name", "publish")
     span.attribute("messaging.destination.name", message.topic)
     span.attribute("messaging.client.id", shownId(firstPublisher(message.publisher)))
+    const { tenant } = shownTenant(firstPublisher(message.publisher))
+    if (tenant !== undefined) span.attribute("emqttd.tenant", tenant)
     span.attribute("messaging.message.body.size", message.payloadLength)
     span.attribute("messaging.mqtt.qos", message.qos)
     span.attribute("emqttd.receivers", receivers)

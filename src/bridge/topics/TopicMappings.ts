@@ -5,7 +5,7 @@ import type { BridgeTopic } from "../../config/Settings.ts"
 import { controlCharacter, hasControl } from "../../mqtt/controlCharacters.ts"
 import type { QoS, SubscriptionRequest } from "../../mqtt/Packet.ts"
 import type { PublishLimits } from "../../mqtt/PublishDecoder.ts"
-import { levelsOf, matches } from "../../mqtt/Topic.ts"
+import { levelsOf, matches, validateTopicName } from "../../mqtt/Topic.ts"
 
 export interface Mapped {
   readonly topic: string
@@ -41,6 +41,16 @@ class Direction {
   map(topic: string): Mapped | undefined {
     const known = this.cache.get(topic)
     return known === undefined ? this.find(topic) : known ?? undefined
+  }
+
+  /** Returns the topic that a mapping turns into this one. */
+  sourceOf(topic: string): string | undefined {
+    for (const { entry, filter, from, to } of this.mappings) {
+      if (entry.filter === "" ? topic !== to : !topic.startsWith(to)) continue
+      const source = from + topic.slice(to.length)
+      if (matches(filter, source)) return source
+    }
+    return undefined
   }
 
   /** This is a method of its own, because its closure would make every call of `map` allocate memory. */
@@ -93,6 +103,8 @@ const errorHere = (limits: PublishLimits | undefined, topic: string): string | u
   return Buffer.byteLength(topic) > maximumTopicLength ? "is longer than connection.max_topic_length" : undefined
 }
 
+const fitting = (topic: string): string | undefined => validateTopicName(topic) ? topic : undefined
+
 export class TopicMappings {
   private readonly out: Direction
   private readonly in: Direction
@@ -114,6 +126,25 @@ export class TopicMappings {
   /** The topic in this broker. Undefined: no mapping takes the message. */
   toBroker(topic: string): Mapped | undefined {
     return this.in.map(topic)
+  }
+
+  /**
+   * The Response Topic of a message that `entry` sends: the topic there that comes back as this one. Undefined: it would
+   * be empty or too long.
+   */
+  responseToRemote(topic: string, entry: BridgeTopic): string | undefined {
+    const { localPrefix, remotePrefix } = entry
+    return fitting(
+      this.in.sourceOf(topic) ??
+        (topic.startsWith(localPrefix) ? remotePrefix + topic.slice(localPrefix.length) : topic)
+    )
+  }
+
+  /** The reverse, for a message that `entry` takes. The result always has a local prefix of the bridge. */
+  responseToBroker(topic: string, { localPrefix, remotePrefix }: BridgeTopic): string | undefined {
+    return fitting(
+      this.out.sourceOf(topic) ?? localPrefix + topic.slice(topic.startsWith(remotePrefix) ? remotePrefix.length : 0)
+    )
   }
 
   /**

@@ -127,6 +127,8 @@ const maxSets = 4_096
 
 interface RemoteTableOptions {
   readonly topicCache?: number | undefined
+  /** True if a group with this matching filter does not get the topic (router/hiddenTopics.ts). */
+  readonly hides?: (filter: string, topic: string) => boolean
   /** Called when a group appears, and when it is gone. */
   readonly onGroup?: (group: RemoteGroup, there: boolean) => void
   /** Called when the members of a group on some node have changed. */
@@ -429,6 +431,7 @@ export class RemoteTable {
       this.groupsByFilter.match(topic, foundGroups)
       for (const of of foundGroups) groups = groups.length === 0 ? of.groups : [...groups, ...of.groups]
       foundGroups.length = 0
+      if (topic.includes("/$")) groups = groups.filter(({ filter }) => this.options.hides?.(filter, topic) !== true)
     }
     return nodes.length === 0
       ? new RemoteMatches(this, noNumbers, noLevels, groups)

@@ -27,6 +27,7 @@ export type ClientIds = Pick<ReadonlySet<string>, "has">
 export interface LocalRouter
   extends Pick<Router, "durableSubscribers" | "levelOf" | "publishHere" | "publishTo" | "queues"> {
   match(topicName: TopicName): Pick<Matches, "forwardedRoutes">
+  hides?(filter: string, topic: string): boolean
   filters(): Iterable<string>
   sharedGroups(): Iterable<SharedGroup>
 }
@@ -86,6 +87,7 @@ export const makeRouteParts = (options: ClusterRoutesOptions, routing: Routing) 
   const { bus, post, topicCache } = options
   const table = new RemoteTable({
     topicCache,
+    hides: (filter, topic) => routing.router.hides?.(filter, topic) === true,
     onGroup: (group, there) => routing.remoteGroup(group, there),
     onMembers: ({ key }) => routing.router.queues.get(key)?.membersChanged()
   })

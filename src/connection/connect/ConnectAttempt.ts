@@ -17,6 +17,7 @@ import type { Auth, Connect } from "../../mqtt/Packet.ts"
 import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
 import type { ClientTrust } from "../../platform/ClientTrust.ts"
 import type { TcpSocket } from "../../platform/Tcp.ts"
+import { noMount } from "../../session/mountpoint.ts"
 import type { ConnectionServices } from "../ConnectionServices.ts"
 import { EnhancedAuth, type EnhancedStep } from "./EnhancedAuth.ts"
 import { requireToken, tokenMethod, TokenRenewal } from "./TokenRenewal.ts"
@@ -70,7 +71,7 @@ export class ConnectAttempt {
    */
   names: Pick<Subject, "clientId" | "userName">
   allowed: Allowed | undefined = undefined
-  mountpoint = ""
+  mount = noMount
   expiryMillis = 0
   keepAliveSeconds = 0
   passed = 0

@@ -8,7 +8,7 @@ import { checkedUserName } from "../../access/authentication/Authenticator.ts"
 import { distrustOf } from "../../access/certificates/distrustOf.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import { identityOf } from "../../access/tenants/identityOf.ts"
-import { isReservedClientId } from "../../config/sessionIds.ts"
+import { isReservedClientId, sessionIdOf } from "../../config/sessionIds.ts"
 import { ownBridgeAdvice } from "../../config/settingsWarnings.ts"
 import { markName } from "../../mqtt/bridgeMark.ts"
 import { controlCharacter, hasControl, haveControl } from "../../mqtt/controlCharacters.ts"
@@ -19,7 +19,14 @@ import { ReasonCode, reasonName, type Refusal } from "../../mqtt/ReasonCode.ts"
 import { hasMoreBytes, hasMoreLevels } from "../../mqtt/Topic.ts"
 import { revoked } from "../../platform/ClientTrust.ts"
 import type { ClientConnection } from "../../session/ClientConnection.ts"
-import { mountedConnect, mountpointFor, MountTranslation } from "../../session/mountpoint.ts"
+import {
+  fitsMount,
+  listenerMount,
+  mountedConnect,
+  mountpointFor,
+  MountTranslation,
+  tenantMount
+} from "../../session/mountpoint.ts"
 import { OutgoingAliases } from "../../session/outgoing/OutgoingAliases.ts"
 import type { Sessions } from "../../session/Sessions.ts"
 import type { Translation } from "../../session/Translation.ts"
@@ -227,7 +234,10 @@ function checkStillAllowed(attempt: ConnectAttempt): CheckResult {
 
 function checkGivenClientId({ allowed, clientId, connection }: ConnectAttempt): CheckResult {
   if (isReservedClientId(clientId)) {
-    return refuse(ReasonCode.ClientIdentifierNotValid, "the client id has U+001F after its first word, bridge or rule")
+    return refuse(
+      ReasonCode.ClientIdentifierNotValid,
+      "the client id has U+001F after its first word: bridge, rule or tenant"
+    )
   }
   return clientId === "" || hasMoreBytes(clientId, connection.services.settings.connection.maxClientIdLength)
     ? refuse(
@@ -237,12 +247,18 @@ function checkGivenClientId({ allowed, clientId, connection }: ConnectAttempt): 
     : undefined
 }
 
-/** `listeners.*.mountpoint` may have the client's names in it. */
+/** The mount point of a tenant replaces `listeners.*.mountpoint`, which may have the client's names in it. */
 function chooseMountpoint(attempt: ConnectAttempt): CheckResult {
-  const { clientId, listener, userName } = attempt
+  const { clientId, listener, tenant, userName } = attempt
+  if (tenant !== undefined) {
+    attempt.mount = tenantMount(tenant)
+    return hasMoreBytes(sessionIdOf(clientId, tenant), 65_535)
+      ? refuse(ReasonCode.ClientIdentifierNotValid, "the client id is too long for the name of its tenant")
+      : undefined
+  }
   const mounted = mountpointFor(listener.mountpoint, clientId, userName)
   if (mounted !== undefined) {
-    attempt.mountpoint = mounted
+    attempt.mount = listenerMount(mounted, listener.mountResponseTopic)
     return undefined
   }
   const setting = `listeners.${listener.name}.mountpoint`
@@ -273,12 +289,12 @@ function checkWillDestination(attempt: ConnectAttempt): CheckResult {
 }
 
 function mountWill(attempt: ConnectAttempt): CheckResult {
-  const { connect, mountpoint, userName } = attempt
-  if (hasMoreBytes(mountpoint + (connect.will?.topic ?? ""), 65_535)) {
+  const { connect, mount, userName } = attempt
+  if (connect.will !== undefined && !fitsMount(mount, connect.will)) {
     return refuse(ReasonCode.TopicNameInvalid, "the will topic is too long for the mount point")
   }
   attempt.connect = mountedConnect(
-    mountpoint,
+    mount,
     userName === connect.username ? connect : { ...connect, username: userName }
   )
   return undefined
@@ -368,11 +384,11 @@ export const resumeConnecting = (connection: ConnectingClient, attempt: ConnectA
 }
 
 const requestSession = (connection: ConnectingClient, attempt: ConnectAttempt, sessions: Sessions): void => {
-  const { connect, expiryMillis, mountpoint, names, subject } = attempt
+  const { connect, expiryMillis, mount, mount: { mountpoint }, names, subject } = attempt
   const { services } = connection
   connection.phase = Phase.Opening
   connection.mountpoint = mountpoint
-  if (mountpoint !== "") connection.translation = new MountTranslation(mountpoint, services.topics)
+  if (mountpoint !== "") connection.translation = new MountTranslation(mount, services.topics)
   connection.subject = subject
   connection.receiveMaximum = connect.receiveMaximum
   connection.aliases = OutgoingAliases.within(connect.topicAliasMaximum, services.settings.connection)

@@ -7,7 +7,6 @@ import { isStranger } from "../../access/isStranger.ts"
 import type { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import { announcedReceiveMaximum } from "../../config/sections/connection.ts"
-import { shownId } from "../../config/sessionIds.ts"
 import type { LimitsSettings } from "../../config/Settings.ts"
 import { limitAlertOf } from "../../ledger/limitAlertOf.ts"
 import { harmlessLimit } from "../../metrics/generalAlerts.ts"
@@ -585,7 +584,7 @@ export class Incoming implements PublishHandler, RateOwner {
       ? "their topic could not be rewritten or delayed"
       : undefined
     if (reason !== undefined) {
-      this.services.log.alerts.reportOfClient(refusedUntold, shownId(this.owner.sessionId), reason)
+      this.services.log.alerts.reportOfClient(refusedUntold, this.owner.sessionId, reason)
     }
   }
 

@@ -91,6 +91,7 @@ export const MessagesApi = group("messages", {
     description:
       "The broker treats a message like a PUBLISH of an MQTT client with the rights of the principal. With QoS 1 and 2 the response comes when the message is stored and the other nodes have it. The messages of a list are published in their order. If one of them is not valid, none is published.",
     roles: publishers,
+    forTenants: "Topics and Response Topics get the mount point of the tenant.",
     unaudited: "messages are traffic, and would displace the changes",
     combining: alone
   })),
@@ -106,6 +107,7 @@ export const MessagesApi = group("messages", {
     description:
       "Subscribes to each topic filter with the rights of the principal and sends the messages as server-sent events, or with accept: application/x-ndjson as lines of JSON. With retained=true the retained messages come first. A slow reader loses messages: the event dropped says how many. The event end gives the reason why the broker ends the stream.",
     roles: subscribers,
+    forTenants: "Filters get the mount point of the tenant, and its messages come without it.",
     combining: alone
   }))
 ])

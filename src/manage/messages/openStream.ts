@@ -6,7 +6,6 @@ import { setImmediate } from "node:timers"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
-import { sessionIdOf } from "../../config/sessionIds.ts"
 import { admitsPrincipal } from "../../http/principalLimits.ts"
 import { ownerOf } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
@@ -15,8 +14,9 @@ import type { Message } from "../../mqtt/Message.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
 import { matches, parseSharedFilter } from "../../mqtt/Topic.ts"
+import { withoutHidden } from "../../router/hiddenTopics.ts"
 import type { Subscription } from "../../router/Subscription.ts"
-import { mountedFilter } from "../../session/mountpoint.ts"
+import { type Mount, mountedFilter, unmountedResponseTopic } from "../../session/mountpoint.ts"
 import type { SessionUsage } from "../../session/SessionTallies.ts"
 import { validateSubscription } from "../../session/subscriptions/subscriptionRequests.ts"
 import { subscriptionCost } from "../../session/subscriptions/Subscriptions.ts"
@@ -24,7 +24,7 @@ import { sumOf } from "../../std/collections.ts"
 import type { Principal } from "../Principal.ts"
 import { type ManagedNode, oncePerNode } from "../server/ManagedNode.ts"
 import { MessageStream } from "./MessageStream.ts"
-import { type MessageError, settingsFor } from "./publishMessages.ts"
+import { type MessageError, mountOf, sessionIdOfPrincipal, settingsFor } from "./publishMessages.ts"
 
 export type StreamEntry =
   | {
@@ -84,6 +84,7 @@ export const openStream = async (
 export class StreamReader {
   private readonly node: ManagedNode
   private readonly principal: Principal
+  private readonly mount: Mount
   private readonly filters: ReadonlyArray<string>
   private readonly permissions: Permissions
   private readonly usage: SessionUsage
@@ -96,7 +97,8 @@ export class StreamReader {
     this.node = node
     this.principal = principal
     this.filters = filters
-    const subscriptions = sumOf(filters, (filter) => subscriptionCost(principal.mountpoint + filter))
+    this.mount = mountOf(node, principal)
+    const subscriptions = sumOf(filters, (filter) => subscriptionCost(this.mount.mountpoint + filter))
     this.usage = { owner: ownerOf(principal.subject), connections: 0, sessions: 0, subscriptions }
     const { rules, settings } = node.services
     this.permissions = new Permissions(rules, principal.subject, settings.authorization.cacheSize)
@@ -104,7 +106,8 @@ export class StreamReader {
 
   /** Returns the error if the principal may not subscribe. */
   async subscribe(withRetained: boolean): Promise<{ readonly error: MessageError } | undefined> {
-    const { node, principal: { mountpoint, subject }, filters } = this
+    const { node, mount: { mountpoint }, principal: { subject }, filters } = this
+    const sessionId = sessionIdOfPrincipal(this.principal)
     const { counters, log, retainer, router, scheduler } = node.services
     const settings = settingsFor(node, this.principal)
     const { maxSubscriptions } = settings.session
@@ -142,10 +145,9 @@ export class StreamReader {
       }
       if (granted === ReasonCode.NotAuthorized) {
         counters.subscriptions_denied_total++
-        const { clientId: client_id, userName: user_name } = subject
         log.warning(
           "subscription denied",
-          { client_id, user_name, topic_filter: filter, by: decision?.by },
+          { client_id: sessionId, user_name: subject.userName, topic_filter: filter, by: decision?.by },
           callerIsTold
         )
       }
@@ -157,7 +159,7 @@ export class StreamReader {
       return refused(ReasonCode.NotAuthorized, `${reasonName(ReasonCode.NotAuthorized)}: ${filter.slice(0, 200)}`)
     }
     const stream = new MessageStream({
-      clientId: sessionIdOf(subject.clientId),
+      clientId: sessionId,
       subscriptions,
       groups: node.services.groups,
       window: entriesAtOnce,
@@ -178,7 +180,7 @@ export class StreamReader {
     const isSubscribed = await new Promise<boolean>((resolve) => {
       const isTaken = router.subscribe(stream, subscriptions, (existed) => {
         for (const { filter, group } of withRetained ? subscriptions : []) {
-          if (group === undefined) stream.addRetained(retainer.cursor(filter))
+          if (group === undefined) stream.addRetained(withoutHidden(sessionId, filter, retainer.cursor(filter)))
         }
         resolve(existed !== undefined)
       })
@@ -287,7 +289,7 @@ export class StreamReader {
   private authorizerOf(decisions: ReadonlyArray<Decision>): ((topic: string) => boolean) | null {
     if (!decisions.some(({ filtered }) => filtered)) return null
     return (topic) => {
-      const own = unmountedTopic(this.principal.mountpoint, topic)
+      const own = unmountedTopic(this.mount.mountpoint, topic)
       const { filters, permissions } = this
       return permissions.delivers(own, own, 0) ||
         filters.some((one) => matches(parseSharedFilter(one)?.filter ?? one, own) && permissions.delivers(one, own, 0))
@@ -296,10 +298,13 @@ export class StreamReader {
 
   private entryOf(message: Message, isRetained: boolean): StreamEntry {
     const { clock, now } = this.node.services.scheduler
-    const { expiresAt, payload, properties, qos, receivedAt, topic } = message
+    const { expiresAt, payload, properties: inBroker, qos, receivedAt, topic } = message
+    const properties = inBroker?.responseTopic === undefined
+      ? inBroker
+      : { ...inBroker, responseTopic: unmountedResponseTopic(this.mount, inBroker.responseTopic) }
     return {
       _tag: "Message",
-      topic: unmountedTopic(this.principal.mountpoint, topic),
+      topic: unmountedTopic(this.mount.mountpoint, topic),
       payload,
       qos,
       retain: isRetained,

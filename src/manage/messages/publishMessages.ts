@@ -3,7 +3,7 @@
 // principal. A principal waits only for its own messages: a slow access rule holds up one request.
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
-import { sessionIdOf } from "../../config/sessionIds.ts"
+import { sessionIdOfClaim } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { publishLimitsOf } from "../../connection/ConnectionServices.ts"
 import { rateQuota } from "../../connection/publish/PublishRate.ts"
@@ -12,7 +12,7 @@ import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { callerIsTold, clientLimit } from "../../metrics/generalAlerts.ts"
 import { FrameReader } from "../../mqtt/FrameReader.ts"
-import { type Identity, Message, renamedMessage } from "../../mqtt/Message.ts"
+import { type Identity, Message } from "../../mqtt/Message.ts"
 import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { ProtocolError } from "../../mqtt/ProtocolError.ts"
 import { PublishDecoder } from "../../mqtt/PublishDecoder.ts"
@@ -20,6 +20,7 @@ import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { Task } from "../../otp/Scheduler.ts"
 import { type Acknowledgement, publishAcknowledged, PublishQueue } from "../../publish/PublishQueue.ts"
 import { AckMode, originOf } from "../../publish/Source.ts"
+import { listenerMount, type Mount, mountedMessage, tenantMount } from "../../session/mountpoint.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { BoundedMap } from "../../std/BoundedMap.ts"
 import { sumOf } from "../../std/collections.ts"
@@ -78,6 +79,19 @@ export const maxPublishList = ({ builtIn }: ManagedNode): number => builtIn.sett
 export const settingsFor = ({ builtIn, listeners }: ManagedNode, { subject }: Principal): Settings =>
   listeners.open.find(({ settings }) => settings.name === subject.listener)?.currentSettings ?? builtIn.settings()
 
+export const sessionIdOfPrincipal = ({ subject, tenant }: Principal): string =>
+  sessionIdOfClaim(subject.clientId, tenant ?? subject.tenant)
+
+/** The mount point of a tenant replaces that of the listener. */
+export const mountOf = (
+  { builtIn }: ManagedNode,
+  { mountpoint, subject, tenant = subject.tenant }: Principal
+): Mount => {
+  if (tenant !== undefined) return tenantMount(tenant)
+  const listener = builtIn.settings().listeners.find(({ name }) => name === subject.listener)
+  return listenerMount(mountpoint, listener?.mountResponseTopic === true)
+}
+
 interface PublishRequest {
   readonly settings: Settings
   readonly requested: ReadonlyArray<RequestedMessage>
@@ -91,6 +105,7 @@ class Publishing implements Task {
   private readonly parts: ReturnType<typeof partsOf>
   private readonly request: PublishRequest
   private readonly origin: Identity
+  private readonly mount: Mount
   private readonly decoder: PublishDecoder
   private readonly messages: Array<Message> = []
   private readonly results: Array<PublishedResult> = []
@@ -102,7 +117,8 @@ class Publishing implements Task {
   constructor(node: ManagedNode, request: PublishRequest) {
     const { principal, requested, settings } = this.request = request
     this.parts = partsOf(node)
-    this.origin = originOf(principal.subject, sessionIdOf(principal.subject.clientId))
+    this.origin = originOf(principal.subject, sessionIdOfPrincipal(principal))
+    this.mount = mountOf(node, principal)
     this.waiting = requested.length
     this.decoder = new PublishDecoder(node.services.topics, publishLimitsOf(settings))
   }
@@ -148,7 +164,8 @@ class Publishing implements Task {
 
   /** Returns false if the next turn has to go on. */
   private publishAll(): boolean {
-    const { request: { principal: { mountpoint, subject } }, messages, parts: { permissions, services } } = this
+    const { request: { principal: { subject } }, messages, mount: { mountpoint }, parts: { permissions, services } } =
+      this
     this.permissions ??= permissions.take(subject)
     this.queue ??= new PublishQueue(
       services,
@@ -170,10 +187,9 @@ class Publishing implements Task {
     const { parts: { services: { counters, log } }, request: { principal: { subject } } } = this
     if (denied !== undefined) {
       counters.messages_denied_total++
-      const { clientId, userName } = subject
       log.warning(
         "message denied",
-        { client_id: clientId, user_name: userName, topic: message.topic, by: denied.by },
+        { client_id: this.origin.clientId, user_name: subject.userName, topic: message.topic, by: denied.by },
         callerIsTold
       )
     }
@@ -184,7 +200,7 @@ class Publishing implements Task {
   }
 
   private read({ payload, properties, qos, retain, topic }: RequestedMessage): Message | MessageError {
-    const { request: { principal: { mountpoint }, settings: { connection } }, origin, parts: { services } } = this
+    const { request: { settings: { connection } }, origin, parts: { services } } = this
     const { topics } = services
     if (qos > connection.maximumQoS) {
       return { reasonCode: ReasonCode.QoSNotSupported, message: `connection.maximum_qos is ${connection.maximumQoS}` }
@@ -207,7 +223,7 @@ class Publishing implements Task {
       reader.push(written.buffer)
       reader.next()
       const message = this.decoder.decode(reader, 5, origin, this.now)
-      return mountpoint === "" ? message : renamedMessage(message, mountpoint + message.topic, topics)
+      return mountedMessage(this.mount, message, topics)
     } catch (error) {
       if (error instanceof ProtocolError) return { reasonCode: error.reasonCode, message: error.message }
       throw error
@@ -294,8 +310,12 @@ export class PrincipalPermissions {
 }
 
 /** Undefined if making the permissions again costs nothing, or if the principal has rules of its own. */
-const keyOf = ({ address, by, claims, clientId, listener, rules, superuser, userName }: Subject): string | undefined =>
-  superuser || rules !== undefined ? undefined : JSON.stringify([clientId, userName, address, listener, by, claims])
+const keyOf = (
+  { address, by, claims, clientId, listener, rules, superuser, tenant, userName }: Subject
+): string | undefined =>
+  superuser || rules !== undefined
+    ? undefined
+    : JSON.stringify([clientId, userName, address, listener, by, claims, tenant])
 
 const rememberedAtMost = 10_000
 
@@ -371,10 +391,10 @@ export class PrincipalRates {
     return { setting, waitMillis }
   }
 
-  private bucketsOf({ keyName, subject }: Principal, rates: Rates, now: number): Buckets {
+  private bucketsOf(principal: Principal, rates: Rates, now: number): Buckets {
     const messageRate = rates.messageRate || Infinity
     const byteRate = rates.byteRate || Infinity
-    const key = `${keyName !== undefined ? "key" : "user"} ${subject.clientId}`
+    const key = `${principal.keyName !== undefined ? "key" : "user"} ${sessionIdOfPrincipal(principal)}`
     const known = this.byPrincipal.get(key)
     const isValid = known?.messages.sets(messageRate, rates.messageBurst) === true &&
       known.bytes.sets(byteRate, rates.byteBurst)

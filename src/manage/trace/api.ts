@@ -12,6 +12,8 @@ import { Forbidden } from "../Principal.ts"
 export const TraceQuery = Schema.Struct({
   /** A client id. The request names one of client, topic and address. */
   client: Schema.optional(Schema.String),
+  /** The tenant of that client. */
+  tenant: Schema.optional(Schema.String),
   /** A topic filter. */
   topic: Schema.optional(Schema.String),
   /** An address or a network. */

@@ -12,10 +12,10 @@ import { ask, inHelp, nodeClient, printsJson } from "../ctl/subcommand.ts"
 const arrows = { received: "->", sent: "<-", event: "  ", trace: "  " } as const
 
 /** An arrow to the right is a packet from the client to the broker. */
-const lineOf = ({ at, by_text, client_id, kind, name, peer, text }: TraceLine): string => {
+const lineOf = ({ at, by_text, client_id, kind, name, peer, tenant, text }: TraceLine): string => {
   const time = new Date(at).toISOString().slice(11, 23)
   if (kind === "trace") return `${time}  ${plain(text)}`
-  const who = client_id === "" ? peer : client_id
+  const who = client_id === "" ? peer : tenant === undefined ? client_id : `${client_id} (tenant ${tenant})`
   const what = kind === "event" ? plain(by_text ? `${text}: ${by_text}` : text) : `${name} ${plain(text)}`.trimEnd()
   return `${time}  ${plain(who)} ${arrows[kind]} ${what}`
 }
@@ -38,7 +38,16 @@ const follow = (subject: TraceSubject, argument: string, about: string, descript
       Flag.withDescription("Show payloads only by their size, or also the first 1,024 bytes as text or hex"),
       Flag.withDefault("size")
     ),
-    seconds: numberFlag("seconds", "N", "End after N seconds, at most 3,600 (default: 600)")
+    seconds: numberFlag("seconds", "N", "End after N seconds, at most 3,600 (default: 600)"),
+    ...subject === "client"
+      ? {
+        tenant: Flag.String("tenant").pipe(
+          Flag.withMetavar("NAME"),
+          Flag.withDescription("The tenant of the client"),
+          Flag.withDefault(undefined)
+        )
+      }
+      : {}
   }, ({ value, ...options }) =>
     Effect.gen(function* () {
       const format = (yield* printsJson) ? JSON.stringify : lineOf

@@ -55,6 +55,9 @@ const filterOf = Effect.fnUntraced(function* (query: TraceQuery) {
   if (subject === undefined || other !== undefined) {
     return yield* new Invalid({ message: "name one of client, topic and address" })
   }
-  const filter = TraceFilter.of(subject, query[subject] ?? "")
+  if (query.tenant !== undefined && subject !== "client") {
+    return yield* new Invalid({ message: "tenant: it needs client. For all its messages, follow tenants/NAME/#" })
+  }
+  const filter = TraceFilter.of(subject, query[subject] ?? "", query.tenant)
   return filter ?? (yield* new Invalid({ message: `${subject}: ${JSON.stringify(query[subject])} is not valid` }))
 })

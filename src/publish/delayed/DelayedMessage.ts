@@ -1,5 +1,4 @@
 // One message that waits for its time, and its record in the store. The record also carries it to another node.
-import { shownId } from "../../config/sessionIds.ts"
 import { messageOwner, type Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
@@ -57,7 +56,7 @@ export class DelayedMessage {
     this.retain = message.retain
     this.payloadLength = message.payloadLength
     this.publisher = message.publisher
-    this.userName = storedSubject(by ?? "", shownId(message.publisher)).subject.userName
+    this.userName = storedSubject(by ?? "", message.publisher).subject.userName
     this.owner = messageOwner(message)
     this.bytes = storedSize(message) + (by?.length ?? 0)
   }

@@ -5,9 +5,7 @@
 // that were acknowledged before, here or on another node.
 import { Cause, Effect } from "effect"
 import { randomInt } from "node:crypto"
-import { nobodyKnown } from "../../access/rules/Rule.ts"
 import type { DelayedSettings } from "../../config/Settings.ts"
-import { shownId } from "../../config/sessionIds.ts"
 import type { Ledger } from "../../ledger/Ledger.ts"
 import { reserveOf, Tally } from "../../ledger/Tally.ts"
 import type { Alerting } from "../../metrics/AlertKind.ts"
@@ -31,7 +29,7 @@ import type { Journal } from "../../store/Journal.ts"
 import { keepingLimit } from "../alerts.ts"
 import { type PublishResult, refusedForOwner, refusedWith, unstorable } from "../publish.ts"
 import { AckMode, type Source } from "../Source.ts"
-import { subjectText } from "../storedSubject.ts"
+import { subjectOfSession, subjectText } from "../storedSubject.ts"
 import {
   decodeDelayed,
   type DelayedContent,
@@ -133,7 +131,7 @@ export class DelayedMessages {
   /** The last step of `publish` for a delayed message. */
   keep(message: Message, { ackMode, mountpoint, permissions }: Source, dueAt: number): PublishResult {
     const { counters, journal, retainer } = this.parts
-    const subject = permissions === null ? undefined : permissions.subject ?? nobodyKnown(shownId(message.publisher))
+    const subject = permissions === null ? undefined : permissions.subject ?? subjectOfSession(message.publisher)
     const by = subject && subjectText(subject, mountpoint, message)
     const id = [digits(Math.floor(message.receivedAt), 9), digits(++this.serial, 5), this.idEnding].join("")
     const delayed = new DelayedMessage(id, { dueAt, message, by })

@@ -175,7 +175,7 @@ export class DelayedPublisher extends Actor implements Timed {
     invariant(delayed.record !== undefined, "a message is taken only with its record")
     const { by, message: kept } = decodeDelayed(delayed.record, topics)
     const { mark, payload, properties, publisher, qos, retain, topicName: topic } = kept
-    const { mountpoint, subject: before } = storedSubject(by ?? "", shownId(publisher))
+    const { mountpoint, subject: before } = storedSubject(by ?? "", publisher)
     const subject = { ...before, owner: delayed.owner, superuser: isStillSuperuser(before) }
     const permissions = by === undefined ? null : new Permissions(rules, subject, 0)
     const origin = by === undefined ? kept.origin : originOf(subject, publisher)

@@ -150,7 +150,7 @@ export const deniedSubscriptions = (
     if (sourceFailed === true) deniedByFailure.add(connection)
     services.counters.subscriptions_denied_total++
     services.log.warning("subscription removed: denied now", {
-      client_id: subject.clientId,
+      client_id: connection.sessionId,
       user_name: subject.userName,
       topic_filter: topicFilter,
       by,

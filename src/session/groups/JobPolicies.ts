@@ -5,7 +5,7 @@
 // poison message takes no other job with it. One batch removes a job from its member, and stores it for its group or as
 // a dead letter.
 import type { GroupPolicy } from "../../config/sections/router.ts"
-import { isOfClient, shownId } from "../../config/sessionIds.ts"
+import { clientKeyOf, isOfClient, shownClient } from "../../config/sessionIds.ts"
 import type { Finding } from "../../metrics/Alerts.ts"
 import { raisedBeside } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -161,10 +161,10 @@ export class JobPolicies implements Jobs {
       if (job === undefined || policy === undefined) continue
       const isAway = !session.connected && now - session.leftAt >= Math.min(policy.ackTimeoutMillis, awayMillis)
       if (!isAway && job.failures < (policy.maxDeliveries || Infinity)) continue
-      const clientId = shownId(session.clientId)
-      const message = `${clientId} has not completed a job of ${job.key} in ${counted(job.failures, "attempt")}` +
+      const subject = shownClient(session.clientId)
+      const message = `${subject} has not completed a job of ${job.key} in ${counted(job.failures, "attempt")}` +
         `${isAway ? ", and is away" : ""}. The job has QoS 2, so no other member may get it.`
-      yield { kind: jobStuck, subject: clientId, clientId, message }
+      yield { kind: jobStuck, subject, clientId: clientKeyOf(session.clientId), message }
     }
   }
 

@@ -2,7 +2,6 @@
 // session reports the events of its life here. Without a cluster, no session has this part. The methods run in the
 // session's turn, but the registry calls `outdate` and `applyRecord` in its own.
 // Invariant: no client resumes an outdated session, and its will is published only to replace its own retained status.
-import { shownId } from "../../config/sessionIds.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
 import type { MessageId } from "../../router/RemoteRoutes.ts"
 import type { SessionRow } from "../../store/Engine.ts"
@@ -213,7 +212,7 @@ export class SessionMove {
     const hasMoved = this.sentTo !== "" || this.isLeaving || this.reconciler.hasDatabase
     if (!hasMoved && session.expiryMillis > 0 && this.token >= endedBefore) {
       session.services.log.warning("cluster: the client has a newer session, which gets the queue of this one", {
-        client_id: shownId(session.clientId)
+        client_id: session.clientId
       }, sessionReplaced)
     }
     // Other nodes have kept no messages for it since the client left. So later positions say nothing about what it has.

@@ -213,8 +213,8 @@ export class Outlet implements Task {
 
 /** A connected client as a trace sees it. */
 export interface FollowedClient {
-  /** "" until CONNECT was read. */
-  readonly clientId: string
+  /** "" until CONNECT was read. It has the tenant once authentication has named one. */
+  readonly sessionId: string
   readonly remoteAddress: string
   readonly version: ProtocolVersion
   readonly mountpoint: string

@@ -2,8 +2,8 @@
 // client takes them, so the limits of the queue never drop them. Plain state of one Outgoing.
 // Invariant: a durable session records its position in the batch of the deliveries that have moved it.
 import { Effect } from "effect"
-import { shownId } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
+import { isHiddenFrom } from "../../router/hiddenTopics.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { StreamBookmark, Subscription } from "../../router/Subscription.ts"
 import type { Waiter } from "../../store/Journal.ts"
@@ -72,7 +72,8 @@ export class StreamReaders {
       position,
       until: bookmark.until,
       owner: session.owner,
-      delivers: (message) => this.delivers(message, route, access?.()),
+      delivers: (message) =>
+        !isHiddenFrom(session.clientId, filter, message.topic) && this.delivers(message, route, access?.()),
       wake: () => session.wake()
     })
     this.byFilter.set(topicFilter, { subscription, bookmark, route, cursor, noted: position.changes, hasEnded: false })
@@ -109,6 +110,7 @@ export class StreamReaders {
       for (; left > 0 && mayDraw(reader.route); left--) {
         const message = this.nextOf(reader, accepts)
         if (message === undefined) break
+        if (isHiddenFrom(this.session.clientId, reader.subscription.filter, message.topic)) continue
         if (!this.isOwn(message, reader.route)) send(message, reader.route)
       }
       this.notePosition(reader)
@@ -188,7 +190,7 @@ export class StreamReaders {
     const { name: stream } = reader.bookmark
     // Damage has an alert of its own.
     if (reason === "expired" && isCleared !== true && this.durable !== null && reader.route.qos > 0) {
-      log.alerts.reportOfClient(readerBehind, shownId(clientId), stream)
+      log.alerts.reportOfClient(readerBehind, clientId, stream)
     }
     log.about(clientId, "warning", "stream: a reader has missed messages", {
       client_id: clientId,

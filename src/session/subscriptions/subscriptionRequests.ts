@@ -12,7 +12,7 @@ import { isShared, type Subscription } from "../../router/Subscription.ts"
 import { awaitedPermissions, type ClientIdentity, isSameClient, ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import { AdministratorRequest, type Requester, type SessionCommand } from "../ClientConnection.ts"
 import type { HeldAck } from "../HeldAcks.ts"
-import { unmountedFilter } from "../mountpoint.ts"
+import { isWithinTenant, unmountedFilter } from "../mountpoint.ts"
 import type { SessionMove } from "../move/SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
@@ -231,6 +231,10 @@ export const grantSubscriptions = (
     const plain = validateSubscription(services.settings, request, packet.subscriptionIdentifier)
     if (typeof plain === "number") {
       reasonCodes.push(refuse(services, clientId, request, plain))
+      continue
+    }
+    if (!isWithinTenant(clientId, plain.filter)) {
+      reasonCodes.push(refuse(services, clientId, request, ReasonCode.NotAuthorized))
       continue
     }
     const { topicFilter } = request.stream ?? plain

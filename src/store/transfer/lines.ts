@@ -2,7 +2,7 @@
 // with one key, which names its kind. Infinity becomes null, because JSON does not have it; bytes are base64. A
 // delivery includes its message, so no line depends on another.
 import { Option, Schema } from "effect"
-import { shownId } from "../../config/sessionIds.ts"
+import { clientKeyOf } from "../../config/sessionIds.ts"
 import { maxWorkers } from "../../config/workerSettings.ts"
 import type {
   DeliveryRow,
@@ -131,7 +131,8 @@ export const sessionLine = (
 ): Line => ({
   session: {
     session,
-    client_id: shownId(clientId),
+    // With a tenant this is the id of the session, so that no version imports it as a client of the operator.
+    client_id: clientKeyOf(clientId),
     expiry_millis: endless(expiryMillis),
     expires_at: endless(expiresAt),
     connected,

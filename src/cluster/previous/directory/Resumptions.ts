@@ -3,7 +3,7 @@
 // (StopLists.ts). Plain code in the cluster's turns.
 // Invariant: around a planned stop and among workers, such a client gets a new session only if no awaited member may have its session
 // and every peer has said that it has none.
-import { isOfClient, shownId } from "../../../config/sessionIds.ts"
+import { isOfClient } from "../../../config/sessionIds.ts"
 import type { Claimed, ClaimRequest } from "../../../session/move/RemoteSessions.ts"
 import { sessionReplaced } from "../../../session/alerts.ts"
 import { FrameKind } from "../../Bus.ts"
@@ -152,7 +152,7 @@ export class Resumptions {
     if (overdue !== undefined) {
       counters.sessions_overdue_total++
       log.warning("cluster: client gets a new session, because a node is not back in time", {
-        client_id: shownId(clientId),
+        client_id: clientId,
         node: overdue.name,
         limit: "cluster.restart_timeout"
       }, sessionReplaced)

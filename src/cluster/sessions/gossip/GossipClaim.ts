@@ -1,7 +1,7 @@
 // The claim of one CONNECT, from top to bottom: find the session in the index or by a poll, and fetch it from its holder.
 // A clean start ends it instead. Plain code in the cluster's turns. Owned by GossipOwnership.
 // Invariant: a client that wants to resume gets a new session only if no member has one, or that member is overdue.
-import { isOfClient, shownId } from "../../../config/sessionIds.ts"
+import { isOfClient } from "../../../config/sessionIds.ts"
 import { sessionReplaced } from "../../../session/alerts.ts"
 import type { Claimed, ClaimRequest, SessionState } from "../../../session/move/RemoteSessions.ts"
 import { isSuperseded } from "../../../session/move/WaitingConnects.ts"
@@ -150,7 +150,7 @@ export class GossipClaim {
     if (!this.waitsForMembers) return
     counters.sessions_overdue_total++
     log.warning("cluster: client gets a new session, because a node is not back in time", {
-      client_id: shownId(clientId),
+      client_id: clientId,
       node: entries[0]?.node
     }, sessionReplaced)
   }
