@@ -198,6 +198,8 @@ export interface BrokerSettings {
     readonly deny?: ReadonlyArray<string> | undefined
     /** A prefix for all topics of these clients. The broker adds it to the topics that they send and removes it from those that they receive. So several groups of clients can share a broker without seeing each other's messages. %c or ${clientid} is the client id, %u or ${username} the user name; a "/" must follow, as in "users/%u/". A client is rejected (CONNACK 0x85 or 0x86; 3.x: 2 or 4) if that name contains /, + or #, or would make the prefix begin with $, as the user $SYS would with "%u/". */
     readonly mountpoint?: string | undefined
+    /** Whether the Response Topic of MQTT 5 gets the mount point too. Then a reply reaches the client that has asked, and no client can aim it at another mount point. Leave it off if your services add the prefix themselves. */
+    readonly mount_response_topic?: boolean | undefined
     /** The zone whose limits apply to these clients; see [zones]. */
     readonly zone?: string | undefined
     /** How these clients authenticate: a list as in authentication.links. ["password_file"] requires a password on this listener, whatever other listeners do. Empty = authentication.links. SCRAM is offered if the list has "users" or is empty. */
@@ -547,6 +549,8 @@ export interface BrokerSettings {
     readonly max_hops?: number | undefined
     /** Whether messages keep their retain flag on the way out. false: messages and the status go to the remote broker without RETAIN, for brokers that refuse it. */
     readonly outgoing_retain?: boolean | undefined
+    /** Whether the Response Topic of MQTT 5 gets the prefixes of the topics too. Then a reply finds its way back, and the remote broker cannot aim it outside of local_prefix. Leave it off if your services change the prefix themselves. */
+    readonly map_response_topic?: boolean | undefined
     /** A topic here that shows whether this bridge is connected: "1" or "0", retained. "" = none. */
     readonly local_status_topic?: string | undefined
     /** A status topic at the remote broker: "0" is the will of the bridge. "" = none. */
