@@ -367,6 +367,8 @@ export interface BrokerSettings {
   readonly streams?: Named<{
     /** The topic filters of the messages that the stream keeps. Required. */
     readonly filters?: ReadonlyArray<string> | undefined
+    /** Keeps a separate history for each tenant. The filters are then topics as tenants see them, and all limits apply to each tenant. Tenants can read only such streams. */
+    readonly per_tenant?: boolean | undefined
     /** Older messages are deleted, "1s" to "3650d". "never" = only max_bytes applies. */
     readonly max_age?: string | number | undefined
     /** The size of the stream on each node, "1MiB" to "16TiB". Above it, the oldest messages are deleted. The workers of a node share it. */

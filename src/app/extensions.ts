@@ -55,7 +55,7 @@ export const listExtensions = Effect.fnUntraced(function* (
     noun: "stream",
     isNeeded: () => true,
     prepare: Effect.succeed(services.streams),
-    metrics: (streams) => streamFamilies(streams.all())
+    metrics: (streams) => streamFamilies(streams)
   })
   const plugins = yield* LazyExtension.make<Plugins>({
     noun: "plugin",

@@ -2,6 +2,7 @@
 // actors in the supervision tree. No client and no other node is connected yet.
 import { Cause, Effect, FiberSet, type Scope } from "effect"
 import { superuserCheck } from "../access/authentication/Authentication.ts"
+import { keyOfTenant } from "../access/tenants/Tenant.ts"
 import { slowdownOf, tickMillis, tickMillisAt } from "../config/crowding.ts"
 import { type ConnectionServices, publishLimitsOf } from "../connection/ConnectionServices.ts"
 import { OwnerRates } from "../connection/publish/PublishRate.ts"
@@ -102,7 +103,7 @@ export const startCore = Effect.fn("startCore")(function* (
     () => sessions.subscriptions()
   )
   clusteredNode?.routes.use(router)
-  const streams = yield* startStreams(foundation, store, router)
+  const streams = yield* startStreams(parts, router)
   const services = makeServices(parts, { wheel, retainer, router, groups, streams }, () => sessions.all())
   groups.changePolicies(foundation.settings.shared.groups)
   const sparkplug = () => parts.access.builtIn.settings().sparkplug
@@ -214,6 +215,7 @@ const makeServices = (
     rules: rules.inForce,
     authentication: authentication.inForce,
     tenants: builtIn.tenants,
+    removals: builtIn.removals,
     scram: builtIn.scram,
     clientCertificates: builtIn.clientCertificates,
     isStillSuperuser: superuserCheck(authentication.inForce, builtIn.scram, () => builtIn.settings().auth_users.key),
@@ -257,10 +259,10 @@ const makeServices = (
  * readers ends with the scope.
  */
 const startStreams = Effect.fnUntraced(function* (
-  { clock, ledger, log, settings }: Foundation,
-  { engine, journal }: DurableStore,
+  { access, foundation: { clock, ledger, log, settings }, store: { engine, journal } }: CoreParts,
   router: Router
 ) {
+  const { removals, tenants } = access.builtIn
   const run = yield* FiberSet.makeRuntime()
   const reportDefect = (cause: Cause.Cause<never>) =>
     Effect.sync(() =>
@@ -272,8 +274,11 @@ const startStreams = Effect.fnUntraced(function* (
   }
   // oxlint-disable-next-line no-restricted-properties -- The timestamps of streams are calendar time.
   const clocks = { now: () => Date.now(), steadyNow: () => clock.now() }
-  const limits = { ledger, memoryLimit: queueMemory(settings) }
-  return new Streams({ ...clocks, ...limits, node: settings.node.name, router, journal, engine, log, fork })
+  const limits = { ledger, memoryLimit: queueMemory(settings), removals, tenants }
+  const streams = new Streams({ ...clocks, ...limits, node: settings.node.name, router, journal, engine, log, fork })
+  tenants.changed.listen(({ before }) => before && streams.ofTenants.follow(keyOfTenant(before)))
+  removals.learned.listen(() => streams.topics.forget())
+  return streams
 })
 
 /** Deletes old messages, and lets readers look for nodes that have come back. */

@@ -14,7 +14,7 @@ import { isForBridge } from "../router/Subscription.ts"
 import type { ClientConnection, ConnectionEvent, SessionHandle } from "../session/ClientConnection.ts"
 import { mountedFilter, mountUnsubscribe } from "../session/mountpoint.ts"
 import type { SubscribingHook } from "../session/SessionServices.ts"
-import { withStreamRequests } from "../session/streams/streamRequests.ts"
+import { hasStreams, withStreamRequests } from "../session/streams/streamRequests.ts"
 import { invariant } from "../std/invariant.ts"
 import { isStreamFilter, parseStreamFilter } from "../stream/streamFilter.ts"
 import type { ConnectionServices } from "./ConnectionServices.ts"
@@ -217,8 +217,8 @@ const toUnsubscribe = (written: string, client: Requester, { subscriptions }: Se
 }
 
 /** Returns "" if there is none. */
-const innerFilter = (topicFilter: string, { services: { streams } }: Requester): string => {
-  const isOfStream = streams.declared.length > 0 && isStreamFilter(topicFilter)
+const innerFilter = (topicFilter: string, { services: { streams }, subject }: Requester): string => {
+  const isOfStream = hasStreams(streams, subject.tenant) && isStreamFilter(topicFilter)
   return (isOfStream ? parseStreamFilter(topicFilter) : parseSharedFilter(topicFilter))?.filter ?? ""
 }
 

@@ -7,6 +7,7 @@ import { banKind } from "../access/bans/Bans.ts"
 import { certificateUseKind } from "../access/certificates/CertificateUses.ts"
 import { clientCertificateKind } from "../access/certificates/ClientCertificates.ts"
 import { keyKind } from "../access/keys/ApiKeys.ts"
+import { userRemovalKind } from "../access/removal/UserRemoval.ts"
 import { ruleKind } from "../access/rules/RuleDatabase.ts"
 import { scramKind } from "../access/scram/Scram.ts"
 import { tenantKind } from "../access/tenants/Tenant.ts"
@@ -23,6 +24,7 @@ export const recordKinds: ReadonlyArray<RecordKind> = [
   revisionKind,
   tenantKind,
   userKind,
+  userRemovalKind,
   keyKind,
   accountKind,
   loginKind,

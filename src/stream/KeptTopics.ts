@@ -36,6 +36,7 @@ const keepMillis = 60 * 60_000
 /** A full tree starts anew at this age, so that old topics do not keep new ones out. */
 const renewMillis = 10 * 60_000
 const blocksAtOnce = 16
+const streamsAtOnce = 200
 const itemsPerStep = 128
 const anyClock = { toSteady: 0, correction: 0 }
 
@@ -137,8 +138,10 @@ class Tree {
   wasFull = false
   private bytes = 0
   private readonly maxBytes: number
+  private readonly isRemoved: Parts["isRemoved"]
 
-  constructor(maxBytes: number, madeAt: number) {
+  constructor(maxBytes: number, madeAt: number, isRemoved: Parts["isRemoved"]) {
+    this.isRemoved = isRemoved
     this.maxBytes = maxBytes
     this.madeAt = madeAt
   }
@@ -160,10 +163,11 @@ class Tree {
       if (offset >= end) return
       if (next < items.length && first + items.index(next) < end && items.haveSameTopic(at, next)) continue
       const time = items.time(at) - behind
-      const value = time < oldestAllowed ? undefined : this.valueOf(of, items.topic(at), time, run)
+      const [topic, { payload, publisher }] = [items.topic(at), new StreamMessage(items, at, anyClock)]
+      const isGone = time < oldestAllowed || this.isRemoved({ topic, publisher, receivedAt: time })
+      const value = isGone ? undefined : this.valueOf(of, topic, time, run)
       run = 0
       if (value === undefined || value.offset > offset) continue
-      const { payload } = new StreamMessage(items, at, anyClock)
       this.bytes -= value.start.length
       value.start = payload.toString("latin1", 0, shortValueBytes)
       this.bytes += value.start.length
@@ -289,8 +293,10 @@ const noteAge = ({ at, of: { oldest }, offset }: KeptValue): void => {
   oldest.at = Math.min(oldest.at, at)
 }
 
-interface Parts extends Pick<StreamParts, "log" | "steadyNow"> {
+interface Parts extends Pick<StreamParts, "isRemoved" | "log" | "steadyNow"> {
   readonly streams: () => ReadonlyArray<Stream>
+  /** The parts of tenants are not read ahead. */
+  readonly ofTenants: () => Iterable<Stream>
   readonly segments: SegmentReader
   readonly fork: Sources["fork"]
 }
@@ -342,6 +348,11 @@ export class KeptTopics {
     return false
   })
 
+  /** The next request reads the logs anew. */
+  forget(): void {
+    this.tree = undefined
+  }
+
   onSecond(): void {
     if (this.pass !== undefined) return
     const streams = this.parts.streams()
@@ -380,7 +391,7 @@ export class KeptTopics {
   private startPass(): Pass {
     const { fork, log, steadyNow } = this.parts
     const pass = this.pass = { ended: Deferred.makeUnsafe<void>(), isWanted: false, isLong: false }
-    const tree = this.tree ??= new Tree(this.maxBytes, steadyNow())
+    const tree = this.tree ??= new Tree(this.maxBytes, steadyNow(), this.parts.isRemoved)
     this.hasFailed = false
     const fail = (reason: unknown) =>
       Effect.sync(() => {
@@ -400,7 +411,8 @@ export class KeptTopics {
     yield* inTimeSlices(tree.sweep())
     const ends = new Map<ReadLog, number>()
     const unread: Array<{ readonly of: ReadLog; readonly segment: Segment }> = []
-    for (const stream of this.parts.streams()) {
+    for (const [index, stream] of [...this.parts.streams(), ...this.parts.ofTenants()].entries()) {
+      if (index % streamsAtOnce === streamsAtOnce - 1) yield* Effect.sleep(0)
       for (const log of [...stream.logs.values()]) {
         const oldest = { offset: Infinity, at: Infinity }
         const of = getOrInsert(tree.logs, log, () => ({ stream, log, end: 0, oldest }))

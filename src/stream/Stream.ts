@@ -3,7 +3,9 @@
 // It may also have the closed logs that other members have handed over, and tombstones of lost logs.
 // Invariant: the acknowledgement of a message with QoS 1 or 2 waits for the batch that has it.
 import { randomBytes } from "node:crypto"
+import type { Published } from "../access/removal/Removals.ts"
 import type { StreamSettings } from "../config/Settings.ts"
+import { type TenantKey, tenantNameOf } from "../config/tenantNames.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { qos0Dropped, raisedBeside } from "../metrics/generalAlerts.ts"
 import type { Message } from "../mqtt/Message.ts"
@@ -14,6 +16,7 @@ import { sum, sumOf } from "../std/collections.ts"
 import { historyShortened, historyTrimmed } from "./alerts.ts"
 import { newLogRow, tombstoneOf } from "./log/records.ts"
 import { keptAt, type LogParts, StreamLog } from "./log/StreamLog.ts"
+import { shownStream, tenantOfStream } from "./tenantStreamNames.ts"
 
 /** The head stays within a buffer of 4 MiB. */
 const maxSegmentBytes = 4 * 1024 * 1024 - 64 * 1024
@@ -33,6 +36,8 @@ const maxTombstones = 64
 
 export interface StreamParts extends LogParts {
   readonly log: EventLog
+  /** True for a message of a removed tenant. No reader gets it. */
+  readonly isRemoved: (message: Published) => boolean
 }
 
 /** Gets the offset of the first matching message. That message may not be committed yet. */
@@ -55,11 +60,16 @@ export class StreamTotals {
 
 export class Stream implements Subscriber {
   readonly name: string
+  /** The name in the settings. */
+  readonly shownName: string
+  /** Only for a tenant's part of a stream: the tenant, and the declared stream (TenantStreams.ts). */
+  readonly tenant: TenantKey | undefined
+  readonly whole: Stream | undefined
   /** The router counts only subscribers with the id of a client as clients. */
   readonly clientId: string
   readonly connected = true
   readonly durable: object | null
-  readonly totals = new StreamTotals()
+  readonly totals: StreamTotals
   /** Undefined if the settings do not have the stream any more. Its messages then expire by their last limits. */
   settings: StreamSettings | undefined = undefined
   readonly logs = new Map<string, StreamLog>()
@@ -81,8 +91,12 @@ export class Stream implements Subscriber {
   private segmentBytes = maxSegmentBytes
   private readonly watchers = new TopicTrie<Set<Watcher>>()
 
-  constructor(name: string, parts: StreamParts) {
+  constructor(name: string, parts: StreamParts, whole?: Stream) {
     this.name = name
+    this.shownName = shownStream(name)
+    this.tenant = tenantOfStream(name)
+    this.whole = whole
+    this.totals = whole?.totals ?? new StreamTotals()
     this.clientId = `rule:stream:${name}`
     this.durable = parts.journal.enabled ? this : null
     this.parts = parts
@@ -90,6 +104,20 @@ export class Stream implements Subscriber {
 
   get bytes(): number {
     return sumOf(this.logs.values(), ({ bytes }) => bytes)
+  }
+
+  get headBytes(): number {
+    return this.own?.head.bytes ?? 0
+  }
+
+  /** For the log. */
+  get fields() {
+    return { stream: this.shownName, tenant: this.tenant && tenantNameOf(this.tenant) }
+  }
+
+  /** A member that is lost with its store takes the parts of all tenants with it. So they share its tombstone. */
+  get readableLogs(): ReadonlyArray<StreamLog> {
+    return [...this.logs.values(), ...[...this.whole?.logs.values() ?? []].filter(({ row }) => row.isTombstone)]
   }
 
   /** Readers that begin get no message from before this time of the broker's clock. */
@@ -162,6 +190,10 @@ export class Stream implements Subscriber {
     this.revision++
   }
 
+  freeHead(): void {
+    if (!this.isStoreFull) this.own?.freeHead()
+  }
+
   isSpare(log: StreamLog): boolean {
     return this.hasSpareLog && log === this.own && log.bytes === 0
   }
@@ -212,9 +244,9 @@ export class Stream implements Subscriber {
     this.ownLog().skip(this.parts.now())
     const reason = this.parts.journal.failing?.message ?? "the store is full"
     if (!topicName.isSystem) {
-      this.parts.log.alerts.report(qos0Dropped, `stream:${this.name}`, "the store takes no changes")
+      this.parts.log.alerts.report(qos0Dropped, `stream:${this.shownName}`, "the store takes no changes")
     }
-    this.parts.log.warning("stream: message with QoS 0 not kept", { stream: this.name, topic, reason }, raisedBeside)
+    this.parts.log.warning("stream: message with QoS 0 not kept", { ...this.fields, topic, reason }, raisedBeside)
   }
 
   /** See `Journal.beforeBatch`. */
@@ -278,11 +310,17 @@ export class Stream implements Subscriber {
     const messages = log.deleteOldest()
     this.totals.deletedForSpace += messages
     this.sizeSegments()
-    this.parts.log.about(this.name, "warning", "stream: the store is short of space, the oldest messages are deleted", {
-      stream: this.name,
-      messages,
-      deleted_total: this.totals.deletedForSpace
-    }, isRecent ? historyTrimmed : historyShortened)
+    this.parts.log.about(
+      this.shownName,
+      "warning",
+      "stream: the store is short of space, the oldest messages are deleted",
+      {
+        ...this.fields,
+        messages,
+        deleted_total: this.totals.deletedForSpace
+      },
+      isRecent ? historyTrimmed : historyShortened
+    )
     return true
   }
 
@@ -304,8 +342,8 @@ export class Stream implements Subscriber {
       const oldest = this.oldestLog((log) => log.segments.length > (log === this.own ? 1 : 0))
       if (oldest === undefined) return
       if (this.totals.deletedBySize === 0) {
-        const limit = `streams.${this.name}.max_bytes`
-        this.parts.log.info("stream: full, the oldest messages are deleted from now on", { stream: this.name, limit })
+        const limit = `streams.${this.shownName}.max_bytes`
+        this.parts.log.info("stream: full, the oldest messages are deleted from now on", { ...this.fields, limit })
       }
       // So each new byte displaces two old ones, until the stream is within its limit again.
       if (graceBytes > 0) this.lowerGrace(this.limits.graceBytes - oldest.oldest.bytes / 2)

@@ -2,13 +2,17 @@
 // docs/concepts/history.md describes what readers can rely on. Without a stream, nothing here is on the way of a
 // message.
 import { Effect } from "effect"
+import type { Removals } from "../access/removal/Removals.ts"
 import type { Settings, StreamSettings } from "../config/Settings.ts"
+import { type TenantKey, tenantMountpoint, tenantOfTopic } from "../config/tenantNames.ts"
 import type { Ledger } from "../ledger/Ledger.ts"
 import type { Owner } from "../ledger/Owner.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { covers, overlaps } from "../mqtt/topicRelations.ts"
+import type { Subscriber } from "../router/Route.ts"
 import type { Router } from "../router/Router.ts"
 import { ownSubscription, type Subscription } from "../router/Subscription.ts"
+import { BinaryHeap } from "../std/BinaryHeap.ts"
 import { getOrInsert, sumOf } from "../std/collections.ts"
 import { invariant } from "../std/invariant.ts"
 import { firstWhere } from "../std/SortedMap.ts"
@@ -32,6 +36,8 @@ import { Sources } from "./reading/Sources.ts"
 import { type CursorOptions, StreamCursor } from "./reading/StreamCursor.ts"
 import { Stream, type StreamParts } from "./Stream.ts"
 import { forever, type Start } from "./streamFilter.ts"
+import { tenantOfStream } from "./tenantStreamNames.ts"
+import { type StreamTenants, TenantStreams } from "./TenantStreams.ts"
 
 export interface StreamsOptions extends Pick<StreamParts, "now" | "steadyNow"> {
   readonly node: string
@@ -40,6 +46,8 @@ export interface StreamsOptions extends Pick<StreamParts, "now" | "steadyNow"> {
   readonly engine: Pick<Engine, "readRecords"> | undefined
   readonly log: EventLog
   readonly ledger: Ledger
+  readonly tenants: StreamTenants
+  readonly removals: Pick<Removals, "covers" | "hasTenants">
   /** `queue.max_memory` in bytes. */
   readonly memoryLimit: number
   /** Runs the work in the background, at most until the broker ends. Returns a function that cancels it. */
@@ -55,6 +63,7 @@ export class Streams {
   readonly sources: Sources
   readonly readers: ReaderCounts
   readonly topics: KeptTopics
+  readonly ofTenants: TenantStreams
   /** The logs that are being copied into this store, by their ids. */
   readonly arriving = new Map<string, StreamLog>()
   private readonly options: StreamsOptions
@@ -68,19 +77,29 @@ export class Streams {
     const { engine, fork, journal, log, node, now, steadyNow } = options
     const blocks = new BlockStore(journal, engine)
     this.options = options
-    this.parts = { journal, blocks, log, now, steadyNow }
+    const isRemoved = options.removals.covers
+    this.parts = { journal, blocks, log, now, steadyNow, isRemoved, onHurry: (one) => this.ofTenants.hurry(one) }
+    this.ofTenants = new TenantStreams(this.parts, options.tenants, (name) => this.streamOf(name))
     const segments = new SegmentReader(journal, blocks)
     this.local = new LocalSource({
       ...this.parts,
       now: () => this.parts.now(),
       segments,
-      streamOf: (name) => this.byName.get(name)
+      streamOf: (name) => this.byName.get(name) ?? this.ofTenants.open(name)
     })
     this.sources = new Sources(node, this.local, fork, options.memoryLimit)
     this.readers = new ReaderCounts(options.ledger.held.stream_readers)
-    this.topics = new KeptTopics({ fork, log, segments, steadyNow, streams: () => this.all() })
+    this.topics = new KeptTopics({
+      fork,
+      log,
+      segments,
+      steadyNow,
+      isRemoved,
+      streams: () => this.all(),
+      ofTenants: () => this.ofTenants.values()
+    })
     journal.beforeBatch((needsAll) => {
-      let isHeldBack = false
+      let isHeldBack = this.ofTenants.recordRuns(needsAll)
       for (const stream of this.byName.values()) if (stream.recordRun(needsAll)) isHeldBack = true
       return isHeldBack
     })
@@ -91,8 +110,13 @@ export class Streams {
     return [...this.byName.values()]
   }
 
+  /** The parts of tenants come first. */
+  withParts(): ReadonlyArray<Stream> {
+    return [...this.ofTenants.values(), ...this.byName.values()]
+  }
+
   get bytes(): number {
-    return sumOf(this.byName.values(), ({ bytes }) => bytes)
+    return sumOf(this.byName.values(), ({ bytes }) => bytes) + this.ofTenants.bytes
   }
 
   /** See `SpaceUser`. The largest stream gives way first, so a busy stream does not erase a quiet one. */
@@ -100,33 +124,50 @@ export class Streams {
     const before = this.bytes
     // A segment that fills most of the budget alone would block the store until it expires.
     const mayGo = (size: number) => this.bytes - size >= keepBytes || size > 3 * keepBytes
-    while (before - this.bytes < bytes && this.bytes > keepBytes) {
-      const streams = this.all().toSorted((one, other) => other.bytes - one.bytes)
-      if (!streams.some((stream) => stream.bytes > keepBytes / streams.length && stream.giveWay(mayGo))) break
+    const sizes = new Map(this.withParts().map((stream) => [stream, stream.bytes]))
+    const largest = new BinaryHeap<Stream>((one, other) => (sizes.get(one) ?? 0) > (sizes.get(other) ?? 0))
+    for (const stream of sizes.keys()) largest.update(stream)
+    for (let stream = largest.first; stream !== undefined; stream = largest.first) {
+      if (before - this.bytes >= bytes || this.bytes <= keepBytes) break
+      largest.delete(stream)
+      if (stream.bytes <= keepBytes / sizes.size || !stream.giveWay(mayGo)) continue
+      this.ofTenants.recount(stream)
+      sizes.set(stream, stream.bytes)
+      largest.update(stream)
     }
     return before - this.bytes
   }
 
   find(name: string): Stream | undefined {
-    return this.byName.get(name)
+    return this.byName.get(name) ?? this.ofTenants.find(name)
   }
 
   /** Makes the stream if this node does not know it. */
   streamOf(name: string): Stream {
+    const tenant = tenantOfStream(name)
+    if (tenant !== undefined) return this.ofTenants.streamOf(name, tenant)
     return getOrInsert(this.byName, name, () => new Stream(name, this.parts))
   }
 
+  /** A tenant reads only its own parts. Others read the whole streams, and the parts of the tenant in their filter. */
+  readableBy(tenant: TenantKey | undefined, filter = ""): ReadonlyArray<StreamSettings> {
+    if (tenant !== undefined) return this.ofTenants.settingsOf(tenant)
+    const named = this.options.tenants.keyOf(tenantOfTopic(filter) ?? "")
+    const whole = this.declared.filter(({ isPerTenant }) => !isPerTenant)
+    return named === undefined ? whole : [...whole, ...this.ofTenants.settingsOf(named)]
+  }
+
   /** The streams that keep all messages of a topic filter. */
-  covering(filter: string): ReadonlyArray<StreamSettings> {
-    return this.declared.filter(({ filters }) => filters.some((wide) => covers(wide, filter)))
+  covering(filter: string, tenant?: TenantKey): ReadonlyArray<StreamSettings> {
+    return this.readableBy(tenant, filter).filter(({ filters }) => filters.some((wide) => covers(wide, filter)))
   }
 
   /** The streams that `$s/` may mean with this topic filter. A reader needs exactly one. */
-  candidatesFor(filter: string): ReadonlyArray<StreamSettings> {
-    const [whole] = this.covering(filter)
+  candidatesFor(filter: string, tenant?: TenantKey): ReadonlyArray<StreamSettings> {
+    const [whole] = this.covering(filter, tenant)
     return whole !== undefined
       ? [whole]
-      : this.declared.filter(({ filters }) => filters.some((one) => overlaps(one, filter)))
+      : this.readableBy(tenant, filter).filter(({ filters }) => filters.some((one) => overlaps(one, filter)))
   }
 
   // --- the start, and new settings ---------------------------------------------------------------------------------
@@ -138,7 +179,8 @@ export class Streams {
     const losses = yield* readNewLosses(engine, this.parts)
     const restored = restoreLogs(records, this.parts)
     for (const log of restored.logs) this.streamOf(log.row.stream).add(log)
-    this.markLosses = () => markLosses(this.all(), restored, losses, this.parts)
+    for (const stream of this.ofTenants.values()) this.ofTenants.recount(stream)
+    this.markLosses = () => markLosses(this.withParts(), restored, losses, this.parts)
     this.mayHaveOrphans = true
   })
 
@@ -149,13 +191,20 @@ export class Streams {
     for (const settings of streams) {
       this.streamOf(settings.name).declare(settings, Math.max(1, node.workers))
     }
+    this.ofTenants.apply(streams.filter(({ isPerTenant }) => isPerTenant), Math.max(1, node.workers))
     this.markLosses?.()
     this.markLosses = undefined
-    for (const { filters, name } of streams) yield* this.route(this.streamOf(name), filters)
+    for (const { filters, isPerTenant, name } of streams) {
+      const stream = this.streamOf(name)
+      const ofTenants = isPerTenant ? filters.map((filter) => tenantMountpoint("+") + filter) : []
+      yield* this.route(this.ofTenants.subscriberOf(stream), ofTenants)
+      yield* this.route(stream, isPerTenant ? [] : filters)
+    }
     for (const stream of this.all()) {
       if (stream.settings === undefined || streams.includes(stream.settings)) continue
       stream.settings = undefined
       yield* this.route(stream, [])
+      yield* this.route(this.ofTenants.subscriberOf(stream), [])
       this.parts.log.always("info", "stream: removed, its messages stay until they expire", { stream: stream.name })
     }
     for (const cursor of this.cursors) cursor.seekSoon()
@@ -164,7 +213,7 @@ export class Streams {
   /** Adds the new filters before it removes the old ones, so that a changed filter loses no message. */
   private readonly route = Effect.fnUntraced(
     { self: this },
-    function* (this: Streams, stream: Stream, filters: ReadonlyArray<string>) {
+    function* (this: Streams, stream: Subscriber, filters: ReadonlyArray<string>) {
       const { router } = this.options
       const before = router.others.get(stream) ?? []
       const wanted = filters.map(subscriptionOf)
@@ -188,8 +237,10 @@ export class Streams {
   onSecond(): void {
     for (const stream of this.byName.values()) {
       stream.expire()
-      if (stream.settings === undefined && stream.logs.size + stream.readers === 0) this.byName.delete(stream.name)
+      const isEmpty = stream.logs.size + stream.readers === 0 && !this.ofTenants.hasParts(stream.name)
+      if (stream.settings === undefined && isEmpty) this.byName.delete(stream.name)
     }
+    this.ofTenants.onSecond()
     this.topics.onSecond()
     this.sources.remote.value?.onSecond()
     for (const cursor of this.cursors) cursor.onSecond()
@@ -215,7 +266,8 @@ export class Streams {
   readonly clear = Effect.fnUntraced({ self: this }, function* (this: Streams, name: string) {
     const { journal } = this.parts
     let deleted = 0
-    for (const log of [...this.byName.get(name)?.logs.values() ?? []]) {
+    const streams = [this.find(name) ?? [], this.ofTenants.partsOf(name)].flat()
+    for (const [stream, log] of streams.flatMap((one) => [...one.logs.values()].map((log) => [one, log] as const))) {
       log.extendGap()
       if (log.row.droppedUntil > 0) log.change({ droppedUntil: 0 })
       for (const { end } = log.head; log.bytes > 0 && log.oldest.first < end;) {
@@ -223,8 +275,22 @@ export class Streams {
         if (log.segments.length === 0) log.seal()
         deleted += log.deleteOldest()
         log.clearedBefore = log.row.expiredBefore
+        this.ofTenants.recount(stream)
         yield* awaitBatch(journal, journal.barrier())
       }
+    }
+    return deleted
+  })
+
+  /** Deletes the history of a removed tenant on this node. Returns the number of its messages. */
+  readonly purge = Effect.fnUntraced({ self: this }, function* (this: Streams, tenant: TenantKey) {
+    let deleted = 0
+    this.ofTenants.follow(tenant)
+    for (const stream of this.ofTenants.of(tenant)) {
+      deleted += yield* this.clear(stream.name)
+      stream.closeOwnLog()
+      for (const id of stream.logs.keys()) stream.delete(id)
+      this.ofTenants.forget(stream)
     }
     return deleted
   })
@@ -234,7 +300,7 @@ export class Streams {
   positionAt(name: string, start: Start, until = forever): Position {
     const position = Position.at(start, this.parts.now(), until)
     // The time cannot tell messages of this millisecond apart.
-    for (const log of start._tag === "Latest" ? this.byName.get(name)?.logs.values() ?? [] : []) {
+    for (const log of start._tag === "Latest" ? this.find(name)?.readableLogs ?? [] : []) {
       log.extendGap()
       position.move(log.id, log.positionOf(log.head.end))
     }
@@ -248,7 +314,7 @@ export class Streams {
 
   /** Says whether the owner may have a further subscription. */
   admits(name: string, owner: Owner): boolean {
-    const stream = this.byName.get(name)
+    const stream = this.byName.get(name) ?? this.ofTenants.open(name)
     if (stream?.settings === undefined) return true
     const fits = this.readers.of(name).admits(owner, 1, stream.settings.maxReaders)
     if (!fits) stream.totals.readersRefused++
@@ -263,8 +329,11 @@ export class Streams {
       invariant(stream.readers > 0, "a cursor is closed once")
       stream.readers--
     }
-    const { now, steadyNow } = this.parts
-    const cursor = new StreamCursor(options, { sources: this.sources, stream, now, steadyNow, onClose })
+    const { isRemoved, now, steadyNow } = this.parts
+    const counting: CursorOptions = this.options.removals.hasTenants
+      ? { ...options, delivers: (message) => !isRemoved(message) && options.delivers?.(message) !== false }
+      : options
+    const cursor = new StreamCursor(counting, { sources: this.sources, stream, now, steadyNow, isRemoved, onClose })
     this.cursors.add(cursor)
     stream.readers++
     return cursor
@@ -281,9 +350,16 @@ const subscriptionOf = (filter: string): Subscription =>
  */
 export const freeOrphans = Effect.fnUntraced(function* (streams: Streams, engine: Pick<Engine, "readRecords">) {
   const { journal, log } = streams.parts
+  let holders = new Map<string, Stream>()
+  const logOf = (id: string) => {
+    if (holders.get(id)?.logs.has(id) !== true) {
+      holders = new Map(streams.withParts().flatMap((stream) => Array.from(stream.logs.keys(), (one) => [one, stream])))
+    }
+    return holders.get(id)?.logs.get(id)
+  }
   const locateBlock = (key: string) => {
     const { first, log: id } = parseKey(key)
-    const owner = streams.arriving.get(id) ?? streams.all().find(({ logs }) => logs.has(id))?.logs.get(id)
+    const owner = streams.arriving.get(id) ?? logOf(id)
     const segment = owner?.segments[firstWhere(owner.segments, ({ end }) => end > first)]
     const lastKey = segment?.first === first && segment.blocks > 0 ? partKey(id, first, segment.blocks) : ""
     // Retention may have deleted the block while it was read.
@@ -339,7 +415,9 @@ const markLosses = (
   parts: StreamParts
 ): void => {
   const { hadOrphans, logs, unchecked } = restored
-  const fresh = streams.filter(({ name }) => !logs.some(({ row }) => row.stream === name && row.state === "open"))
+  if (!hadOrphans && losses.length === 0) return
+  const open = new Set(logs.flatMap(({ row }) => row.state === "open" ? row.stream : []))
+  const fresh = streams.filter(({ name }) => !open.has(name))
   const ownersOfOrphans = fresh.length > 0 ? fresh : streams
   const uncheckedOf = (stream: Stream) => [...stream.logs.values()].filter((log) => unchecked.has(log))
   const concerns = (stream: Stream, { key: [kind, key], table }: Loss): boolean => {
@@ -353,7 +431,7 @@ const markLosses = (
       losses.some((loss) => concerns(stream, loss))
     if (!isOfAnyTime && !losses.some(({ table }) => table === "log")) continue
     stream.ownLog().appendDamage(isOfAnyTime || uncheckedOf(stream).length > 0 ? 0 : undefined)
-    parts.log.error("stream: messages may be lost, the store is damaged", { stream: stream.name }, historyDamaged)
+    parts.log.error("stream: messages may be lost, the store is damaged", stream.fields, historyDamaged)
   }
   for (const { id } of losses) parts.journal.putRecord(seenLossKind, id, new Uint8Array(0))
 }

@@ -9,6 +9,8 @@ import { Bans } from "../../access/bans/Bans.ts"
 import { ClientCertificates } from "../../access/certificates/ClientCertificates.ts"
 import { rotationsIn } from "../../access/certificates/rotations.ts"
 import { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import { Removals } from "../../access/removal/Removals.ts"
+import { UserRemovals } from "../../access/removal/UserRemoval.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
 import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
@@ -89,6 +91,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const rules = new RuleDatabase(journal, () => ruleKind.limit(inUse))
   rules.onChange.listen((changed) => inForce.authorization = inForce.authorization.replacing(changed))
   const tenants = new Tenants(journal, () => tenantKind.limit(inUse))
+  const removedUsers = new UserRemovals(journal)
   const users = new UserDatabase(journal, () => userKind.limit(inUse))
   const keys = new ApiKeys(journal)
   const accounts = new NamedRecords(journal, accountKind, accountKind.limit)
@@ -102,6 +105,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   const own = [
     rules,
     tenants,
+    removedUsers,
     users,
     keys,
     accounts,
@@ -114,8 +118,10 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
     bans
   ]
   const records = new NodeRecords(journal, recordKinds.filter(({ state }) => state === undefined), () => inUse, own)
-  const state = recordState(store, loadersOf(...records.all))
+  const removals = new Removals({ tenants, users: removedUsers, journal, clock: scheduler.clock })
+  const state = recordState(store, { ...loadersOf(...records.all), ...removals.loaders })
   yield* state.restore
+  removals.begin()
   const applyDistrust = () => clientCertificates.distrust(rotationsIn(uploads.all()))
   applyDistrust()
   uploads.follow(applyDistrust)
@@ -123,6 +129,7 @@ const loadBuiltInAccess = Effect.fn("loadBuiltInAccess")(function* (
   return {
     rules,
     tenants,
+    removals,
     users,
     keys,
     accounts,

@@ -1,6 +1,7 @@
 // The features that an older node would ignore (cluster/membership/Restrictions.ts). A new one needs only its line here.
 import { Context } from "effect"
 import { rotatedCas } from "../../access/certificates/rotatedCas.ts"
+import { removalOfUsers } from "../../access/removal/UserRemoval.ts"
 import { claimRules } from "../../access/rules/claimRules.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { largeUploads } from "../../access/uploads/Uploads.ts"
@@ -22,6 +23,14 @@ const noLocalLogins: Restriction = {
 }
 
 export const DeclaredRestrictions = Context.Reference<ReadonlyArray<Restriction>>("emqttd/DeclaredRestrictions", {
-  defaultValue:
-    () => [alternativeNames, claimRules, largeUploads, noLocalLogins, restrictedUsers, rotatedCas, usedTenants]
+  defaultValue: () => [
+    alternativeNames,
+    claimRules,
+    largeUploads,
+    noLocalLogins,
+    restrictedUsers,
+    removalOfUsers,
+    rotatedCas,
+    usedTenants
+  ]
 })

@@ -42,7 +42,7 @@ export const shareStreams = Effect.fnUntraced(function* (
   // A node without other machines follows its system clock back.
   if (isOnNetwork(settings)) {
     const latest = streams.parts.now() + maxStoredLeadMillis
-    for (const { segments } of streams.all().flatMap(({ logs }) => [...logs.values()])) {
+    for (const { segments } of streams.withParts().flatMap(({ logs }) => [...logs.values()])) {
       node.time.follow(segments.findLast(({ lastTime }) => lastTime < latest)?.lastTime ?? 0)
     }
     streams.parts.now = timeOf(node, streams.parts.now)

@@ -49,6 +49,7 @@ export class LogCatalog implements BusPart, MembersListener {
   /** The members that have come or gone since the running survey began. */
   private readonly changed = new Set<string>()
   private isSurveying = false
+  private isComparing = false
   private seconds = 0
   /** Before the cluster runs, the stored members may not have been read, and would look removed. */
   private hasStarted = false
@@ -90,12 +91,31 @@ export class LogCatalog implements BusPart, MembersListener {
       if (bytes < share / 2 || this.seconds % Math.ceil(workers.length / workersPerSecond) !== 0) continue
       for (const worker of workers) this.fresh.delete(`${name}/${worker}`)
     }
+    if (workers.length > 0) this.compareParts()
     for (const one of this.holdings.values()) {
       if (node.lifecycle.state === "left" || streams.find(one.stream) === undefined) {
         this.record({ ...one, logs: [], missing: [] })
       }
     }
     if (this.hasStarted && streams.all().length > 0) this.survey()
+  }
+
+  /** The workers share the limit of a tenant's part. The catalog has no entries of parts, so it asks for their sizes. */
+  private compareParts(): void {
+    const { streams, workers } = this.options
+    if (this.isComparing || this.seconds % Math.ceil(workers.length / workersPerSecond) !== 0) return
+    const large = streams.ofTenants.checked.filter(({ bytes, share }) => bytes >= share / 2)
+    if (large.length === 0) return
+    const compare = (stream: Stream) =>
+      Effect.forEach(workers, (worker) =>
+        Effect.map(this.list(stream, worker, []), (response) => {
+          if (response !== undefined) stream.bytesOfWorkers.set(worker, response.bytes ?? 0)
+        }))
+    this.isComparing = true
+    streams.sources.fork(Effect.ensuring(
+      Effect.forEach(large, compare, { concurrency: 8, discard: true }),
+      Effect.sync(() => this.isComparing = false)
+    ))
   }
 
   private get isActive(): boolean {

@@ -113,13 +113,15 @@ export class LogHandOver implements HandOver, BusPart {
 
   onSecond(): void {
     for (const [peer, arrival] of this.arrivals) if (++arrival.idleSeconds > maxIdleSeconds) this.discard(peer)
-    for (const stream of this.streams.all()) stream.hasSpareLog &&= this.options.node.lifecycle.state !== "member"
+    for (const stream of [...this.streams.all(), ...this.streams.ofTenants.checked]) {
+      stream.hasSpareLog &&= this.options.node.lifecycle.state !== "member"
+    }
   }
 
   // --- the sender --------------------------------------------------------------------------------------------------
 
   held(): number {
-    return sumOf(this.streams.all(), ({ logs }) => sumOf(logs.values(), (log) => log.messages))
+    return sumOf(this.streams.withParts(), ({ logs }) => sumOf(logs.values(), (log) => log.messages))
   }
 
   /** The open log goes last, and also if it is empty. It proves to LogCatalog.ts that nothing has stayed behind. */
@@ -135,6 +137,8 @@ export class LogHandOver implements HandOver, BusPart {
             Effect.retry({ times: 2, schedule: Schedule.spaced(200) })
           )
       )
+    // The log of a declared stream stands for the parts of its tenants, so it stays if one of them does.
+    yield* Effect.forEach([...this.streams.ofTenants.values()], moveStream, { discard: true })
     const results = yield* Effect.forEach(this.streams.all(), (stream) => Effect.result(moveStream(stream)))
     const failed = results.find(Result.isFailure)
     if (failed !== undefined) return yield* Effect.fail(failed.failure)

@@ -1,6 +1,6 @@
 // `[streams.<name>]`: the history of topics.
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
-import { duration, integer, size, textList } from "../settingCodecs.ts"
+import { duration, integer, size, textList, trueOrFalse } from "../settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../table.ts"
 
 export const isPlainFilter = (text: string): boolean =>
@@ -11,6 +11,9 @@ const filters = textList(`topic filters such as "sensors/#", without a prefix su
 const fields = {
   filters: setting("filters", "Filters", filters, ["sensors/#"], "required")`
     The topic filters of the messages that the stream keeps. Required.`,
+  isPerTenant: setting("per_tenant", "One history for each tenant", trueOrFalse, false)`
+    Keeps a separate history for each tenant. The filters are then topics as tenants see them, and all limits apply to
+    each tenant. Tenants can read only such streams.`,
   maxAgeMillis: setting("max_age", "Maximum age", duration("1s", "3650d", "never"), "7d")`
     Older messages are deleted, {range}. "never" = only max_bytes applies.`,
   maxBytes: setting("max_bytes", "Maximum size", size("1MiB", "16TiB"), "1GiB")`

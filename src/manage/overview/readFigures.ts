@@ -37,7 +37,11 @@ export const readFigures = ({ bridges, engine, messageRules, services }: Managed
     ...services.streams.all().map(({ bytes, name, totals: { kept, notKept } }): Sample => ({
       kind: "stream",
       name,
-      figures: { in_per_second: kept, dropped_per_second: notKept, store_bytes: bytes }
+      figures: {
+        in_per_second: kept,
+        dropped_per_second: notKept,
+        store_bytes: bytes + services.streams.ofTenants.bytesOfParts(name)
+      }
     }))
   ]
 })

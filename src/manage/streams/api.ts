@@ -25,6 +25,8 @@ export const ListedStream = Schema.Struct({
   name: Schema.String,
   /** Empty if the settings do not have the stream any more. */
   filters: Schema.Array(Schema.String),
+  /** Each tenant has its own history. The filters lack the mount point, and the limits apply to each tenant. */
+  per_tenant: Schema.optional(Schema.Boolean),
   /** Null if the age of a message has no limit. */
   max_age_seconds: Schema.NullOr(Schema.Finite),
   /** The limit applies to each node. */
@@ -191,6 +193,8 @@ const error = [Invalid, NotFound, Refused] as const
 const aboutRange =
   "since and until take an age such as 1h, an ISO time, or milliseconds since 1970. since also takes earliest, which is the default, and last10 for the last ten messages."
 
+const ownMessages = "A tenant reads only its own history. Topics and filters lack its mount point."
+
 export const StreamsApi = group("streams", {
   prefix: "/api/v1/streams",
   summary: "Streams",
@@ -204,6 +208,7 @@ export const StreamsApi = group("streams", {
     summary: "List the streams",
     description:
       "Returns the filters, limits and size of each stream, and the part that each node keeps. covering is a topic or a topic filter. It selects the streams that keep all of its messages.",
+    forTenants: "A tenant gets the streams with per_tenant, and the figures of its own history.",
     combining: merged("members", combinedStreams)
   })),
   HttpApiEndpoint.get("messages", "/:name/messages", {
@@ -216,6 +221,7 @@ export const StreamsApi = group("streams", {
     description:
       `Returns the messages of all nodes, the oldest first. filter is a topic filter. ${aboutRange} limit is 1,000 by default and at most 10,000. Large payloads end a page earlier. next in the response is the value of cursor for the next page. missing names the nodes that have not responded.`,
     showsPayloads: true,
+    forTenants: ownMessages,
     combining: gathered
   })),
   HttpApiEndpoint.get("export", "/:name/export", {
@@ -229,6 +235,7 @@ export const StreamsApi = group("streams", {
     description:
       `Returns one line for each message. The header emqttd-missing names the nodes that do not respond. If the range has any other gap, the response breaks off after the last readable message. With the request header emqttd-gaps: append, it ends with a zero byte and the reason instead. format is jsonl, which is the default, or csv. With bom=true a spreadsheet recognizes the CSV as UTF-8. filter is a topic filter. column is TOPIC or TOPIC#FIELD, and may be repeated. It makes a table for a spreadsheet, with one column for each field. decimal, separator and time_zone adapt that table to a country. ${aboutRange}`,
     showsPayloads: true,
+    forTenants: ownMessages,
     combining: gathered
   })),
   HttpApiEndpoint.get("chart", "/:name/chart", { params, query: ChartQuery.fields, success: Chart, error }).pipe(
@@ -237,6 +244,7 @@ export const StreamsApi = group("streams", {
       description:
         `Divides the range into intervals, and responds with the minimum, mean and maximum of a field in each. intervals is 300 by default and at most 5,000. field is a path such as ENERGY.Power, a JSON pointer, or the name of a Sparkplug metric. Without it, the whole payload is the value. true counts as 1 and false as 0. For a field of booleans or short texts, states has the labels of each interval, and earlier_states those of the last 20 messages before the range. ${aboutRange}`,
       showsPayloads: true,
+      forTenants: ownMessages,
       combining: gathered
     })
   ),
@@ -245,6 +253,7 @@ export const StreamsApi = group("streams", {
       summary: "Delete the messages of a stream",
       description:
         "Each node deletes the messages that it keeps, and the stream goes on with new ones. Readers that are behind are told. A node in missing keeps its messages.",
+      forTenants: "A tenant deletes only its own history.",
       combining: merged<StreamCleared>("members", (all) => ({ deleted: sumOf(all, ({ deleted }) => deleted) }))
     }))
 ])

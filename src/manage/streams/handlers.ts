@@ -3,24 +3,28 @@
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
+import { shownStream } from "../../stream/tenantStreamNames.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
+import { CurrentPrincipal } from "../Principal.ts"
 import { bytesResponse } from "../server/bytesResponse.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
 import type { MessagesPage, MessagesQuery, StreamsApi } from "./api.ts"
 import { exportRange } from "./exportRange.ts"
 import { listStreams } from "./listStreams.ts"
-import { findStream, nextPageCursor, openRange } from "./openRange.ts"
+import { findStream, nextPageCursor, openRange, ownMountpoint } from "./openRange.ts"
 import { reduceRange } from "./reduceRange.ts"
 import { writeMessages } from "./writeMessages.ts"
 
 export const handlers: Handlers<typeof StreamsApi> = (node) => ({
   list: Effect.fnUntraced(function* ({ query: { covering } }) {
-    const streams = listStreams(node.services.streams.all(), nodeName(node))
+    const { tenant } = yield* CurrentPrincipal
+    const streams = yield* runInSlices(node, () => listStreams(node.services.streams, nodeName(node), tenant))
     if (covering === undefined) return { streams }
     if (!validateTopicFilter(covering)) return yield* new Invalid({ message: "covering: expected a topic filter" })
-    const keepers = node.services.streams.covering(covering).map(({ name }) => name)
+    const keepers = node.services.streams.covering((yield* ownMountpoint) + covering, tenant)
+      .map(({ name }) => shownStream(name))
     return { streams: streams.filter(({ name }) => keepers.includes(name)) }
   }),
   messages: ({ params: { name }, query }) => Effect.scoped(readPage(node, name, query)),
@@ -29,12 +33,12 @@ export const handlers: Handlers<typeof StreamsApi> = (node) => ({
     return jsonResponse(Buffer.from(JSON.stringify(yield* reduceRange(node, name, query))))
   }, Effect.scoped),
   clear: Effect.fnUntraced(function* ({ params: { name } }) {
-    yield* findStream(node, name)
+    const stream = yield* findStream(node, name)
     const deleted = yield* Effect.mapError(
-      node.services.streams.clear(name),
+      node.services.streams.clear(stream.name),
       ({ message }) => refuse(`the store has not deleted all messages: ${message}`)
     )
-    yield* logChange(node, "stream cleared by the administrator", { stream: name, messages: deleted })
+    yield* logChange(node, "stream cleared by the administrator", { ...stream.fields, messages: deleted })
     return { deleted }
   })
 })

@@ -1,10 +1,15 @@
 // Makes the metrics of the streams. A node without streams has none of them. Each node counts the messages that it
 // keeps and its own readers, so the sum over all nodes is right.
 import { counter, type Family, gauge } from "../../metrics/Family.ts"
+import { sumOf } from "../../std/collections.ts"
 import type { Stream, StreamTotals } from "../../stream/Stream.ts"
+import type { Streams } from "../../stream/Streams.ts"
 import { contentOf } from "./listStreams.ts"
 
-export const streamFamilies = (streams: ReadonlyArray<Stream>): ReadonlyArray<Family> => {
+export const streamFamilies = (all: Streams): ReadonlyArray<Family> => {
+  const streams = all.all()
+  const withParts = (stream: Stream) => [stream, ...all.ofTenants.partsOf(stream.name)]
+  const added = (valueOf: (part: Stream) => number) => each((stream) => sumOf(withParts(stream), valueOf))
   if (streams.length === 0) return []
   const each = (valueOf: (stream: Stream) => number | undefined) =>
     streams.flatMap((stream) => {
@@ -13,8 +18,12 @@ export const streamFamilies = (streams: ReadonlyArray<Stream>): ReadonlyArray<Fa
     })
   const total = (name: keyof StreamTotals) => each(({ totals }) => totals[name])
   return [
-    gauge("stream_messages", "Messages that the stream has.", each((stream) => contentOf(stream).messages)),
-    gauge("stream_bytes", "Size of these messages in the store.", each(({ bytes }) => bytes)),
+    gauge(
+      "stream_messages",
+      "Messages that the stream has.",
+      added(({ logs }) => sumOf(logs.values(), (log) => log.messages))
+    ),
+    gauge("stream_bytes", "Size of these messages in the store.", added(({ bytes }) => bytes)),
     gauge("stream_max_bytes", "Limit for the size on this node.", each(({ settings }) => settings?.maxBytes), "same"),
     gauge(
       "stream_oldest_seconds",
@@ -22,7 +31,7 @@ export const streamFamilies = (streams: ReadonlyArray<Stream>): ReadonlyArray<Fa
       each(oldestSeconds),
       "each"
     ),
-    gauge("stream_readers", "Subscriptions and requests that read the stream.", each(({ readers }) => readers)),
+    gauge("stream_readers", "Subscriptions and requests that read the stream.", added(({ readers }) => readers)),
     counter("stream_kept_total", "Messages that the stream has got.", total("kept")),
     counter(
       "stream_not_kept_total",

@@ -1,6 +1,7 @@
 // Opens a cursor for the range that a request names. Pages, exports and charts all begin here.
 // Invariant: each open range counts against the share of its principal, until its scope ends.
 import { Effect } from "effect"
+import { tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
 import { admitsPrincipal } from "../../http/principalLimits.ts"
 import { parseOwner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
@@ -10,6 +11,7 @@ import { allTopics } from "../../stream/log/items.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { CursorOptions } from "../../stream/reading/StreamCursor.ts"
 import { parseStart, parseTime, startForms } from "../../stream/streamFilter.ts"
+import { tenantStreamName } from "../../stream/tenantStreamNames.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { CurrentPrincipal, type Principal } from "../Principal.ts"
 import { orNotFound } from "../server/Handlers.ts"
@@ -18,8 +20,29 @@ import type { MessagesQuery } from "./api.ts"
 
 const openRangesOf = oncePerNode(() => new Tally<string>())
 
-export const findStream = ({ services: { streams } }: ManagedNode, name: string) =>
-  orNotFound(streams.find(name), `there is no stream ${name}`)
+/** A tenant finds only its own part of a stream. */
+export const findStream = Effect.fnUntraced(function* ({ services: { streams } }: ManagedNode, name: string) {
+  const { tenant } = yield* CurrentPrincipal
+  const found = tenant === undefined ? streams.find(name) : streams.ofTenants.open(tenantStreamName(name, tenant))
+  return yield* orNotFound(found?.shownName === name ? found : undefined, `there is no stream ${name}`)
+})
+
+/** The mount point that the principal's topics lack. */
+export const ownMountpoint = CurrentPrincipal.useSync(({ tenant }) =>
+  tenant === undefined ? "" : tenantMountpoint(tenantNameOf(tenant))
+)
+
+/** Takes a stream and a filter as the principal names them. The operator's filter chooses the part of a tenant. */
+export const locate = Effect.fnUntraced(function* (node: ManagedNode, name: string, filter = allTopics) {
+  const [stream, mountpoint] = [yield* findStream(node, name), yield* ownMountpoint]
+  if (mountpoint !== "") return { subject: { stream: stream.name, filter: mountpoint + (filter || "#") }, mountpoint }
+  if (stream.settings?.isPerTenant !== true) return { subject: { stream: name, filter } }
+  const tenant = node.services.tenants.keyOf(tenantOfTopic(filter) ?? "")
+  if (tenant !== undefined) return { subject: { stream: tenantStreamName(name, tenant), filter } }
+  // The stream may have messages from before `per_tenant` was set.
+  if (stream.bytes > 0) return { subject: { stream: name, filter } }
+  return yield* invalid("filter", filter, "topics of one present tenant, such as tenants/NAME/#")
+})
 
 /** The cursor of the next page has the end of the range. An end such as "now" would otherwise move with each page. */
 export const nextPageCursor = ({ position, until }: Pick<CursorOptions, "position" | "until">): string =>
@@ -76,11 +99,12 @@ export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: s
   if (query.filter !== undefined && !validateTopicFilter(filter)) {
     return yield* invalid("filter", filter, "a topic filter")
   }
-  const range = yield* rangeOf(node, name, query)
+  const located = yield* locate(node, name, filter)
+  const range = yield* rangeOf(node, located.subject.stream, query)
   const principal = yield* CurrentPrincipal
   yield* Effect.acquireRelease(
     takeShare(node, name, principal),
     () => Effect.sync(() => openRangesOf(node).add(principal.name, -1))
   )
-  return yield* openCursor(node, { subject: { stream: name, filter }, ...range, principal: principal.name })
+  return yield* openCursor(node, { ...located, ...range, principal: principal.name })
 })

@@ -11,7 +11,7 @@ import { CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { chartedNumber, chartedState } from "../topicTree/chartedNumber.ts"
 import type { Chart, ChartPoint, ChartQuery, ChartState } from "./api.ts"
-import { findStream, openCursor, openRange } from "./openRange.ts"
+import { findStream, locate, openCursor, openRange } from "./openRange.ts"
 import { costOfReading, maxPayloadBytes, type ValueReader, valueReaders } from "./valueReaders.ts"
 
 const defaultIntervals = 300
@@ -41,7 +41,7 @@ function* add(intervals: Intervals, messages: ReadonlyArray<StreamMessage>, from
 /** Returns no states if the field has been a number, or if the store has lost messages that may have changed it. */
 const statesBefore = Effect.fnUntraced(function* (node: ManagedNode, name: string, query: ChartQuery, since: number) {
   const cursor = yield* openCursor(node, {
-    subject: { stream: name, filter: query.topic },
+    ...yield* locate(node, name, query.topic),
     position: new Position(0, earlierMessages),
     until: since - 1,
     principal: (yield* CurrentPrincipal).name

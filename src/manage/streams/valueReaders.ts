@@ -13,12 +13,13 @@ import { unpackSparkplug } from "../../platform/unpackSparkplug.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { StreamCursor } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
+import { shownStream } from "../../stream/tenantStreamNames.ts"
 import { Invalid } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { ChartQuery } from "./api.ts"
 import { keysOf } from "./fieldTable.ts"
-import { openCursor } from "./openRange.ts"
+import { locate, openCursor, ownMountpoint } from "./openRange.ts"
 
 /** A payload is read in one step, which must stay short. A larger one is skipped. */
 export const maxPayloadBytes = 1024 * 1024
@@ -35,11 +36,12 @@ export const valueReaders = Effect.fnUntraced(
       return () => Effect.succeed<ValueReader>({ valueOf: fieldValue(field), validBefore: Infinity })
     }
     if (field === "") return yield* new Invalid({ message: "field: a topic of Sparkplug B needs the name of a metric" })
-    const keepers = node.services.streams.covering(filter).map((stream) => stream.name)
-    const stream = keepers.includes(name) ? name : keepers[0] ?? name
-    const principal = (yield* CurrentPrincipal).name
-    const births = yield* openCursor(node, { subject: { stream, filter }, position: new Position(0), until, principal })
-    const known = node.services.publish.hooks.births?.of(topic)?.names ?? noNames
+    const { name: principal, tenant } = yield* CurrentPrincipal
+    const mountpoint = yield* ownMountpoint
+    const keepers = node.services.streams.covering(mountpoint + filter, tenant).map((one) => shownStream(one.name))
+    const located = yield* locate(node, keepers.includes(name) ? name : keepers[0] ?? name, filter)
+    const births = yield* openCursor(node, { ...located, position: new Position(0), until, principal })
+    const known = node.services.publish.hooks.births?.of(mountpoint + topic)?.names ?? noNames
     // A member needs the aliases of its templates too, which the query cannot give.
     const names = alias === undefined && (datatype === undefined || known.withName(field)?.parent !== undefined)
       ? known

@@ -14,6 +14,7 @@ import { lossText } from "../../stream/reading/LogSource.ts"
 import { Position } from "../../stream/reading/Position.ts"
 import type { StreamCursor, StreamLoss } from "../../stream/reading/StreamCursor.ts"
 import type { StreamMessage } from "../../stream/reading/StreamMessage.ts"
+import { shownStream } from "../../stream/tenantStreamNames.ts"
 import type { ReadAuthorizer } from "../access/ReadAuthorizer.ts"
 import type { ClientConnection } from "../ClientConnection.ts"
 import type { DurableState } from "../DurableState.ts"
@@ -145,7 +146,7 @@ export class StreamReaders {
   private beginMove(reader: Reader): boolean {
     const { connection, services: { streams }, session } = this
     const { cursor: { position, sources, subject, until }, bookmark, subscription } = reader
-    const [successor, other] = streams.candidatesFor(subject.filter)
+    const [successor, other] = streams.candidatesFor(subject.filter, connection.subject.tenant)
     if (successor === undefined || other !== undefined || successor.name === bookmark.name) return false
     if (unmountedFilter(connection.mountpoint, subscription.topicFilter)?.startsWith("$s/") !== true) return false
     const search = { ...streams.parts, owner: session.owner, position, sources, subject, until }
@@ -160,11 +161,14 @@ export class StreamReaders {
   /** Returns the notice. */
   private moveOn(reader: Reader, to: string, position: Position): Message {
     const { cursor, bookmark, subscription } = reader
-    const notice = this.notice(reader, "moved", { to, missing: cursor.missing.map(({ node }) => node) })
+    const notice = this.notice(reader, "moved", {
+      to: shownStream(to),
+      missing: cursor.missing.map(({ node }) => node)
+    })
     this.services.log.info("stream: a reader goes on in another stream", {
       client_id: this.session.clientId,
-      stream: bookmark.name,
-      to
+      stream: shownStream(bookmark.name),
+      to: shownStream(to)
     })
     bookmark.name = to
     this.services.streams.readers.settle(this.session)
@@ -180,14 +184,14 @@ export class StreamReaders {
     const { services: { log }, session: { clientId } } = this
     log.about(clientId, "warning", "stream: a session reads a stream that does not keep its topics any more", {
       client_id: clientId,
-      stream: reader.bookmark.name
+      stream: shownStream(reader.bookmark.name)
     }, readerIsTold)
     return this.notice(reader, "removed", { kept_by: keepers })
   }
 
   private lossNotice(reader: Reader, { cause, isCleared, node, reason }: StreamLoss): Message {
     const { services: { log }, session: { clientId } } = this
-    const { name: stream } = reader.bookmark
+    const stream = shownStream(reader.bookmark.name)
     // Damage has an alert of its own.
     if (reason === "expired" && isCleared !== true && this.durable !== null && reader.route.qos > 0) {
       log.alerts.reportOfClient(readerBehind, clientId, stream)
@@ -208,9 +212,10 @@ export class StreamReaders {
 
   private notice({ bookmark, subscription }: Reader, event: string, fields: object): Message {
     const filter = unmountedFilter(this.connection.mountpoint, subscription.topicFilter)
+    const stream = shownStream(bookmark.name)
     return Message.make({
-      topic: noticeTopic(bookmark.name, event),
-      payload: JSON.stringify({ event, stream: bookmark.name, subscription: filter, ...fields }),
+      topic: noticeTopic(stream, event),
+      payload: JSON.stringify({ event, stream, subscription: filter, ...fields }),
       qos: 1,
       retain: false,
       publisher: "",

@@ -16,7 +16,8 @@ import { isWithinTenant, unmountedFilter } from "../mountpoint.ts"
 import type { SessionMove } from "../move/SessionMove.ts"
 import type { SessionServices } from "../SessionServices.ts"
 import type { SessionView } from "../SessionView.ts"
-import { bookmarkFor, maxStreamSubscriptions, withStreamRequests } from "../streams/streamRequests.ts"
+import { shownStream } from "../../stream/tenantStreamNames.ts"
+import { bookmarkFor, fullTopicsOf, maxStreamSubscriptions, withStreamRequests } from "../streams/streamRequests.ts"
 import { automaticAs, subscriptionCost, type SubscriptionHolder, Subscriptions } from "./Subscriptions.ts"
 
 /** The session, as its requests for subscriptions see it. */
@@ -41,7 +42,7 @@ export const subscribe = (session: SubscribingSession, connection: Requester, pa
   if (isByClient && packet.filtered) {
     session.outgoing.acl = new ReadAuthorizer(connection, awaitedPermissions(connection), () => subscriptions, true)
   }
-  const wanted = isByClient ? packet : withStreamRequests(services, undefined, packet)
+  const wanted = isByClient ? packet : withStreamRequests(services, fullTopicsOf(clientId), packet)
   const grants = grantSubscriptions(services, clientId, subscriptions, wanted)
   const { granted, reasonCodes, replays } = grants
   const { packetIdentifier } = packet
@@ -200,7 +201,9 @@ const limitReached = (
   if (subscriptions.size >= settings.session.maxSubscriptions) return "session.max_subscriptions"
   if (stream === undefined) return undefined
   if (subscriptions.ofStreams.size >= maxStreamSubscriptions) return `${maxStreamSubscriptions} streams of a session`
-  return streams.admits(stream.name, subscriptions.holder.owner) ? undefined : `streams.${stream.name}.max_readers`
+  return streams.admits(stream.name, subscriptions.holder.owner)
+    ? undefined
+    : `streams.${shownStream(stream.name)}.max_readers`
 }
 
 /** The decisions on the filters of one SUBSCRIBE. */

@@ -48,6 +48,8 @@ export interface LogParts {
   readonly now: () => number
   /** The broker's clock, for retention and expiry. */
   readonly steadyNow: () => number
+  /** The next batch has to record the log's run. */
+  readonly onHurry?: (log: StreamLog) => void
 }
 
 /** A segment or the head. */
@@ -293,7 +295,10 @@ export class StreamLog {
 
   /** Returns a batch that has all messages so far, and that is committed soon. */
   hurry(): number {
-    if (this.runDueAt !== Infinity) this.runDueAt = 0
+    if (this.runDueAt !== Infinity && this.runDueAt !== 0) {
+      this.runDueAt = 0
+      this.parts.onHurry?.(this)
+    }
     return this.journal.announce(true)
   }
 
@@ -319,6 +324,13 @@ export class StreamLog {
   /** Frees the former head if no segment has been made for a while. Called every second. */
   rest(now: number): void {
     if (Math.abs(now - (this.formerHead?.lastTime ?? 0)) > formerHeadMillis) this.formerHead = undefined
+  }
+
+  /** Turns the head into a segment, and frees its buffers. */
+  freeHead(): void {
+    this.seal()
+    this.head = new Head(this.head.end)
+    this.formerHead = undefined
   }
 
   /** Turns the head into a segment. */

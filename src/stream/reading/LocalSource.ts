@@ -17,6 +17,7 @@ import type { BlockRange, SegmentReader } from "../log/SegmentReader.ts"
 import { clockStepMillis, keptAt, type Span, type StreamLog } from "../log/StreamLog.ts"
 import type { Stream, StreamParts } from "../Stream.ts"
 import { forever } from "../streamFilter.ts"
+import { shownStream } from "../tenantStreamNames.ts"
 import type { Absence, ListedLog, LogRequestName, LogRequests, LogSource, Responses, Subject } from "./LogSource.ts"
 
 export interface LocalSourceParts extends Omit<StreamParts, "blocks"> {
@@ -94,7 +95,7 @@ export class LocalSource implements LogSource {
         if ("reason" in failure) return failure
         this.parts.log.warning(
           "stream: cannot be read",
-          { stream: question.stream, reason: failure.message },
+          { stream: shownStream(question.stream), reason: failure.message },
           storeTrouble
         )
         return { reason: `its store cannot be read: ${failure.message}` }
@@ -118,7 +119,7 @@ export class LocalSource implements LogSource {
     const isKnown = ({ id, row }: StreamLog) =>
       known.includes(id) || (row.isTombstone && known.includes(tombstoneOf(id)))
     // An empty closed log concerns only its former readers. They learn from it whether they have missed messages.
-    const all = [...stream.logs.values()].filter((log) => !log.isSpent || isKnown(log) || this.isCutShort(log, asked))
+    const all = stream.readableLogs.filter((log) => !log.isSpent || isKnown(log) || this.isCutShort(log, asked))
     // A new reader gets everything that was published before it, also with QoS 0.
     for (const log of all) {
       if (!known.includes(log.id)) log.extendGap()
@@ -350,7 +351,7 @@ export class LocalSource implements LogSource {
     if (log.row.isTombstone) return { loss: "damaged", cause: "gone", origin: log.row.origin }
     if (gap === "not_kept") return notKept
     this.parts.log.warning("stream: a block is damaged, and readers go on without its messages", {
-      stream: log.row.stream,
+      stream: shownStream(log.row.stream),
       segment: first
     }, historyDamaged)
     return { loss: "damaged" }
@@ -358,7 +359,7 @@ export class LocalSource implements LogSource {
 
   private find(asked: Subject & { readonly log: string }) {
     const stream = this.parts.streamOf(asked.stream)
-    const log = stream?.logs.get(asked.log)
+    const log = stream?.logs.get(asked.log) ?? stream?.readableLogs.find(({ id }) => id === asked.log)
     return stream === undefined || log === undefined
       ? Effect.fail<Absence>({ reason: "its messages have moved or are deleted", lacksLog: true })
       : Effect.succeed({ stream, log })

@@ -27,6 +27,8 @@ export interface CursorOptions {
   readonly owner: Owner
   /** Says whether the reader would deliver a message. Only those count for "lastN". */
   readonly delivers?: (message: StreamMessage) => boolean
+  /** `next` takes this off the topics. */
+  readonly mountpoint?: string
   /** Called when `take` may have a result. Without it, the cursor does not wait for new messages. */
   readonly wake?: (() => void) | undefined
 }
@@ -68,6 +70,7 @@ interface NodeState {
 export interface CursorParts extends Clocks {
   readonly sources: Sources
   readonly stream: Stream
+  readonly isRemoved: (message: StreamMessage) => boolean
   readonly onClose: (cursor: StreamCursor) => void
 }
 
@@ -118,6 +121,17 @@ export class StreamCursor implements LogReader {
 
   /** Returns the next message, unless `accepts` leaves it for later. If there is none, the cursor asks for more. */
   take(accepts?: (message: StreamMessage) => boolean): StreamMessage | undefined {
+    const { isRemoved, stream } = this.parts
+    for (;;) {
+      const message = this.takeAny(accepts)
+      if (message === undefined) return undefined
+      if (isRemoved(message)) continue
+      stream.totals.read++
+      return message
+    }
+  }
+
+  private takeAny(accepts?: (message: StreamMessage) => boolean): StreamMessage | undefined {
     if (!this.isReady) return undefined
     let earliest: LogCursor | undefined
     for (const log of this.logs) if (log.time < (earliest?.time ?? Infinity)) earliest = log
@@ -128,9 +142,7 @@ export class StreamCursor implements LogReader {
       log.read()
       isSure = false
     }
-    const message = isSure ? earliest.take(accepts) : undefined
-    if (message !== undefined) this.parts.stream.totals.read++
-    return message
+    return isSure ? earliest.take(accepts) : undefined
   }
 
   /** Brings the position up to date. `next` and `close` do this by themselves. */
@@ -198,6 +210,7 @@ export class StreamCursor implements LogReader {
           const message = this.take()
           if (message === undefined && !this.isAtEnd) return
           if (message === undefined) break
+          message.unmount(this.options.mountpoint ?? "")
           messages.push(message)
           bytes += message.payloadLength
         }

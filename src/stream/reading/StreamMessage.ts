@@ -55,7 +55,8 @@ export class StreamMessage {
   private readonly clock: PageClock
   private readonly buffer: Buffer
   private readonly shape: number
-  private readonly topicStart: number
+  private mountpoint = ""
+  private topicStart: number
   private readonly topicEnd: number
   private readonly propertiesStart: number
   private readonly payloadStart: number
@@ -80,6 +81,17 @@ export class StreamMessage {
   /** Differs from `time` if that comes from a clock that was clearly wrong. */
   get correctedTime(): number {
     return this.time + this.clock.correction
+  }
+
+  /** On the broker's clock. */
+  get receivedAt(): number {
+    return this.time + this.clock.toSteady
+  }
+
+  /** Takes the mount point off its topic. A mount point of a tenant is ASCII. */
+  unmount(mountpoint: string): void {
+    this.mountpoint = mountpoint
+    this.topicStart += mountpoint.length
   }
 
   get topic(): string {
@@ -110,7 +122,12 @@ export class StreamMessage {
 
   get properties(): PublishProperties | null {
     const { buffer, payloadStart, propertiesStart } = this
-    return propertiesStart === payloadStart ? null : parsePublishProperties(buffer, propertiesStart, payloadStart)
+    if (propertiesStart === payloadStart) return null
+    const properties = parsePublishProperties(buffer, propertiesStart, payloadStart)
+    const responseTopic = this.mountpoint === "" ? undefined : properties?.responseTopic
+    return responseTopic?.startsWith(this.mountpoint) === true
+      ? { ...properties, responseTopic: responseTopic.slice(this.mountpoint.length) }
+      : properties
   }
 
   /**
@@ -146,7 +163,7 @@ export class StreamMessage {
     const interval = this.properties?.messageExpiryInterval
     const shape = this.shape | (propertiesBytes === 0 ? 0 : Shape.Version5) |
       (interval === undefined ? 0 : Shape.Expiry)
-    const receivedAt = this.time + this.clock.toSteady
+    const { receivedAt } = this
     const expiresAt = interval === undefined ? 0 : Math.max(1, receivedAt + interval * 1000)
     const topic = uncachedName(buffer, topicStart, topicEnd)
     return new Message(topic, publisher, packet, start, start + size, end - payloadStart, shape, receivedAt, expiresAt)

@@ -115,6 +115,14 @@ function* foreseeLosses(host: SettingsHost, next: Settings): Work<ReadonlyArray<
 function* ofStreams({ services: { streams } }: SettingsHost, next: Settings) {
   for (const { bytes, logs, name, settings: before } of streams.all()) {
     const after = next.streams.find((one) => one.name === name)
+    const ofTenants = streams.ofTenants.bytesOfParts(name)
+    if (before?.isPerTenant === true && ofTenants > 0) {
+      const history = `the history of tenants (${bytesText(ofTenants)}) in stream ${name}`
+      if (after?.isPerTenant !== true) yield `${history} is deleted as it reaches max_age`
+      else if (after.maxBytes < before.maxBytes || after.maxAgeMillis < before.maxAgeMillis) {
+        yield `may delete a part of ${history}`
+      }
+    }
     if (after === undefined) {
       if (before === undefined) continue
       const fate = before.maxAgeMillis === Infinity ? "stay until you clear it" : "are deleted as they reach max_age"

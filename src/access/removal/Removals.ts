@@ -1,0 +1,123 @@
+// The removals of tenants and users that this node knows. It follows their replicated markers, and stores for each one
+// its time on this broker's clock. So a later step of the system clock cannot extend a removal to newer messages.
+// Invariant: a tenant counts as removed only if a later generation is known. An unknown one may be on its way.
+import { Schema } from "effect"
+import { tenantOfSession } from "../../config/sessionIds.ts"
+import { tenantOfTopic } from "../../config/tenantNames.ts"
+import type { SteadyClock } from "../../otp/SteadyClock.ts"
+import { Signal } from "../../std/hooks.ts"
+import { jsonCodec } from "../../store/RecordKind.ts"
+import type { RecordJournal } from "../../store/ReplicatedRecords.ts"
+import { loader, type RecordLoaders } from "../../store/StoredState.ts"
+import type { Tenants } from "../tenants/Tenants.ts"
+import type { UserRemoval, UserRemovals } from "./UserRemoval.ts"
+
+/** The records belong to one node. */
+export const removalKind = "removal"
+
+const Removal = Schema.Struct({
+  of: Schema.Literals(["tenant", "user"]),
+  name: Schema.String,
+  /** The time in the marker. */
+  removed_at: Schema.Finite,
+  /** The same on the broker's clock. */
+  cutoff: Schema.Finite,
+  /** True once this node has deleted all that it had. */
+  done: Schema.Boolean
+})
+export type Removal = typeof Removal.Type
+
+const codec = jsonCodec(Removal)
+
+/** A message, also a retained, delayed or kept one. */
+export interface Published {
+  readonly topic: string
+  readonly publisher: string
+  readonly receivedAt: number
+}
+
+interface RemovalsParts {
+  readonly tenants: Tenants
+  readonly users: UserRemovals
+  readonly journal: RecordJournal
+  readonly clock: Pick<SteadyClock, "now">
+}
+
+export class Removals {
+  /** This node has learned of a removal. */
+  readonly learned = new Signal()
+  readonly users: UserRemovals
+  private readonly parts: RemovalsParts
+  private readonly known = { tenant: new Map<string, Removal>(), user: new Map<string, Removal>() }
+
+  constructor(parts: RemovalsParts) {
+    this.parts = parts
+    this.users = parts.users
+  }
+
+  readonly loaders: RecordLoaders = {
+    [removalKind]: loader(codec.decode, (removal) => this.known[removal.of].set(removal.name, removal))
+  }
+
+  /** Call it after the records were read. */
+  begin(): void {
+    const { tenants, users } = this.parts
+    for (const { name, removedAt } of tenants.records()) this.follow("tenant", name, removedAt)
+    for (const { name, removed_at } of users.all()) this.follow("user", name, removed_at)
+    tenants.changed.listen(({ name }) => this.follow("tenant", name, tenants.recordOf(name)?.removedAt))
+    users.changed.listen((name) => this.follow("user", name, users.find(name)?.removed_at))
+  }
+
+  get hasTenants(): boolean {
+    return this.known.tenant.size > 0
+  }
+
+  /** The names of which a tenant was removed. */
+  tenantNames(): Iterable<string> {
+    return this.known.tenant.keys()
+  }
+
+  get unfinished(): ReadonlyArray<Removal> {
+    return [...this.known.tenant.values(), ...this.known.user.values()].filter(({ done }) => !done)
+  }
+
+  markerOf({ name, of }: Removal): UserRemoval | undefined {
+    return of === "user" ? this.users.find(name) : undefined
+  }
+
+  hasEnded(tenant: string | undefined): boolean {
+    if (tenant === undefined) return false
+    const at = tenant.lastIndexOf("@")
+    return (this.parts.tenants.recordOf(tenant.slice(0, at))?.generation ?? 0) > Number(tenant.slice(at + 1))
+  }
+
+  /** True for a message of a removed tenant, and for one that the operator had published to it. */
+  readonly covers = (message: Published): boolean => {
+    if (this.known.tenant.size === 0) return false
+    const tenant = tenantOfSession(message.publisher)
+    if (tenant !== undefined) return this.hasEnded(tenant)
+    return message.receivedAt <= (this.known.tenant.get(tenantOfTopic(message.topic) ?? "")?.cutoff ?? -Infinity)
+  }
+
+  finish(removal: Removal): void {
+    if (this.known[removal.of].get(removal.name) === removal) this.put({ ...removal, done: true })
+  }
+
+  private follow(of: Removal["of"], name: string, removedAt: number | undefined): void {
+    const { clock, journal } = this.parts
+    if (this.known[of].get(name)?.removed_at === removedAt) return
+    if (removedAt === undefined) {
+      this.known[of].delete(name)
+      return void journal.deleteRecord(removalKind, `${of} ${name}`)
+    }
+    // oxlint-disable-next-line no-restricted-properties -- The conversions of the clock ignore up to a second.
+    const cutoff = clock.now() - Math.max(0, Date.now() - removedAt)
+    this.put({ of, name, removed_at: removedAt, cutoff, done: false })
+    this.learned.emit()
+  }
+
+  private put(removal: Removal): void {
+    this.known[removal.of].set(removal.name, removal)
+    this.parts.journal.putRecord(removalKind, `${removal.of} ${removal.name}`, codec.encode(removal))
+  }
+}

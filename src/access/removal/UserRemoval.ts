@@ -1,0 +1,66 @@
+// The marker of a user that was removed with its data. Each node deletes that data once, when it gets the marker.
+import { Schema } from "effect"
+import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
+import { NamedRecords, type RecordJournal } from "../../store/ReplicatedRecords.ts"
+import { Signal } from "../../std/hooks.ts"
+
+const UserRemoval = Schema.Struct({
+  name: Schema.String,
+  /** The key of the user's tenant. */
+  tenant: Schema.optional(Schema.String),
+  /** In ms since 1970. */
+  removed_at: Schema.Finite
+})
+export type UserRemoval = typeof UserRemoval.Type
+
+/** At the limit the oldest marker gives way. */
+const maxMarkers = 100_000
+
+export const userRemovalKind: RecordKind<UserRemoval> = {
+  name: "user_removal",
+  title: "markers of removed users",
+  since: "0.4.0",
+  codec: jsonCodec(UserRemoval),
+  limit: () => maxMarkers,
+  // The users of another cluster are other users.
+  join: { needsConsent: () => false, kept: () => [] },
+  deletion: "expires",
+  damage: "report",
+  backup: "whole",
+  export: "silent"
+}
+
+/** An older node would get the marker with its upgrade, and delete the data of a later user. It blocks no link. */
+export const removalOfUsers = {
+  name: "removal of users",
+  title: "removals of users with their data",
+  since: "0.4.0",
+  isOn: () => false
+}
+
+export class UserRemovals extends NamedRecords<UserRemoval> {
+  readonly changed = new Signal<[name: string]>()
+
+  constructor(journal: RecordJournal) {
+    super(journal, userRemovalKind, () => maxMarkers)
+  }
+
+  add(marker: UserRemoval): void {
+    if (!this.hasRoomFor(marker.name)) {
+      this.remove([...this.all()].reduce((one, other) => one.removed_at <= other.removed_at ? one : other).name)
+    }
+    this.put(marker)
+  }
+
+  protected override write(name: string, marker: UserRemoval): number {
+    const batch = super.write(name, marker)
+    this.changed.emit(name)
+    return batch
+  }
+
+  protected override erase(name: string): number {
+    const batch = super.erase(name)
+    this.changed.emit(name)
+    return batch
+  }
+}
