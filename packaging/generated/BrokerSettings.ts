@@ -977,10 +977,14 @@ export interface BrokerSettings {
     readonly client_secret?: string | undefined
     /** A PEM file with the CAs of the provider. "" = those of the system. */
     readonly ca?: string | undefined
-    /** The groups or roles whose members are administrators. Somebody who is in neither list cannot log in. */
+    /** The groups or roles whose members are administrators. Somebody who is in no list cannot log in. */
     readonly administrators?: ReadonlyArray<string> | undefined
     /** The groups or roles whose members are viewers. */
     readonly viewers?: ReadonlyArray<string> | undefined
+    /** The groups or roles whose members manage one tenant, each as "TENANT=GROUP". Only sso.administrators takes precedence. Somebody who is in the groups of several tenants cannot log in. */
+    readonly tenant_administrators?: ReadonlyArray<string> | undefined
+    /** The groups or roles whose members are viewers of one tenant, each as "TENANT=GROUP". */
+    readonly tenant_viewers?: ReadonlyArray<string> | undefined
     /** The claims that list the groups or roles of a person. Each is a name or a dotted path. The broker looks in the ID token and in the access token. */
     readonly claim_roles?: ReadonlyArray<string> | undefined
     /** The claim that names a person in the audit log. "" = the first of "preferred_username", "email" and "sub". */
@@ -1350,7 +1354,7 @@ export interface BrokerSettings {
   }> | undefined
   /** A watch raises an alert when a device or a topic stops (docs/reference/devices.md). Each table [watches.NAME] needs devices, tags or topics, and offline_for or no_message_for. */
   readonly watches?: Named<{
-    /** The client ids of the devices to watch. * stands for any text, as in "meter-*". */
+    /** The client ids of the devices to watch. * stands for any text, as in "meter-*". A pattern such as "acme/*" covers devices of a tenant. */
     readonly devices?: ReadonlyArray<string> | undefined
     /** The watch also covers each device that has one of these tags. */
     readonly tags?: ReadonlyArray<string> | undefined

@@ -3,13 +3,14 @@ import { isLoopback } from "../platform/addresses.ts"
 import type { CrossError } from "./listenerErrors.ts"
 import type { SsoSettings } from "./sections/sso.ts"
 
-export const ssoWarnings = ({ administrators, issuer, viewers }: SsoSettings): ReadonlyArray<string> => {
+export const ssoWarnings = (settings: SsoSettings): ReadonlyArray<string> => {
+  const { administrators, issuer, tenantAdministrators, tenantViewers, viewers } = settings
   const url = URL.parse(issuer)
   if (url === null) return []
   const isPlain = url.protocol === "http:" && !isLoopback(url.hostname.replace(/^\[(.*)\]$/, "$1"))
   return [
     ...isPlain ? ["sso.issuer has no TLS, so anybody on the way to the provider can log in. Use https://"] : [],
-    ...administrators.length + viewers.length === 0
+    ...[administrators, viewers, tenantAdministrators, tenantViewers].flat().length === 0
       ? ["sso.administrators and sso.viewers are empty, so nobody can log in by single sign-on"]
       : []
   ]

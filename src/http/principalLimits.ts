@@ -1,5 +1,6 @@
 // Applies the rule of the ledger (Tally.admits) to the limits that all principals of the HTTP API have in common. Pure.
 // Administrators have a further reserve, so they get in even if many principals have used everything up.
+import type { TenantKey } from "../config/tenantNames.ts"
 import { reserveOf, type Tally } from "../ledger/Tally.ts"
 
 export interface LimitedPrincipal {
@@ -7,6 +8,11 @@ export interface LimitedPrincipal {
   readonly name: string
   readonly role: string
 }
+
+/** All principals of a tenant have one share, and none of the administrators' reserve. */
+export const shareOf = (
+  { name, role, tenant }: LimitedPrincipal & { readonly tenant?: TenantKey | undefined }
+): LimitedPrincipal => tenant === undefined ? { name, role } : { name: `tenant ${tenant}`, role: "viewer" }
 
 export interface Wanted {
   readonly limit: number

@@ -4,7 +4,7 @@
 import { Array as Arrays } from "effect"
 import { HttpApi, type HttpApiEndpoint, type HttpApiGroup, HttpApiMiddleware } from "effect/http-api"
 import { alone, type Combining } from "./combining.ts"
-import { combiningOf } from "./endpoint.ts"
+import { combiningOf, isOpenToTenants } from "./endpoint.ts"
 import { Invalid } from "./errors.ts"
 import { type CurrentPrincipal, Forbidden } from "./Principal.ts"
 import { resources } from "./resources.ts"
@@ -45,9 +45,18 @@ export const endpointsAt = (path: string): ReadonlyArray<HttpApiEndpoint.Top> =>
   ).map(({ endpoint }) => endpoint)
 }
 
-/** As in the router, a fixed path wins over one with a parameter. A node refuses an unknown request alone. */
-export const combiningAt = (method: string, path: string): Combining<unknown> => {
+/** As in the router, a fixed path wins over one with a parameter. */
+export const endpointAt = (method: string, path: string): HttpApiEndpoint.Top | undefined => {
   const fitting = endpointsAt(path).filter((endpoint) => endpoint.method === method)
-  const found = fitting.find((endpoint) => !partsOf(endpoint.path).some(isParameter)) ?? fitting[0]
+  return fitting.find((endpoint) => !partsOf(endpoint.path).some(isParameter)) ?? fitting[0]
+}
+
+/** A node refuses an unknown request alone. */
+export const combiningAt = (method: string, path: string): Combining<unknown> => {
+  const found = endpointAt(method, path)
   return found === undefined ? alone : combiningOf(found)
 }
+
+export const openToTenants = (): ReadonlyArray<string> =>
+  routes.filter(({ endpoint }) => isOpenToTenants(endpoint))
+    .map(({ endpoint, parts }) => `${endpoint.method} /${parts.join("/")}`)

@@ -3,7 +3,8 @@
 // An endpoint that changes something is for administrators, unless the endpoint names other roles.
 import { Context, Schema } from "effect"
 import { nobodyKnown, type Subject } from "../access/rules/Rule.ts"
-import type { TenantKey } from "../config/tenantNames.ts"
+import type { Tenants } from "../access/tenants/Tenants.ts"
+import { type TenantKey, tenantMountpoint, tenantNameOf } from "../config/tenantNames.ts"
 
 /** The roles of API keys. */
 export const roles = ["administrator", "viewer", "publisher"] as const
@@ -32,6 +33,21 @@ export const ctlPrincipal: Principal = {
   role: "administrator",
   subject: { ...nobodyKnown("emqttd-ctl"), superuser: true },
   mountpoint: ""
+}
+
+/** Limits a key, an account or a person to its tenant. Without a tenant the principal stays as it is. */
+export const inTenant = (principal: Principal, tenant: TenantKey | undefined): Principal =>
+  tenant === undefined ? principal : {
+    ...principal,
+    tenant,
+    subject: { ...principal.subject, tenant, owner: `tenant ${tenant}` },
+    mountpoint: tenantMountpoint(tenantNameOf(tenant))
+  }
+
+/** Returns why the principals of this tenant are refused, or undefined. Without a key there is no such tenant. */
+export const refusalOfTenant = (tenants: Tenants, tenant: TenantKey | undefined): string | undefined => {
+  if (tenant === undefined || !tenants.isCurrent(tenant)) return "the tenant does not exist"
+  return tenants.find(tenantNameOf(tenant))?.isSuspended === true ? "the tenant is suspended" : undefined
 }
 
 /** Responds to a request to the management API. The principal's credentials were checked before. */

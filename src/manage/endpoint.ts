@@ -22,7 +22,7 @@ export interface Declaration<A> extends About {
   readonly roles?: ReadonlyArray<PrincipalRole>
   /**
    * Opens the endpoint to the principals of tenants, and says in a sentence what they get. The handler has to keep to
-   * `CurrentPrincipal.tenant`. Without this field they get 403.
+   * its `Scope`. Without this field they get 403.
    */
   readonly forTenants?: string
   /** The response contains payloads, so viewers get it only with `http.viewer_payloads`. */
@@ -91,3 +91,6 @@ export const rolesFor = (endpoint: HttpApiEndpoint.Top): ReadonlyArray<Principal
   const { roles, showsPayloads } = declarationOf(endpoint)
   return roles ?? (showsPayloads ? ["administrator"] : rolesOfMethod(endpoint.method))
 }
+
+export const isOpenToTenants = (endpoint: HttpApiEndpoint.Top): boolean =>
+  declarationOf(endpoint).forTenants !== undefined

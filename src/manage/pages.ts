@@ -38,6 +38,12 @@ export const pageFields = {
 /** Each row names its node if several nodes respond together. */
 export const nodeField = { node: Schema.optional(Schema.String) }
 
+/** With this parameter the operator narrows a list to a tenant, or names a client of a tenant. */
+export const tenantQuery = { tenant: Schema.optional(Schema.String) }
+
+/** For the operator, a row names the tenant beside the id. Without a tenant the field is missing. */
+export const tenantOfRow = { tenant: Schema.optional(Schema.String) }
+
 export type PageRequest = Schema.Struct.Type<typeof pageQuery>
 
 export interface Page<Row> {

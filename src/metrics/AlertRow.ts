@@ -28,6 +28,8 @@ export interface AlertRow {
   readonly silenced: boolean
   /** The events of this client have the details. */
   readonly client_id?: string | undefined
+  /** The tenant of that client. */
+  readonly tenant?: string
 }
 
 /** From the best to the worst. */

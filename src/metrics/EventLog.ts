@@ -47,7 +47,7 @@ export const fieldsAsTexts = (fields: LogFields): Record<string, string> =>
   )
 
 /** Sessions and messages know a client only by the id of its session. */
-const withShownId = (fields: LogFields): LogFields => {
+export const withShownId = (fields: LogFields): LogFields => {
   const id = fields["client_id"]
   if (typeof id !== "string" || shownId(id) === id) return fields
   const shown = { client_id: shownId(id), ...shownTenant(id) }

@@ -73,6 +73,8 @@ export interface TcpSocket {
   resume(): void
   /** Undefined if the client sent no certificate or the connection does not use TLS. */
   readonly peerCertificate?: PeerCertificate | undefined
+  /** The key of the only tenant whose clients may log in. The test client in a tenant's dashboard has it. */
+  readonly onlyTenant?: string | undefined
 }
 
 /** Passes each call on to another socket. WebSockets and the sockets behind a PROXY header extend it. */

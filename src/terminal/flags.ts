@@ -10,6 +10,10 @@ export const optional = <A>(flag: Flag.Flag<A>, description: string): Flag.Flag<
 export const textFlag = (name: string, metavar: string, description: string) =>
   optional(Flag.withMetavar(Flag.String(name), metavar), description)
 
+export const tenantFlag = (description: string) => textFlag("tenant", "TENANT", description)
+export const onlyTenant = tenantFlag("Only those of this tenant")
+export const tenantOfClient = tenantFlag("The tenant of the client")
+
 export const requiredFlag = (name: string, metavar: string, description: string) =>
   Flag.String(name).pipe(Flag.withMetavar(metavar), Flag.withDescription(description))
 

@@ -10,7 +10,7 @@ import type { ApiKey } from "../access/keys/ApiKey.ts"
 import type { ApiKeys } from "../access/keys/ApiKeys.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { HttpRequest } from "../http/parseRequest.ts"
-import type { LimitedPrincipal } from "../http/principalLimits.ts"
+import { type LimitedPrincipal, shareOf } from "../http/principalLimits.ts"
 import { networkKey } from "../platform/addresses.ts"
 import { BoundedMap } from "../std/BoundedMap.ts"
 import { loginsInCookies } from "./loginCookie.ts"
@@ -28,7 +28,7 @@ export interface KnownPrincipalsParts {
 const maxUsers = 10_000
 
 const holderOf = (key: ApiKey | undefined): LimitedPrincipal | undefined =>
-  key && { name: `key ${key.name}`, role: key.role }
+  key && shareOf({ ...key, name: `key ${key.name}` })
 
 export class KnownPrincipals {
   private readonly parts: KnownPrincipalsParts
@@ -53,7 +53,7 @@ export class KnownPrincipals {
     const authorization = header("authorization")
     if (authorization === undefined) {
       const [login] = loginsInCookies(logins, header)
-      return login && { name: principalNameOf(login.holder), role: login.holder.role }
+      return login && shareOf({ ...login.holder, name: principalNameOf(login.holder) })
     }
     const token = bearerToken(authorization)
     if (token !== undefined) return holderOf(tokens.find(token, Date.now())) ?? this.bearers.get(this.digest(token))
@@ -82,9 +82,9 @@ export class KnownPrincipals {
   }
 
   /** Called when the password of an MQTT user was right. */
-  remember(credentials: NameAndSecret, address: string, { name, role }: LimitedPrincipal): void {
+  remember(credentials: NameAndSecret, address: string, user: LimitedPrincipal): void {
     const userKey = this.userKeyOf(credentials, address)
-    this.users.set(userKey, { proof: this.digest(credentials.secret), holder: { name, role } })
+    this.users.set(userKey, { proof: this.digest(credentials.secret), holder: shareOf(user) })
   }
 
   /** Called when a password that was right before has become wrong. */
@@ -95,7 +95,7 @@ export class KnownPrincipals {
   /** Called after each check of an access token. `holder` is undefined if the token was refused. */
   noteToken(token: string, holder: LimitedPrincipal | undefined): void {
     if (holder === undefined) this.bearers.delete(this.digest(token))
-    else this.bearers.set(this.digest(token), { name: holder.name, role: holder.role })
+    else this.bearers.set(this.digest(token), shareOf(holder))
   }
 
   /** A digest keeps the entries small, however long the names are. */

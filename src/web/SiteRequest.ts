@@ -13,8 +13,10 @@ export interface SiteRequest {
   readonly request: Request
   readonly url: URL
   readonly remote: HttpRemote
-  /** Checks the credentials of the request. Returns the status 401 or 429 if they are missing or wrong. */
+  /** Checks the credentials. Returns the status 401 or 429 if they are missing or wrong, and 403 for those of a tenant. */
   readonly principal: () => Promise<Principal | Response>
+  /** The same for a path that is open to tenants. It has to keep to `Principal.tenant`. */
+  readonly principalOfAnyTenant: () => Promise<Principal | Response>
   /** Checks the credentials again while a stream is open. */
   readonly isStillAllowed: () => Promise<boolean>
 }

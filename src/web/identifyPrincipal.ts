@@ -16,10 +16,11 @@ import { checkedUserName, type Credentials, type Verdict } from "../access/authe
 import type { Bans } from "../access/bans/Bans.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
 import { nobodyKnown, type RuleFile } from "../access/rules/Rule.ts"
+import type { Tenants } from "../access/tenants/Tenants.ts"
 import type { Settings } from "../config/Settings.ts"
 import type { HttpRemote } from "../http/HttpServer.ts"
 import { proxyPrincipalName } from "../http/proxyLogin.ts"
-import type { Principal } from "../manage/Principal.ts"
+import { inTenant, type Principal, refusalOfTenant } from "../manage/Principal.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { callerIsTold, setupProblem } from "../metrics/generalAlerts.ts"
@@ -41,6 +42,7 @@ export interface IdentifyParts extends KnownPrincipalsParts {
   readonly bans: Pick<Bans, "refusal">
   readonly counters: Counters
   readonly log: EventLog
+  readonly tenants: Tenants
 }
 
 /** The check of a request whose response is still streamed. */
@@ -54,7 +56,25 @@ export type IdentifyPrincipal = (
   recheck?: Recheck
 ) => Promise<Principal | Response>
 
+/** The credentials of a suspended or removed tenant are right, but give no right. */
 export const identifyPrincipal = (parts: IdentifyParts): IdentifyPrincipal => {
+  const identify = checkCredentials(parts)
+  return async (...asked) => {
+    const found = await identify(...asked)
+    return found instanceof Response || found.tenant === undefined
+      ? found
+      : refuseTenant(parts.tenants, found.tenant) ?? found
+  }
+}
+
+export const refuseTenant = (tenants: Tenants, tenant: Principal["tenant"]): Response | undefined => {
+  const refusal = refusalOfTenant(tenants, tenant)
+  return refusal === undefined
+    ? undefined
+    : errorResponse(403, "Forbidden", `The credentials are right, but ${refusal}.`)
+}
+
+const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
   const { authentication, bans, keys, known, settings } = parts
   // Requests with the same credentials share one check. So one wrong password, which never causes a pause, cannot fill the
   // queue of checks.
@@ -165,13 +185,19 @@ const httpClientId = (name: string): string => `http:${name}`
 
 /** Nobody can guess a token, so a refused one does not count as a wrong password. */
 const principalWithToken = async (
-  { bans, counters, known, log, settings }: IdentifyParts,
+  { bans, counters, known, log, settings, tenants }: IdentifyParts,
   { checkToken, request, token }: { checkToken: CheckAccessToken; request: Request; token: string },
   remote: HttpRemote
 ): Promise<Principal | Response> => {
   const found = await checkToken(token)
-  known.noteToken(token, found._tag === "Person" ? found : undefined)
-  if (found._tag === "Person") return principalOfPerson(bans, found, remote)
+  if (found._tag === "Person") {
+    const tenant = found.tenant === undefined ? undefined : tenants.keyOf(found.tenant)
+    const refusal = found.tenant === undefined ? undefined : refuseTenant(tenants, tenant)
+    const person = { ...found, tenant }
+    known.noteToken(token, refusal === undefined ? person : undefined)
+    return refusal ?? principalOfPerson(bans, person, remote)
+  }
+  known.noteToken(token, undefined)
   const { _tag, reason } = found
   counters.http_tokens_refused_total++
   log.about(remote.address, "warning", "access token refused", { reason, peer: remote.address }, callerIsTold)
@@ -212,11 +238,11 @@ const principalOfBrowser = (
 
 const principalOfPerson = (
   bans: IdentifyParts["bans"],
-  { name, role }: Pick<Principal, "name" | "role">,
+  { name, role, tenant }: Pick<Principal, "name" | "role" | "tenant">,
   { address }: HttpRemote
 ): Principal | Response => {
   const subject = { ...nobodyKnown(httpClientId(name)), owner: name, address, superuser: true }
-  return refuseBannedAccount(bans, address) ?? { name, role, subject, mountpoint: "" }
+  return refuseBannedAccount(bans, address) ?? inTenant({ name, role, subject, mountpoint: "" }, tenant)
 }
 
 /** Returns undefined if the request has no valid cookie. */
@@ -236,7 +262,7 @@ const principalWithCookie = (
     const subject = { ...nobodyKnown("http:login-link"), address, superuser: true }
     return refusal ?? { name, role, subject, mountpoint: "" }
   }
-  return refusal ?? principalOfPerson(bans, { name, role }, remote)
+  return refusal ?? principalOfPerson(bans, { name, role, tenant: holder.tenant }, remote)
 }
 
 /** Bans of addresses apply to accounts. The ban of an MQTT user with the same name does not. */
@@ -251,19 +277,20 @@ const unlessBanned = (bans: IdentifyParts["bans"], key: ApiKey, remote: HttpRemo
 const banned = (): Response =>
   errorResponse(403, "Forbidden", "This user or address is banned. `emqttd ctl bans` lists the bans.")
 
-const principalWithKey = ({ name, role, topics }: ApiKey, { address }: HttpRemote): Principal => ({
-  name: `key ${name}`,
-  role,
-  keyName: name,
-  subject: {
-    ...nobodyKnown(httpClientId(name)),
-    owner: `key ${name}`,
-    address,
-    superuser: topics.length === 0,
-    rules: topics.length === 0 ? undefined : onlyTopics(name, topics)
-  },
-  mountpoint: ""
-})
+const principalWithKey = ({ name, role, tenant, topics }: ApiKey, { address }: HttpRemote): Principal =>
+  inTenant({
+    name: `key ${name}`,
+    role,
+    keyName: name,
+    subject: {
+      ...nobodyKnown(httpClientId(name)),
+      owner: `key ${name}`,
+      address,
+      superuser: topics.length === 0,
+      rules: topics.length === 0 ? undefined : onlyTopics(name, topics)
+    },
+    mountpoint: ""
+  }, tenant)
 
 /** The rules of a publisher key with topic filters: it may publish there and do nothing else. */
 const onlyTopics = (name: string, topics: ReadonlyArray<string>): RuleFile => {

@@ -2,7 +2,7 @@
 // The broker keeps no state about a token, so it works on every node, and an open stream checks it again.
 import { Effect, Predicate } from "effect"
 import type { AccountRole } from "../access/accounts/accountRoles.ts"
-import { personOf, personPrincipalName } from "../access/accounts/personOf.ts"
+import { personOf, personPrincipalName, severalTenants } from "../access/accounts/personOf.ts"
 import { readPem } from "../access/readText.ts"
 import type { Claims } from "../access/tokens/claims.ts"
 import { type KeysHost, roughly } from "../access/tokens/RemoteKeys.ts"
@@ -13,7 +13,8 @@ import type { SsoSettings } from "../config/sections/sso.ts"
 import type { Settings } from "../config/Settings.ts"
 
 export type TokenCheck =
-  | { readonly _tag: "Person"; readonly name: string; readonly role: AccountRole }
+  /** `tenant` is a name. */
+  | { readonly _tag: "Person"; readonly name: string; readonly role: AccountRole; readonly tenant?: string }
   /** "Unavailable": the broker has no keys to check a token with. */
   | { readonly _tag: "Invalid" | "NoRole" | "Unavailable"; readonly reason: string }
 
@@ -70,9 +71,10 @@ const claimsError = (claims: Claims, { apiClients, ctlClientId }: SsoSettings, n
 }
 
 const personIn = (claims: Claims, sso: SsoSettings): TokenCheck => {
-  const { groups, name, role } = personOf(sso, claims)
+  const { groups, isAmbiguous, name, role, tenant } = personOf(sso, claims)
   if (name === "") return { _tag: "Invalid", reason: "it names nobody (claim sub)" }
-  if (role !== undefined) return { _tag: "Person", name: personPrincipalName(name), role }
+  if (role !== undefined) return { _tag: "Person", name: personPrincipalName(name), role, ...tenant && { tenant } }
+  if (isAmbiguous) return { _tag: "NoRole", reason: `${quoted(name)} has no role: ${severalTenants}` }
   // Microsoft Entra does this above 200 groups.
   const advice = Predicate.hasProperty(claims["_claim_names"], "groups")
     ? "The provider has left out the groups, because they are too many. Use roles of the application"

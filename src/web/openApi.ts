@@ -46,6 +46,8 @@ export interface Operation {
   readonly responses: Readonly<Record<string, { readonly description: string; readonly content?: Content }>>
   readonly security: ReadonlyArray<Readonly<Record<string, ReadonlyArray<string>>>>
   readonly "x-emqttd-roles": ReadonlyArray<PrincipalRole>
+  /** How the endpoint is scoped. Without this field it is closed to tenants. */
+  readonly "x-emqttd-tenants"?: string
 }
 
 export interface ApiDocument {
@@ -136,6 +138,8 @@ const makeDocument = (): ApiDocument => {
 const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operation => {
   const roles = rolesFor(endpoint)
   const examples = declarationOf(endpoint).exampleQuery ?? {}
+  const { forTenants } = declarationOf(endpoint)
+  const tenants = forTenants === undefined ? "" : ` Open to tenants. ${forTenants}`
   const keyRoles = roles.filter((role) => role !== "user")
   const allowed = [
     ...(keyRoles.length > 0 ? [`API keys with the role ${keyRoles.join(" or ")}`] : []),
@@ -144,7 +148,7 @@ const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operati
   ]
   return {
     ...operation,
-    description: `${operation.description ?? ""}\n\nFor ${allowed.join(" and for ")}.`.trim(),
+    description: `${operation.description ?? ""}\n\nFor ${allowed.join(" and for ")}.${tenants}`.trim(),
     parameters: operation.parameters.map((parameter) => {
       const example = parameter.in === "query" ? examples[parameter.name] : undefined
       return {
@@ -159,7 +163,8 @@ const completed = (operation: Operation, endpoint: HttpApiEndpoint.Top): Operati
       ...(roles.includes("user") ? [{ mqtt_user: [] }] : [])
     ],
     responses: { ...operation.responses, 401: failure("The credentials are missing or wrong", "Unauthorized") },
-    "x-emqttd-roles": roles
+    "x-emqttd-roles": roles,
+    ...forTenants !== undefined && { "x-emqttd-tenants": forTenants }
   }
 }
 

@@ -4,7 +4,7 @@
 // the metrics if `http.open_metrics` allows it. Health checks do not come here.
 import type { HttpHandler } from "../http/HttpServer.ts"
 import { upgradeOf } from "../http/Upgrade.ts"
-import type { ApiHandler, Principal } from "../manage/Principal.ts"
+import { type ApiHandler, closedToTenants, type Principal } from "../manage/Principal.ts"
 import { allNodes } from "../manage/server/allNodes.ts"
 import { lazyApi } from "../manage/server/lazyApi.ts"
 import { showsPayloads } from "../manage/server/ManagedNode.ts"
@@ -44,8 +44,8 @@ export const site = (parts: IdentifyParts & Omit<SiteServices, "api">): HttpHand
     emqxPart({ ...parts, api, identify })
   ]
   /** A stream ends when one of these changes. */
-  const rightsOf = ({ mountpoint, name, role, subject }: Principal): string =>
-    `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${mountpoint}`
+  const rightsOf = ({ mountpoint, name, role, subject, tenant }: Principal): string =>
+    `${role} ${subject.superuser} ${showsPayloads(parts.node, role)} ${name} ${tenant} ${mountpoint}`
   return async (request, remote) => {
     if (parts.node.losses.isLocked) {
       return errorResponse(503, "Locked", `Requests are refused, because ${lockReason}. ${lockAdvice}.`)
@@ -60,18 +60,24 @@ export const site = (parts: IdentifyParts & Omit<SiteServices, "api">): HttpHand
     const url = new URL(request.url)
     const began = performance.now()
     let rights: string | undefined
-    const principal = async () => {
+    const principalOfAnyTenant = async () => {
       const found = await identify(request, remote)
       if (!(found instanceof Response)) rights = rightsOf(found)
       // The dashboard has its own form. With this header the browser would ask for a password too.
       else if (request.headers.has(tokenHeader)) found.headers.delete("www-authenticate")
       return found
     }
+    const principal = async () => {
+      const found = await principalOfAnyTenant()
+      return found instanceof Response || found.tenant === undefined
+        ? found
+        : errorResponse(403, "Forbidden", closedToTenants)
+    }
     const isStillAllowed = async () => {
       const found = await identify(request, remote, { ageMillis: performance.now() - began })
       return !(found instanceof Response) && rightsOf(found) === rights
     }
-    const asked: SiteRequest = { request, url, remote, principal, isStillAllowed }
+    const asked: SiteRequest = { request, url, remote, principal, principalOfAnyTenant, isStillAllowed }
     for (const part of siteParts) {
       const pending = part(asked)
       if (pending === undefined) continue
@@ -91,7 +97,7 @@ const notFound = (path: string): Response => {
 }
 
 /** The management API, which `emqttd ctl` uses too. In a cluster the responses are those of all nodes. */
-const apiPart = (api: ApiHandler): SitePart => ({ principal, request, url }) =>
+const apiPart = (api: ApiHandler): SitePart => ({ principalOfAnyTenant, request, url }) =>
   url.pathname.startsWith("/api/v1/")
-    ? principal().then((found) => found instanceof Response ? found : api(request, found))
+    ? principalOfAnyTenant().then((found) => found instanceof Response ? found : api(request, found))
     : undefined

@@ -1,6 +1,7 @@
-// The account of an operator, and its record in the store. An account opens the dashboard and nothing else. It is
+// The account of an operator or of a tenant, and its record in the store. An account opens the dashboard and nothing else. It is
 // separate from an MQTT user of the same name. The record is JSON, and never contains the password itself.
 import { Effect, Result, Schema } from "effect"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import {
@@ -12,10 +13,13 @@ import {
 } from "../authentication/passwords/PasswordHash.ts"
 import { hashPassword } from "../authentication/passwords/verifyPassword.ts"
 import { isKeyName } from "../keys/ApiKey.ts"
+import { readRole, roleFields, storedRole } from "../keys/storedRole.ts"
 import { type AccountRole, accountRoles } from "./accountRoles.ts"
 
 export interface Account {
+  /** That of a tenant's account is qualified, as in "acme/ann". */
   readonly name: string
+  readonly tenant?: TenantKey | undefined
   readonly passwordHash: PasswordHash
   readonly role: AccountRole
   /** In ms since 1970. */
@@ -24,29 +28,34 @@ export interface Account {
 
 const Stored = Schema.fromJsonString(Schema.Struct({
   password: Schema.String,
-  role: Schema.Literals(accountRoles),
+  ...roleFields(accountRoles),
   since: Schema.Finite
 }))
 const decode = Schema.decodeUnknownResult(Stored)
 
-export const storedAccount = ({ passwordHash, role, since }: Account): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify({ password: formatPasswordHash(passwordHash), role, since }))
+export const storedAccount = ({ passwordHash, role, since, tenant }: Account): Uint8Array =>
+  new TextEncoder().encode(
+    JSON.stringify({ password: formatPasswordHash(passwordHash), ...storedRole(role, tenant), since })
+  )
 
 /** Returns undefined if the value does not have the format of `storedAccount`. */
 export const accountOf = (name: string, value: Uint8Array): Account | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found)) return undefined
-  const { password, role, since } = found.success
+  const { password, since } = found.success
   const passwordHash = parsePasswordHash(password)
-  return passwordHash && { name, passwordHash, role, since }
+  const holder = readRole(found.success)
+  return passwordHash && holder && { name, passwordHash, ...holder, since }
 }
+
+export const accountLimits = { operator: 1_000, tenant: 20, tenants: 200_000 }
 
 export const accountKind = {
   name: "account",
   title: "accounts",
   since: "0.3.0",
   codec: { decode: accountOf, encode: storedAccount },
-  limit: () => 1_000,
+  limit: () => accountLimits.operator + accountLimits.tenants,
   join: mergeByKey,
   deletion: "permanent",
   damage: "lock",

@@ -5,6 +5,7 @@
 // The key of a record is one of a fixed number of slots. So the tombstones of a cluster are bounded too.
 import { Schema } from "effect"
 import { createHmac, randomBytes, randomInt } from "node:crypto"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import { increment } from "../../std/collections.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
@@ -18,7 +19,7 @@ import type { AccountRole } from "./accountRoles.ts"
 
 /** The account, API key or link with which a browser has logged in. */
 export type LocalHolder =
-  | { readonly by: "link"; readonly name: ""; readonly role: "administrator" }
+  | { readonly by: "link"; readonly name: ""; readonly role: "administrator"; readonly tenant?: undefined }
   | { readonly by: "key" } & ApiKey
   | { readonly by: "account" } & Account
 
@@ -27,6 +28,7 @@ export interface PersonHolder {
   readonly by: "person"
   readonly name: string
   readonly role: AccountRole
+  readonly tenant?: TenantKey | undefined
 }
 
 export type LoginHolder = LocalHolder | PersonHolder
@@ -56,6 +58,13 @@ export const loginMillis = {
 /** Each role has this many slots, so viewers cannot displace the login of an administrator. */
 const slotCounts = { link: 100, key: 100, account: 500 } as const
 
+/** All tenants share these further slots. If they are taken, the tenant with the most logins loses one. */
+export const tenantSlotCount = 2_000
+export const tenantSlots = (): ReadonlyArray<string> =>
+  Array.from({ length: tenantSlotCount }, (_, index) => `tenant ${index}`)
+
+const tenantIn = (qualifiedName: string): string => qualifiedName.slice(0, qualifiedName.indexOf("/"))
+
 const Login = Schema.Struct({
   by: Schema.Literals(["link", "key", "account"]),
   name: Schema.String,
@@ -74,7 +83,7 @@ export const loginKind = {
   title: "logins",
   since: "0.3.0",
   codec: jsonCodec(Login),
-  limit: () => keyRoles.length * (slotCounts.link + slotCounts.key + slotCounts.account),
+  limit: () => keyRoles.length * (slotCounts.link + slotCounts.key + slotCounts.account) + tenantSlotCount,
   // An operator who logs in to a new node can still make it join from the dashboard.
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "permanent",
@@ -151,11 +160,13 @@ export class Logins extends ReplicatedRecords<Login> {
   open(holder: LocalHolder): NewLogin {
     const now = this.clock.now()
     for (const [slot, login] of this.entries) if (!isCurrent(login, now)) this.erase(slot)
-    const { by, name, role } = holder
-    const slots = Array.from({ length: slotCounts[by] }, (_, index) => `${by} ${role} ${index}`)
-    const slot = chooseSlot(slots, name, (one) => {
+    const { by, name, role, tenant } = holder
+    const [slots, ownerOf] = tenant === undefined
+      ? [Array.from({ length: slotCounts[by] }, (_, index) => `${by} ${role} ${index}`), String]
+      : [tenantSlots(), tenantIn]
+    const slot = chooseSlot(slots, ownerOf(name), (one) => {
       const login = this.entries.get(one)
-      return login && { name: login.name, time: endOf(login) }
+      return login && { name: ownerOf(login.name), time: endOf(login) }
     })
     const displaced = this.entries.get(slot)?.name
     const { secret, token } = makeCookie()

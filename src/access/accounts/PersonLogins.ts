@@ -5,14 +5,23 @@
 import { Schema } from "effect"
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from "node:crypto"
 import type { SsoSettings } from "../../config/sections/sso.ts"
+import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import { tryOr } from "../../std/errors.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
 import { hashOf } from "../keys/LoginLinks.ts"
 import { type AccountRole, accountRoles } from "./accountRoles.ts"
-import { chooseSlot, loginMillis, makeCookie, type NewLogin, type PersonHolder } from "./Logins.ts"
-import { type Person, roleOf } from "./personOf.ts"
+import {
+  chooseSlot,
+  loginMillis,
+  makeCookie,
+  type NewLogin,
+  type PersonHolder,
+  tenantSlotCount,
+  tenantSlots
+} from "./Logins.ts"
+import { mappedGroups, type Person, rightsOf } from "./personOf.ts"
 import { RecheckLeases } from "./RecheckLeases.ts"
 
 const slotsPerRole = 500
@@ -31,6 +40,8 @@ const PersonLogin = Schema.Struct({
   groups: Schema.Array(Schema.String),
   /** `KeptTokens` in AES-256-GCM: the IV, the tag and the ciphertext, in base64. */
   sealed: Schema.String,
+  /** The key of the tenant at the login. A later tenant of that name needs a new login. */
+  tenant: Schema.optional(Schema.String),
   /** The last confirmation by the provider, by the broker's clock of this store, in ms. */
   confirmed_at: Schema.Finite,
   /** The same by the system clock, in ms since 1970. Only other nodes use it. */
@@ -45,7 +56,7 @@ export const personLoginKind = {
   title: "logins by single sign-on",
   since: "0.4.0",
   codec: jsonCodec(PersonLogin),
-  limit: () => accountRoles.length * slotsPerRole,
+  limit: () => accountRoles.length * slotsPerRole + tenantSlotCount,
   join: { needsConsent: () => false, kept: () => [] },
   deletion: "permanent",
   damage: "report",
@@ -112,23 +123,25 @@ export class PersonLogins extends ReplicatedRecords<PersonLogin> {
     this.leases = new RecheckLeases(() => clock.now(), personLoginKind.limit())
   }
 
-  open(confirmation: Confirmation, role: AccountRole): NewLogin {
+  open(confirmation: Confirmation, role: AccountRole, tenant?: TenantKey): NewLogin {
     for (const [slot, login] of this.entries) if (this.isOver(login)) this.erase(slot)
-    const slots = Array.from({ length: slotsPerRole }, (_, index) => `${role} ${index}`)
-    const slot = chooseSlot(slots, confirmation.person.name, (one) => {
+    const slots = tenant !== undefined
+      ? tenantSlots()
+      : Array.from({ length: slotsPerRole }, (_, index) => `${role} ${index}`)
+    const slot = chooseSlot(slots, tenant ?? confirmation.person.name, (one) => {
       const login = this.entries.get(one)
-      return login && { name: login.name, time: login.confirmed_at }
+      return login && { name: login.tenant ?? login.name, time: login.confirmed_at }
     })
     const displaced = this.entries.get(slot)?.name
     const cookie = makeCookie()
-    this.write(slot, this.recordOf(cookie.secret, confirmation, undefined))
+    this.write(slot, { ...this.recordOf(cookie.secret, confirmation, undefined), tenant })
     return { ...cookie, displaced }
   }
 
   /** A login that has ended in the meantime does not come back. */
   confirm(secret: string, confirmation: Confirmation): void {
     const [slot, former] = this.entryOf(secret) ?? []
-    if (slot !== undefined) this.write(slot, this.recordOf(secret, confirmation, former))
+    if (slot !== undefined) this.write(slot, { ...this.recordOf(secret, confirmation, former), tenant: former?.tenant })
   }
 
   /** Replaces the tokens, and leaves the time of the last confirmation. */
@@ -137,12 +150,17 @@ export class PersonLogins extends ReplicatedRecords<PersonLogin> {
     if (slot !== undefined && former !== undefined) this.write(slot, { ...former, sealed: seal(secret, tokens) })
   }
 
-  /** The role follows from the mappings in force. */
+  /** The role follows from the mappings in force. If they give another tenant now, the login does not count. */
   holderOf(secret: string): PersonHolder | undefined {
     const [, login] = this.entryOf(secret) ?? []
     if (login === undefined || !this.isConfirmed(login, rechecksUntilLapse)) return undefined
-    const role = roleOf(this.settings(), login.groups)
-    return role && { by: "person", name: login.name, role }
+    const { role, tenant: name } = rightsOf(this.settings(), login.groups)
+    const { tenant } = login
+    if (role === undefined) return undefined
+    if (tenant === undefined) return name === undefined ? { by: "person", name: login.name, role } : undefined
+    return isTenantKey(tenant) && tenantNameOf(tenant) === name
+      ? { by: "person", name: login.name, role, tenant }
+      : undefined
   }
 
   stateOf(secret: string): LoginState | undefined {
@@ -190,7 +208,7 @@ export class PersonLogins extends ReplicatedRecords<PersonLogin> {
       client_sha256: clientHashOf(settings),
       sub_sha256: hashOf(tokens.sub),
       sid_sha256: sid === undefined ? former?.sid_sha256 ?? null : hashOf(sid),
-      groups: [...settings.administrators, ...settings.viewers].filter((one) => person.groups.includes(one)),
+      groups: mappedGroups(settings, person.groups),
       sealed: seal(secret, tokens),
       confirmed_at: now,
       confirmed_at_system: this.clock.toSystemTime(now),

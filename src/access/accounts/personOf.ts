@@ -1,18 +1,28 @@
 // Finds the name and the role of a person in the claims of the provider, by the settings of `[sso]`. Pure.
 import { Predicate } from "effect"
-import type { SsoSettings } from "../../config/sections/sso.ts"
+import { type SsoSettings, tenantMapping } from "../../config/sections/sso.ts"
 import { claimAt, type Claims } from "../tokens/claims.ts"
 import type { AccountRole } from "./accountRoles.ts"
 
-export type PersonMapping = Pick<SsoSettings, "administrators" | "claimName" | "claimRoles" | "viewers">
+export type PersonMapping = Pick<
+  SsoSettings,
+  "administrators" | "claimName" | "claimRoles" | "tenantAdministrators" | "tenantViewers" | "viewers"
+>
 
-export interface Person {
+export interface Rights {
+  /** Undefined if no mapping matches. Such a person gets nothing. */
+  readonly role: AccountRole | undefined
+  /** The name of the tenant to which the role is limited. */
+  readonly tenant?: string
+  /** The groups are those of several tenants, so the person has no role. */
+  readonly isAmbiguous?: true
+}
+
+export interface Person extends Rights {
   /** For logs and pages. It need not be unique: only "sub" is. */
   readonly name: string
   /** All values of the claims `sso.claim_roles`. */
   readonly groups: ReadonlyArray<string>
-  /** Undefined if no mapping matches. Such a person gets nothing. */
-  readonly role: AccountRole | undefined
 }
 
 const maxNameLength = 128
@@ -20,10 +30,25 @@ const maxNameLength = 128
 /** The name in the log, in the audit log, and for the shares of limits. */
 export const personPrincipalName = (name: string): string => `person ${name}`
 
-export const roleOf = (mapping: PersonMapping, groups: ReadonlyArray<string>): AccountRole | undefined => {
-  if (mapping.administrators.some((one) => groups.includes(one))) return "administrator"
-  return mapping.viewers.some((one) => groups.includes(one)) ? "viewer" : undefined
+/** A tenant's group takes precedence over `sso.viewers`, which often names a role that everybody has. */
+export const rightsOf = (mapping: PersonMapping, groups: ReadonlyArray<string>): Rights => {
+  if (mapping.administrators.some((one) => groups.includes(one))) return { role: "administrator" }
+  const tenantsIn = (list: ReadonlyArray<string>) =>
+    list.map(tenantMapping).filter(({ group }) => groups.includes(group)).map(({ tenant }) => tenant)
+  const managed = tenantsIn(mapping.tenantAdministrators)
+  const [tenant, another] = new Set([...managed, ...tenantsIn(mapping.tenantViewers)])
+  if (another !== undefined) return { role: undefined, isAmbiguous: true }
+  if (tenant !== undefined) return { role: managed.length > 0 ? "administrator" : "viewer", tenant }
+  return { role: mapping.viewers.some((one) => groups.includes(one)) ? "viewer" : undefined }
 }
+
+/** Those of the groups that a mapping names. */
+export const mappedGroups = (mapping: PersonMapping, groups: ReadonlyArray<string>): ReadonlyArray<string> => {
+  const ofTenants = [...mapping.tenantAdministrators, ...mapping.tenantViewers].map((one) => tenantMapping(one).group)
+  return [...mapping.administrators, ...mapping.viewers, ...ofTenants].filter((one) => groups.includes(one))
+}
+
+export const severalTenants = "the groups are those of several tenants, and a login has only one"
 
 const textsAt = (claims: Claims, name: string): ReadonlyArray<string> =>
   [claimAt(claims, name)].flat().filter(Predicate.isString).filter((text) => text !== "")
@@ -41,6 +66,6 @@ export const personOf = (mapping: PersonMapping, ...tokens: ReadonlyArray<Claims
   return {
     name: name.slice(0, maxNameLength).toWellFormed().replace(/\p{C}/gu, "?"),
     groups,
-    role: roleOf(mapping, groups)
+    ...rightsOf(mapping, groups)
   }
 }

@@ -3,6 +3,7 @@ import { Predicate } from "effect"
 import { formatDuration } from "../../config/Quantity.ts"
 import type { SsoSettings } from "../../config/sections/sso.ts"
 import { rechecksUntilLapse } from "./PersonLogins.ts"
+import { severalTenants } from "./personOf.ts"
 import type { ProviderResponse } from "./SsoClient.ts"
 
 /** The page names its own address, so any proxy and any prefix work. The provider accepts only those that it knows. */
@@ -16,8 +17,11 @@ export const withoutRefreshToken = ({ recheckMillis }: SsoSettings) => ({
 
 const shownGroups = 5
 
-export const noRoleReason = ({ claims: { id_token = {} }, person: { groups, name } }: ProviderResponse): string => {
+export const noRoleReason = (
+  { claims: { id_token = {} }, person: { groups, isAmbiguous, name } }: ProviderResponse
+): string => {
   const start = `${name} has no role on this broker`
+  if (isAmbiguous) return `${start}: ${severalTenants}`
   // Microsoft Entra sends these in place of more than 200 groups.
   if (Predicate.hasProperty(id_token["_claim_names"], "groups") || id_token["hasgroups"] === true) {
     return `${start}. The provider has left out the groups, because there are too many. Ask an administrator to map ` +

@@ -3,13 +3,17 @@
 // it.
 import { Result, Schema } from "effect"
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import { latestTime } from "../latestTime.ts"
+import { readRole, roleFields, storedRole } from "./storedRole.ts"
 
 export const keyRoles = ["administrator", "viewer", "publisher"] as const
 export type KeyRole = (typeof keyRoles)[number]
 
 export interface ApiKey {
+  /** That of a tenant's key is qualified, as in "acme/backend". */
   readonly name: string
+  readonly tenant?: TenantKey | undefined
   readonly secretHash: Uint8Array
   /** True for a key of `http.keys_file` with a short secret. */
   readonly isGuessable?: boolean
@@ -24,17 +28,17 @@ export interface ApiKey {
 
 const Stored = Schema.fromJsonString(Schema.Struct({
   secret_sha256: Schema.String,
-  role: Schema.Literals(keyRoles),
+  ...roleFields(keyRoles),
   topics: Schema.Array(Schema.String),
   since: Schema.Finite,
   expires_at: Schema.NullOr(Schema.Finite)
 }))
 const decode = Schema.decodeUnknownResult(Stored)
 
-export const storedKey = ({ expiresAt, role, secretHash, since, topics }: ApiKey): Uint8Array =>
+export const storedKey = ({ expiresAt, role, secretHash, since, tenant, topics }: ApiKey): Uint8Array =>
   new TextEncoder().encode(JSON.stringify({
     secret_sha256: Buffer.from(secretHash).toString("hex"),
-    role,
+    ...storedRole(role, tenant),
     topics,
     since,
     expires_at: expiresAt
@@ -44,9 +48,10 @@ export const storedKey = ({ expiresAt, role, secretHash, since, topics }: ApiKey
 export const keyOf = (name: string, value: Uint8Array): ApiKey | undefined => {
   const found = decode(new TextDecoder().decode(value))
   if (Result.isFailure(found) || !/^[\da-f]{64}$/.test(found.success.secret_sha256)) return undefined
-  const { expires_at, role, secret_sha256, since, topics } = found.success
+  const { expires_at, secret_sha256, since, topics } = found.success
   const expiresAt = expires_at !== null && expires_at > latestTime ? null : expires_at
-  return { name, secretHash: Buffer.from(secret_sha256, "hex"), role, topics, since, expiresAt }
+  const holder = readRole(found.success)
+  return holder && { name, secretHash: Buffer.from(secret_sha256, "hex"), ...holder, topics, since, expiresAt }
 }
 
 export const hashSecret = (secret: string): Uint8Array => createHash("sha256").update(secret).digest()

@@ -4,13 +4,15 @@ import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { NamedRecords } from "../../store/ReplicatedRecords.ts"
 import { type ApiKey, hashSecret, hasSecret, keyOf, storedKey } from "./ApiKey.ts"
 
+/** Keys are for programs and not for devices, so few are needed. */
+export const keyLimits = { operator: 10_000, tenant: 20, tenants: 200_000 }
+
 export const keyKind = {
   name: "api_key",
   title: "API keys",
   since: "0.2.0",
   codec: { decode: keyOf, encode: storedKey },
-  // Keys are for programs and not for devices, so few are needed.
-  limit: () => 10_000,
+  limit: () => keyLimits.operator + keyLimits.tenants,
   join: mergeByKey,
   deletion: "permanent",
   damage: "lock",

@@ -12,6 +12,7 @@ import {
   wordList
 } from "../settingCodecs.ts"
 import { section, setting } from "../table.ts"
+import { isTenantName } from "../tenantNames.ts"
 
 const issuer = addressText(
   `the https:// URL of an issuer without "/.well-known/", or ""`,
@@ -20,6 +21,17 @@ const issuer = addressText(
 const isWord = (value: string): boolean => /^[!-~]{1,255}$/.test(value)
 const word = (expected: string) => text(`${expected} without blanks, or ""`, (value) => value === "" || isWord(value))
 const groups = textList("groups or roles")
+
+/** Takes "TENANT=GROUP". No name of a tenant has "=". */
+export const tenantMapping = (text: string): { readonly tenant: string; readonly group: string } => {
+  const at = text.indexOf("=")
+  return { tenant: text.slice(0, Math.max(0, at)), group: text.slice(at + 1) }
+}
+
+const tenantGroups = textList(`texts such as "acme=acme-staff": a tenant, "=" and a group or role`, (text) => {
+  const { group, tenant } = tenantMapping(text)
+  return isTenantName(tenant) && group !== ""
+})
 
 export const sso = section({
   isLive: true,
@@ -36,9 +48,14 @@ export const sso = section({
     ca: setting("ca", "CA of the provider", pemFile, "")`
       A PEM file with the CAs of the provider. "" = those of the system.`,
     administrators: setting("administrators", "Administrators", groups, [])`
-      The groups or roles whose members are administrators. Somebody who is in neither list cannot log in.`,
+      The groups or roles whose members are administrators. Somebody who is in no list cannot log in.`,
     viewers: setting("viewers", "Viewers", groups, [])`
       The groups or roles whose members are viewers.`,
+    tenantAdministrators: setting("tenant_administrators", "Administrators of tenants", tenantGroups, [])`
+      The groups or roles whose members manage one tenant, each as "TENANT=GROUP". Only sso.administrators takes
+      precedence. Somebody who is in the groups of several tenants cannot log in.`,
+    tenantViewers: setting("tenant_viewers", "Viewers of tenants", tenantGroups, [])`
+      The groups or roles whose members are viewers of one tenant, each as "TENANT=GROUP".`,
     claimRoles: setting("claim_roles", "Claims with groups or roles", textList("claims"), [
       "groups",
       "roles",

@@ -24,7 +24,7 @@ import { requireToken, tokenMethod, TokenRenewal } from "./TokenRenewal.ts"
 
 export interface Connecting {
   readonly services: ConnectionServices
-  readonly socket: Pick<TcpSocket, "remoteAddress" | "peerCertificate">
+  readonly socket: Pick<TcpSocket, "remoteAddress" | "onlyTenant" | "peerCertificate">
   /** That of its listener. */
   readonly trust?: ClientTrust | undefined
   /** Set if the listener refuses this client. */

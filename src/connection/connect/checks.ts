@@ -214,7 +214,10 @@ function authenticate(attempt: ConnectAttempt): CheckResult {
   if ("reasonCode" in identity) return identity
   attempt.userName = identity.userName
   attempt.tenant = identity.tenant
-  return undefined
+  const { onlyTenant = identity.tenant } = attempt.connection.socket
+  return onlyTenant === identity.tenant
+    ? undefined
+    : refuse(ReasonCode.BadUserNameOrPassword, "the test client of a tenant needs a login of that tenant")
 }
 
 function checkUser({ clientId, connection: { services, socket }, userName }: ConnectAttempt): CheckResult {

@@ -96,6 +96,10 @@ export class WebSocketSocket<S> extends WrappedSocket {
     return this.clientAddress === undefined ? this.raw.remotePort : 0
   }
 
+  get onlyTenant(): string | undefined {
+    return this.raw.onlyTenant
+  }
+
   get peerCertificate(): PeerCertificate | undefined {
     return this.raw.peerCertificate
   }

@@ -5,15 +5,21 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
 import { alone } from "../combining.ts"
 import { changeByName, declared, group } from "../endpoint.ts"
-import { Invalid, Refused } from "../errors.ts"
-import { pageFields, pageQuery, paging } from "../pages.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
+import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
-const ListedAccount = Schema.Struct({ name: Schema.String, role: Schema.Literals(accountRoles), since: Schema.Finite })
+const ListedAccount = Schema.Struct({
+  name: Schema.String,
+  ...tenantOfRow,
+  role: Schema.Literals(accountRoles),
+  since: Schema.Finite
+})
 export const AccountsPage = Schema.Struct({ ...pageFields, accounts: Schema.Array(ListedAccount) })
 export type AccountsPage = typeof AccountsPage.Type
 
 const NewAccount = Schema.Struct({
   name: Schema.String,
+  ...tenantQuery,
   password: Schema.String,
   role: Schema.optional(Schema.Literals(accountRoles))
 })
@@ -23,15 +29,22 @@ export const AccountsApi = group("accounts", {
   summary: "Accounts",
   description: "The names and passwords with which people log in to the dashboard. They are separate from MQTT users."
 }, [
-  HttpApiEndpoint.get("list", "/", { query: pageQuery, success: AccountsPage, error: Invalid }).pipe(declared({
+  HttpApiEndpoint.get("list", "/", {
+    query: { ...pageQuery, ...tenantQuery },
+    success: AccountsPage,
+    error: [Invalid, NotFound]
+  }).pipe(declared({
     summary: "List the accounts",
     description: `No response contains a password. ${paging}`,
+    forTenants: "Only the tenant's accounts.",
     combining: alone,
     roles: ["administrator"]
   })),
-  HttpApiEndpoint.post("add", "/", { payload: NewAccount, error: Refused }).pipe(declared({
+  HttpApiEndpoint.post("add", "/", { payload: NewAccount, error: [NotFound, Refused] }).pipe(declared({
     summary: "Add an account",
-    description: "The password has at least 8 characters. role is administrator by default.",
+    description:
+      "The password has at least 8 characters. role is administrator by default. With tenant the account reaches only that tenant, and its name is TENANT/NAME.",
+    forTenants: "The account belongs to the tenant.",
     combining: alone
   })),
   HttpApiEndpoint.put("password", "/:name/password", {
@@ -41,6 +54,7 @@ export const AccountsApi = group("accounts", {
     declared({
       summary: "Change the password of an account",
       description: "All logins of the account end.",
+      forTenants: "Only the tenant's accounts.",
       combining: alone
     })
   ),
@@ -51,12 +65,14 @@ export const AccountsApi = group("accounts", {
     summary: "Change your own password",
     description:
       "It needs the login of an account. A wrong present_password counts as a guess. All logins of the account end.",
+    forTenants: "Only the tenant's accounts.",
     combining: alone,
     roles: ["administrator", "viewer"]
   })),
   HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({
     summary: "Delete an account",
     description: "All logins of the account end.",
+    forTenants: "Only the tenant's accounts.",
     combining: alone
   }))
 ])

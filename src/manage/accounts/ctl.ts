@@ -2,31 +2,39 @@
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { accountRoles } from "../../access/accounts/accountRoles.ts"
-import { listFlags, namedArgument, textFlag } from "../../terminal/flags.ts"
+import { qualifiedUserName } from "../../config/tenantNames.ts"
+import { listFlags, namedArgument, onlyTenant, tenantFlag, textFlag } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
 import { ask, askForPage, askSecret, inHelp, print } from "../ctl/subcommand.ts"
 
-const name = namedArgument("name", "The name of the account")
+const name = namedArgument("name", "The name of the account, such as ann or acme/ann")
 const passwordSource = "The command asks for the password, or reads the first line of standard input"
 
-const list = Command.make("list", listFlags, (query) =>
-  askForPage((api) => api.accounts.list({ query }), {
-    field: "accounts",
-    headings: ["ACCOUNT", "ROLE", "SINCE"],
-    cells: ({ name, role, since }) => [plain(name), role, timeText(since)]
-  })).pipe(Command.withDescription("List the accounts with their roles"))
+const list = Command.make(
+  "list",
+  { ...listFlags, tenant: onlyTenant },
+  (query) =>
+    askForPage((api) => api.accounts.list({ query }), {
+      field: "accounts",
+      tenantAfter: 1,
+      headings: ["ACCOUNT", "ROLE", "SINCE"],
+      cells: ({ name, role, since }) => [plain(name), role, timeText(since)]
+    })
+).pipe(Command.withDescription("List the accounts with their roles"))
 
 const add = Command.make("add", {
   name,
+  tenant: tenantFlag("Limit the account to this tenant. It logs in as TENANT/NAME"),
   role: Flag.Literals("role", accountRoles).pipe(
     Flag.withDescription("Let the account do everything, or read"),
     Flag.withDefault("administrator")
   )
-}, ({ name, role }) =>
+}, ({ name, role, tenant }) =>
   Effect.gen(function* () {
     const password = yield* askSecret(name)
-    yield* ask((api) => api.accounts.add({ payload: { name, password, role } }))
-    yield* print({ added: name }, () => [`added: ${plain(name)}`])
+    yield* ask((api) => api.accounts.add({ payload: { name, tenant, password, role } }))
+    const added = tenant === undefined || name.includes("/") ? name : qualifiedUserName(tenant, name)
+    yield* print({ added }, () => [`added: ${plain(added)}`])
   })).pipe(
     Command.withDescription(`Add an account for the dashboard. ${passwordSource}.`),
     Command.withShortDescription("Add an account"),

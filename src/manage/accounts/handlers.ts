@@ -1,11 +1,18 @@
-// Lists, adds, changes and removes the accounts of operators.
+// Lists, adds, changes and removes the accounts of operators and tenants.
 import { Effect, Semaphore } from "effect"
-import { accountNameError, accountPasswordError, hashAccountPassword } from "../../access/accounts/Account.ts"
+import {
+  type Account,
+  accountLimits,
+  accountNameError,
+  accountPasswordError,
+  hashAccountPassword
+} from "../../access/accounts/Account.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { awaitReplicas } from "../cluster/awaitReplicas.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
 import { CurrentPrincipal } from "../Principal.ts"
+import { ownScope, scopeOf, tenantField } from "../Scope.ts"
 import {
   awaitDisk,
   commitChange,
@@ -18,10 +25,11 @@ import {
 import { oncePerNode } from "../server/ManagedNode.ts"
 import { pageResponse } from "../server/pageResponse.ts"
 import { verifyAccount } from "../server/verifyAccount.ts"
+import { withinShare } from "../server/withinShare.ts"
 import type { AccountsApi } from "./api.ts"
 
-/** Hashing a password takes CPU time, so requests wait for each other. */
-const hashingOf = oncePerNode(() => Semaphore.makeUnsafe(1))
+/** Hashing a password takes CPU time, so requests wait for each other. The operator does not wait for tenants. */
+const hashingOf = oncePerNode(() => ({ operator: Semaphore.makeUnsafe(1), tenants: Semaphore.makeUnsafe(1) }))
 
 const noAccount = (name: string): string => `there is no account ${name}`
 
@@ -37,36 +45,56 @@ export const handlers: Handlers<typeof AccountsApi> = (node) => {
   const hashed = Effect.fnUntraced(function* (password: string) {
     const error = accountPasswordError(password)
     if (error !== undefined) return yield* refuse(error)
-    return yield* hashAccountPassword(password).pipe(Effect.mapError(asRefused), hashingOf(node).withPermits(1))
+    const turns = hashingOf(node)[(yield* ownScope).isConfined ? "tenants" : "operator"]
+    return yield* hashAccountPassword(password).pipe(Effect.mapError(asRefused), turns.withPermits(1))
   })
   /** The next request may reach another node. */
   const commit = (message: string, fields: LogFields, batch: number) =>
     Effect.andThen(commitChange(node, message, fields, batch), Effect.promise(() => awaitReplicas(node.clusteredNode)))
+  const shared = {
+    noun: "accounts",
+    records: accounts,
+    tenantOf: ({ tenant }: Account) => tenant,
+    limits: accountLimits
+  }
+  const find = Effect.fnUntraced(function* (name: string) {
+    const scope = yield* ownScope
+    const account = accounts.find(scope.qualified(name))
+    return yield* orNotFound(scope.includes(account?.tenant) ? account : undefined, noAccount(name))
+  })
   return {
-    list: ({ query }) =>
-      pageResponse(node, "accounts", query, () => ({
+    list: Effect.fnUntraced(function* ({ query }) {
+      const scope = yield* scopeOf(node, query)
+      return yield* pageResponse(node, "accounts", query, () => ({
         entries: accounts.all(),
         nameOf: ({ name }) => name,
-        rowOf: ({ name, role, since }) => ({ name, role, since })
-      })),
-    add: Effect.fnUntraced(function* ({ payload: { name, password, role = "administrator" } }) {
+        matches: ({ tenant }) => scope.includes(tenant),
+        rowOf: ({ name, role, since, tenant }) => ({ name, ...tenantField(tenant), role, since })
+      }))
+    }),
+    add: Effect.fnUntraced(function* ({ payload }) {
       yield* requireWritable(node)
-      const error = accountNameError(name)
+      const scope = yield* scopeOf(node, payload)
+      const error = accountNameError(scope.unqualified(payload.name))
       if (error !== undefined) return yield* refuse(error)
-      const passwordHash = yield* hashed(password)
-      if (accounts.find(name) !== undefined) {
-        return yield* new Refused({ message: `there is an account ${name} already`, code: "already_exists" })
-      }
-      if (accounts.isFull) return yield* refuse(`there are ${accounts.limit} accounts already`)
-      const { batch } = accounts.put({ name, passwordHash, role, since: Date.now() })
+      const [name, tenant, role] = [scope.qualified(payload.name), scope.tenant, payload.role ?? "administrator"]
+      const passwordHash = yield* hashed(payload.password)
+      // The account of a removed tenant of that name gives way.
+      const put = Effect.suspend(() => {
+        const former = accounts.find(name)
+        return former !== undefined && former.tenant === tenant
+          ? new Refused({ message: `there is an account ${name} already`, code: "already_exists" })
+          : Effect.succeed(accounts.put({ name, ...tenant && { tenant }, passwordHash, role, since: Date.now() }))
+      })
+      const { batch } = yield* withinShare(node, shared, tenant, put)
       yield* commit("account added", { account: name, role }, batch)
     }),
     password: Effect.fnUntraced(function* ({ params: { name }, payload }) {
       yield* requireWritable(node)
       const passwordHash = yield* hashed(payload.password)
-      const account = yield* orNotFound(accounts.find(name), noAccount(name))
+      const account = yield* find(name)
       const { batch } = accounts.put({ ...account, passwordHash })
-      yield* commit("account has a new password", { account: name }, batch)
+      yield* commit("account has a new password", { account: account.name }, batch)
     }),
     ownPassword: Effect.fnUntraced(function* ({ payload }) {
       const { name: principal, role, subject: { address = "" } } = yield* CurrentPrincipal
@@ -91,8 +119,9 @@ export const handlers: Handlers<typeof AccountsApi> = (node) => {
       yield* awaitDisk(node, batch)
       yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
     }),
-    remove: Effect.fnUntraced(function* ({ params: { name } }) {
+    remove: Effect.fnUntraced(function* ({ params }) {
       yield* requireWritable(node)
+      const { name } = yield* find(params.name)
       const { batch } = yield* orNotFound(accounts.remove(name), noAccount(name))
       yield* commit("account removed", { account: name }, batch)
     })

@@ -1,7 +1,9 @@
 // Turns the alerts of this node into rows.
+import { shownClient, shownId, shownTenant } from "../../config/sessionIds.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
 import { type AlertRow, othersInRow } from "../../metrics/AlertRow.ts"
 import { type Alert, otherSubjects, thisNode } from "../../metrics/Alerts.ts"
+import type { Scope } from "../Scope.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { systemTimesOf } from "./alertRecord.ts"
 import { isInForce, silenceKind, silenceName } from "./Silence.ts"
@@ -42,9 +44,20 @@ export const alertRow = (node: ManagedNode, alert: Alert): AlertRow => {
     needs_acknowledgement: kind.ends === "acknowledgement",
     acknowledged_by: alert.acknowledgedBy ?? null,
     silenced: isSilenced(node, alert),
-    ...alert.clientId === undefined ? {} : { client_id: alert.clientId }
+    ...alert.clientId === undefined ? {} : { client_id: shownId(alert.clientId), ...shownTenant(alert.clientId) }
   }
 }
 
 export const activeRows = (node: ManagedNode): ReadonlyArray<AlertRow> =>
   node.services.log.alerts.active.map((alert) => alertRow(node, alert))
+
+/** A tenant gets the alerts whose subject is one of its clients. Those about several clients may name others. */
+export const rowsIn = (node: ManagedNode, scope: Scope, alerts: ReadonlyArray<Alert>): ReadonlyArray<AlertRow> =>
+  alerts.flatMap((alert) => {
+    const { clientId = "", subject } = alert
+    if (!scope.has(clientId)) return []
+    if (!scope.isConfined) return alertRow(node, alert)
+    if (subject !== shownClient(clientId)) return []
+    const { tenant: _, ...row } = alertRow(node, alert)
+    return { ...row, subject: shownId(clientId), acknowledged_by: row.acknowledged_by && "the operator" }
+  })

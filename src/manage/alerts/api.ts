@@ -6,8 +6,8 @@ import { type AlertRow, healthStates } from "../../metrics/AlertRow.ts"
 import { sumOf } from "../../std/collections.ts"
 import { alone, merged, missing } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
-import { Invalid, Refused } from "../errors.ts"
-import { pageFields } from "../pages.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
+import { pageFields, tenantQuery } from "../pages.ts"
 import { combinedActive, combinedHistory, type ShownAlert } from "./combineAlerts.ts"
 
 const alertFields = {
@@ -27,7 +27,8 @@ const alertFields = {
   needs_acknowledgement: Schema.Boolean,
   acknowledged_by: Schema.NullOr(Schema.String),
   silenced: Schema.Boolean,
-  client_id: Schema.optionalKey(Schema.String)
+  client_id: Schema.optionalKey(Schema.String),
+  tenant: Schema.optionalKey(Schema.String)
 }
 
 export const Alert: Schema.Codec<AlertRow> = Schema.Struct(alertFields)
@@ -49,6 +50,7 @@ export type ActiveAlerts = typeof ActiveAlerts.Type
 const selection = { kind: Schema.optional(Schema.String), subject: Schema.optional(Schema.String) }
 
 const historyQuery = {
+  ...tenantQuery,
   ...selection,
   /** Selects the subjects that contain this text. */
   search: Schema.optional(Schema.String),
@@ -131,20 +133,23 @@ export const AlertsApi = group("alerts", {
   summary: "Alerts",
   description: "What is lost, refused or at risk."
 }, [
-  HttpApiEndpoint.get("active", "/", { success: ActiveAlerts }).pipe(declared({
+  HttpApiEndpoint.get("active", "/", { query: tenantQuery, success: ActiveAlerts, error: NotFound }).pipe(declared({
     summary: "List the active alerts",
     description:
       "Returns at most 1,000 alerts, the most severe first and the silenced ones last. health is ok, degraded or failing. If several nodes have an alert of the same kind and subject, also_on names the further nodes. Alerts about lost messages are listed for each node.",
+    forTenants: "Only the alerts about one of the tenant's devices.",
     combining: merged<ActiveAlerts>("members", combinedActive)
   })),
-  HttpApiEndpoint.get("history", "/history", { query: historyQuery, success: AlertHistory, error: Invalid }).pipe(
-    declared({
-      summary: "List the alerts that have ended",
-      description:
-        "The latest end comes first. Each node keeps 1,000 alerts, also across a restart. kind and subject select alerts, and search finds a part of the subject. limit is 100 by default and at most 1,000. next in the response is the value of after for the next page.",
-      combining: merged<AlertHistory>("members", combinedHistory)
-    })
-  ),
+  HttpApiEndpoint.get("history", "/history", { query: historyQuery, success: AlertHistory, error: [Invalid, NotFound] })
+    .pipe(
+      declared({
+        summary: "List the alerts that have ended",
+        description:
+          "The latest end comes first. Each node keeps 1,000 alerts, also across a restart. kind and subject select alerts, and search finds a part of the subject. limit is 100 by default and at most 1,000. next in the response is the value of after for the next page.",
+        forTenants: "Only the alerts about one of the tenant's devices.",
+        combining: merged<AlertHistory>("members", combinedHistory)
+      })
+    ),
   HttpApiEndpoint.delete("clearHistory", "/history", { success: Cleared, error: Refused }).pipe(declared({
     summary: "Delete the alerts that have ended",
     description: "Clears the history of all nodes. Active alerts stay.",
@@ -153,6 +158,7 @@ export const AlertsApi = group("alerts", {
   HttpApiEndpoint.get("kinds", "/kinds", { success: AlertKinds }).pipe(declared({
     summary: "List the kinds of alerts",
     description: "Channels and silences select alerts by these names.",
+    forTenants: "The kinds are the same on every broker.",
     combining: alone
   })),
   HttpApiEndpoint.post("acknowledge", "/acknowledge", {

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import { Argument, Command } from "effect/cli"
 import type { AlertRow } from "../../metrics/AlertRow.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { listFlags, numberFlag, readLifetime, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { listFlags, numberFlag, onlyTenant, readLifetime, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
 import { ask, askAndPrint, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { Acknowledged, ActiveAlerts, AlertHistory, Silence } from "./api.ts"
@@ -36,7 +36,11 @@ const activeLines = ({ alerts, health, missing, total }: ActiveAlerts): Readonly
     : []
 ]
 
-const list = Command.make("list", {}, () => askAndPrint((api) => api.alerts.active(), activeLines)).pipe(
+const list = Command.make(
+  "list",
+  { tenant: onlyTenant },
+  (query) => askAndPrint((api) => api.alerts.active({ query }), activeLines)
+).pipe(
   Command.withDescription("List the active alerts of all nodes, and what to do about them")
 )
 
@@ -52,6 +56,7 @@ const historyLines = ({ alerts, next, total }: AlertHistory): ReadonlyArray<stri
 ]
 
 const history = Command.make("history", {
+  tenant: onlyTenant,
   kind: textFlag("kind", "KIND", "Show only alerts of this kind"),
   subject: textFlag("subject", "SUBJECT", "Show only alerts about this client, bridge, node or other subject"),
   search: textFlag("search", "TEXT", "Show only alerts whose subject contains this text"),

@@ -8,6 +8,7 @@ import { sumOf } from "../../std/collections.ts"
 import { Invalid, refuse } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
 import { Author } from "../Principal.ts"
+import { scopeOf } from "../Scope.ts"
 import {
   auditInBulk,
   awaitDisk,
@@ -22,30 +23,32 @@ import type { ManagedNode } from "../server/ManagedNode.ts"
 import { checkCursor, makePage } from "../server/pageResponse.ts"
 import { alertKinds } from "./alertKinds.ts"
 import { monitorOf } from "./AlertMonitor.ts"
-import { activeRows, alertRow, systemNow } from "./alertRows.ts"
+import { alertRow, rowsIn, systemNow } from "./alertRows.ts"
 import type { Acknowledgement, AlertsApi, NewSilence } from "./api.ts"
 import { combinedActive, maxListed } from "./combineAlerts.ts"
 import { isInForce, type Silence, silenceKind, silenceName } from "./Silence.ts"
 
 export const handlers: Handlers<typeof AlertsApi> = (node) => ({
-  active: () =>
-    Effect.map(monitorOf(node).look, () => {
-      const alerts = activeRows(node)
-      return combinedActive([{ health: healthOf(alerts), total: alerts.length, alerts }])
-    }),
-  history: ({ query: { kind, subject, ...query } }) =>
-    Effect.map(checkCursor(query), () => {
-      const limit = Math.min(withinLimit(query.limit, 100), maxListed)
-      const { next, rows, total } = atOnce(makePage({ ...query, limit, order: "desc" }, {
-        entries: node.services.log.alerts.ended.map((alert) => alertRow(node, alert)),
-        nameOf: (row) => row.id,
-        searchedOf: (row) => row.subject,
-        keyOf: (row) => row.ended_at ?? 0,
-        matches: (row) => row.kind === (kind ?? row.kind) && row.subject === (subject ?? row.subject),
-        rowOf: (row) => row
-      }))
-      return { total, next, limit, alerts: rows }
-    }),
+  active: Effect.fnUntraced(function* ({ query }) {
+    const scope = yield* scopeOf(node, query)
+    yield* monitorOf(node).look
+    const alerts = rowsIn(node, scope, node.services.log.alerts.active)
+    return combinedActive([{ health: healthOf(alerts), total: alerts.length, alerts }])
+  }),
+  history: Effect.fnUntraced(function* ({ query: { kind, subject, ...query } }) {
+    const scope = yield* scopeOf(node, query)
+    yield* checkCursor(query)
+    const limit = Math.min(withinLimit(query.limit, 100), maxListed)
+    const { next, rows, total } = atOnce(makePage({ ...query, limit, order: "desc" }, {
+      entries: rowsIn(node, scope, node.services.log.alerts.ended),
+      nameOf: (row) => row.id,
+      searchedOf: (row) => row.subject,
+      keyOf: (row) => row.ended_at ?? 0,
+      matches: (row) => row.kind === (kind ?? row.kind) && row.subject === (subject ?? row.subject),
+      rowOf: (row) => row
+    }))
+    return { total, next, limit, alerts: rows }
+  }),
   clearHistory: Effect.fnUntraced(function* () {
     const { alerts, alerts: { ended } } = node.services.log
     for (const alert of ended) alerts.remove(alert)

@@ -6,13 +6,14 @@ import { holder, mergedPages } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound } from "../errors.ts"
 import { ClientEvent } from "../events/api.ts"
-import { pageFields, pageQuery, paging } from "../pages.ts"
+import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
 /** The messages that the client has published, and those that it was sent, since it connected. Older nodes omit them. */
 const traffic = { messages_in: Schema.optional(Schema.Int), messages_out: Schema.optional(Schema.Int) }
 
 export const Client = Schema.Struct({
   client_id: Schema.String,
+  ...tenantOfRow,
   /** The node of the client, if several nodes respond. */
   node: Schema.optional(Schema.String),
   /** Null for a client without a user name. */
@@ -40,6 +41,7 @@ export const ClientsPage = Schema.Struct({ ...pageFields, clients: Schema.Array(
 
 export const ClientsQuery = Schema.Struct({
   ...pageQuery,
+  ...tenantQuery,
   sort: Schema.optional(Schema.Literals(["client_id", "owed", "connected_at", "rate"])),
   rates: Schema.optional(Schema.Literals(["true", "false"])),
   /** The start of a client id, a user name or an address. */
@@ -102,6 +104,7 @@ export const ClientWill = Schema.Struct({
 
 export const ClientDetails = Schema.Struct({
   client_id: Schema.String,
+  ...tenantOfRow,
   connected: Schema.Boolean,
   user_name: Schema.NullOr(Schema.String),
   /** Null if the client is not connected. */
@@ -159,21 +162,26 @@ export const ClientsApi = group("clients", {
   summary: "Clients",
   description: "The clients that are connected to this node."
 }, [
-  HttpApiEndpoint.get("list", "/", { query: ClientsQuery.fields, success: ClientsPage, error: Invalid }).pipe(declared({
-    summary: "List the connected clients",
-    description:
-      `The filters user_name, address, listener and protocol narrow the list. find is the start of a client id, a user name or an address. With rates=true or sort=rate the node counts the messages of each client for two minutes. ${paging}`,
-    combining: mergedPages
-  })),
-  HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).pipe(declared({
-    summary: "Show a client",
-    description:
-      "Describes connected clients, and sessions of clients that are away: connection, session, subscriptions, waiting messages and will.",
-    combining: holder
-  })),
-  HttpApiEndpoint.delete("kick", "/:clientId", { params, error: NotFound }).pipe(declared({
+  HttpApiEndpoint.get("list", "/", { query: ClientsQuery.fields, success: ClientsPage, error: [Invalid, NotFound] })
+    .pipe(declared({
+      summary: "List the connected clients",
+      description:
+        `The filters user_name, address, listener and protocol narrow the list. find is the start of a client id, a user name or an address. With rates=true or sort=rate the node counts the messages of each client for two minutes. ${paging}`,
+      forTenants: "Only the tenant's clients.",
+      combining: mergedPages
+    })),
+  HttpApiEndpoint.get("show", "/:clientId", { params, query: tenantQuery, success: ClientDetails, error: NotFound })
+    .pipe(declared({
+      summary: "Show a client",
+      description:
+        "Describes connected clients, and sessions of clients that are away: connection, session, subscriptions, waiting messages and will.",
+      forTenants: "Only the tenant's clients.",
+      combining: holder
+    })),
+  HttpApiEndpoint.delete("kick", "/:clientId", { params, query: tenantQuery, error: NotFound }).pipe(declared({
     summary: "Disconnect a client",
     description: "The session of the client stays, and the client may connect again. Ban it to keep it out.",
+    forTenants: "Only the tenant's clients.",
     combining: holder
   }))
 ])

@@ -1,6 +1,6 @@
 // Finds the clients that are locked out, are denied their work, or keep reconnecting.
 import { accessDenied, clientsLockedOut, strangersRefused } from "../../access/alerts.ts"
-import { shownId } from "../../config/sessionIds.ts"
+import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
 import { clientLoop, clientsReconnecting, clientStuck, controlCharacter } from "../../connection/alerts.ts"
 import { type Finding, thisNode } from "../../metrics/Alerts.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
@@ -54,7 +54,7 @@ function* ofRefusals(node: ManagedNode): Iterable<Finding> {
   const { now } = node.services.scheduler
   const locked = lockouts.lockedOut(now)
   if (locked.length > 0) {
-    const names = someOf(locked.map(({ address, clientId }) => clientId || `one at ${address}`))
+    const names = someOf(locked.map(({ address, clientId }) => shownClient(clientId) || `one at ${address}`))
     yield {
       kind: clientsLockedOut,
       subject: thisNode,
@@ -83,7 +83,7 @@ function* ofRefusals(node: ManagedNode): Iterable<Finding> {
 function* ofDenials(node: ManagedNode): Iterable<Finding> {
   const denied = recordersOf(node).troubles.denials.current(node.services.scheduler.now)
   if (denied.length === 0) return
-  const names = someOf(denied.map(({ clientId }) => clientId))
+  const names = someOf(denied.map(({ clientId }) => shownClient(clientId)))
   const describe = (info: EventInfo) => describeEvent({ ...info, topic: someOf([info.topic ?? ""]) })
   yield {
     kind: accessDenied,
@@ -116,7 +116,7 @@ const areTwins = (conflicts: ReadonlyArray<RecentEvent>): boolean =>
 export function* reconnectingClients(node: ManagedNode): Iterable<Finding> {
   const lost = recordersOf(node).troubles.lost.recent(node.services.scheduler.now)
   const ended = lost.filter(({ clientId, info }) => info.event === "disconnected" && clientId !== "")
-  for (const [subject, all] of groupsOf(ended, ({ clientId }) => clientId)) {
+  for (const [subject, all] of groupsOf(ended, ({ clientId }) => shownClient(clientId))) {
     const isLoop = all.at(-1)?.info.advice !== undefined || areTwins(all.filter(({ info }) => info.isConflict))
     if (isLoop) yield { kind: clientLoop, subject, ...described(all, "lost") }
     else if (all.length >= manyReconnects) {
@@ -136,7 +136,7 @@ function* ofLostConnections(node: ManagedNode): Iterable<Finding> {
   }
   const lost = recordersOf(node).troubles.lost.recent(node.services.scheduler.now)
   const stuck = lost.filter(({ clientId, info }) => info.event === "publish_denied" && clientId !== "")
-  for (const [subject, events] of groupsOf(stuck, ({ clientId }) => clientId)) {
+  for (const [subject, events] of groupsOf(stuck, ({ clientId }) => shownClient(clientId))) {
     yield { kind: clientStuck, subject, ...described(events, "may be stuck") }
   }
 }
@@ -166,11 +166,11 @@ function* ofControlCharacters({ currentSettings, services }: ManagedNode): Itera
   const isRecent = last !== undefined && now - last.receivedAt < recentMillis &&
     !retainer.topicsWithControl.has(last.topic)
   for (const one of isRecent ? [...retained, last] : retained) {
-    const publisher = shownId(one.publisher)
+    const publisher = shownClient(one.publisher)
     yield {
       kind: controlCharacter,
       subject: `topic ${JSON.stringify(one.topic.slice(0, 200))}`,
-      clientId: publisher || undefined,
+      clientId: clientKeyOf(one.publisher) || undefined,
       message: `It has a control character, at which strict subscribers disconnect. Its publisher is "${publisher}".` +
         (one === last ? "" : " Delete its retained message.") +
         (currentSettings.connection.refusesControl ? "" : " Set connection.refuse_control_characters = true."),

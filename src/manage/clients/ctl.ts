@@ -2,9 +2,17 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../terminal/flags.ts"
+import {
+  listFlags,
+  namedArgument,
+  numberFlag,
+  onlyTenant,
+  sortFlag,
+  tenantOfClient,
+  textFlag
+} from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, askForPage, inHelp, print } from "../ctl/subcommand.ts"
+import { ask, askForPage, inHelp, print, tenantRows } from "../ctl/subcommand.ts"
 import { askEvents, eventLines, lastSeenLines } from "../events/ctl.ts"
 import type { ClientDetails } from "./api.ts"
 
@@ -17,6 +25,7 @@ export const protocolName = (level: number): string => protocols.get(level) ?? S
 
 const list = Command.make("list", {
   ...listFlags,
+  tenant: onlyTenant,
   sort: sortFlag(["client_id", "owed", "connected_at"]),
   user_name: userFlag,
   address: textFlag("address", "NETWORK", "Show only clients from this address or network, as in 10.0.0.0/8"),
@@ -26,6 +35,7 @@ const list = Command.make("list", {
   askForPage((api) => api.clients.list({ query }), {
     field: "clients",
     noun: "connections",
+    tenantAfter: 1,
     headings: ["CLIENT ID", "USER", "PEER", "LISTENER", "MQTT", "SUBSCRIPTIONS", "PENDING"],
     cells: (client) => [
       plain(client.client_id),
@@ -75,6 +85,7 @@ const detailLines = (client: ClientDetails): ReadonlyArray<string> => {
   return [
     ...aligned([
       ["client", plain(client.client_id)],
+      ...tenantRows(client),
       ["user", client.user_name === null ? "-" : plain(client.user_name)],
       ...(connection === null ? [["connected", "no"]] : [
         ["connected", `since ${timeText(connection.connected_at)} from ${connection.peer} on ${connection.listener}`],
@@ -88,11 +99,18 @@ const detailLines = (client: ClientDetails): ReadonlyArray<string> => {
   ]
 }
 
-export const showClient = Effect.fnUntraced(function* (params: { readonly clientId: string }) {
-  const client = yield* ask((api) => Effect.catchTag(api.clients.show({ params }), "NotFound", Effect.succeed))
+export interface NamedClient {
+  readonly clientId: string
+  readonly tenant: string | undefined
+}
+
+export const showClient = Effect.fnUntraced(function* ({ tenant, ...params }: NamedClient) {
+  const client = yield* ask((api) =>
+    Effect.catchTag(api.clients.show({ params, query: { tenant } }), "NotFound", Effect.succeed)
+  )
   if (!(client instanceof Error)) return yield* print(client, detailLines)
   // The events say why the client is gone, or was never let in.
-  const { events, last_seen_at } = yield* askEvents(params.clientId)
+  const { events, last_seen_at } = yield* askEvents(params.clientId, { tenant })
   if (events.length === 0) {
     return yield* exitWith(
       ExitCode.Refused,
@@ -107,7 +125,7 @@ export const showClient = Effect.fnUntraced(function* (params: { readonly client
   ])
 })
 
-const show = Command.make("show", { clientId }, showClient).pipe(
+const show = Command.make("show", { clientId, tenant: tenantOfClient }, showClient).pipe(
   Command.withDescription(
     "Show the details of a client: connection, session, subscriptions, waiting messages, will and latest events. Also works while it is away."
   ),
@@ -116,10 +134,11 @@ const show = Command.make("show", { clientId }, showClient).pipe(
 )
 
 const kick = Command.make("kick", {
-  clientId: namedArgument("client-id", "The id of the client to disconnect")
-}, ({ clientId }) =>
+  clientId: namedArgument("client-id", "The id of the client to disconnect"),
+  tenant: tenantOfClient
+}, ({ clientId, tenant }) =>
   Effect.gen(function* () {
-    yield* ask((api) => api.clients.kick({ params: { clientId } }))
+    yield* ask((api) => api.clients.kick({ params: { clientId }, query: { tenant } }))
     yield* print({ kicked: clientId }, () => [`disconnected: ${plain(clientId)}`])
   })).pipe(
     Command.withDescription("Disconnect a client. Its session stays. An MQTT 5 client gets DISCONNECT 0x98."),

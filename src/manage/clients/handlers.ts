@@ -2,7 +2,7 @@
 // Reading changes nothing. It does not even create the parts of a session that are made on first use.
 import { Effect } from "effect"
 import { AddressRange } from "../../access/rules/AddressRange.ts"
-import { shownId } from "../../config/sessionIds.ts"
+import { sessionIdOf, shownId } from "../../config/sessionIds.ts"
 import type { Connection } from "../../connection/Connection.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -13,9 +13,9 @@ import type { LastWill } from "../../session/LastWill.ts"
 import { ExchangeState } from "../../session/outgoing/InflightWindow.ts"
 import type { Outgoing } from "../../session/outgoing/Outgoing.ts"
 import type { Session } from "../../session/Session.ts"
-import type { Sessions } from "../../session/Sessions.ts"
 import { Invalid, NotFound } from "../errors.ts"
 import { clientEvents } from "../events/handlers.ts"
+import { type Scope, scopeOf } from "../Scope.ts"
 import { type Handlers, logChange } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, FirstRows, makePage, pageResponse } from "../server/pageResponse.ts"
@@ -37,14 +37,16 @@ const messagesShown = 100
 export const handlers: Handlers<typeof ClientsApi> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
     const { clock } = node.services.scheduler
+    const scope = yield* scopeOf(node, query)
     const matches = yield* clientFilter(query)
     const { find, sort } = query
     const watch = trafficWatchOf(node)
     const traffic = sort === "rate" || query.rates === "true" ? watch.look() : undefined
     const rateOf = ({ session }: Connected) => watch.rateOf(traffic?.publishers.get(session.clientId))
     return yield* pageResponse(node, "clients", query, () => ({
-      entries: connectedOf(node.sessions),
-      nameOf: ({ session }) => shownId(session.clientId),
+      entries: connectedOf(scope.sessions(node)),
+      nameOf: ({ session }) => scope.position(session.clientId),
+      searchedOf: ({ session }) => shownId(session.clientId),
       keyOf: sort === "owed"
         ? ({ session }) => session.owed
         : sort === "connected_at"
@@ -54,37 +56,50 @@ export const handlers: Handlers<typeof ClientsApi> = (node) => ({
         : undefined,
       matches: (connected) => matches(connected.client) && (find === undefined || beginsWith(connected, find)),
       rowOf: (connected) => ({
-        ...clientRow(connected, clock),
+        ...clientRow(scope, connected, clock),
         ...(traffic && { messages_per_second: rateOf(connected) })
       })
     }))
   }),
-  show: ({ params: { clientId } }) => showClient(node, clientId, `no client ${clientId} is connected or has a session`),
-  kick: ({ params: { clientId } }) =>
-    disconnectClients(node, (connection) => connection.clientId === clientId) === 0
-      ? Effect.fail(new NotFound({ message: `no client ${clientId} is connected` }))
-      : logChange(node, "client disconnected by the administrator", { client_id: clientId })
+  show: ({ params: { clientId }, query }) =>
+    Effect.flatMap(
+      scopeOf(node, query),
+      (scope) => showClient(node, scope, clientId, `no client ${clientId} is connected or has a session`)
+    ),
+  kick: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
+    const id = (yield* scopeOf(node, query)).idOf(clientId)
+    const sessionId = sessionIdOf(id)
+    if (disconnectClients(node, (connection) => connection.sessionId === sessionId) === 0) {
+      return yield* new NotFound({ message: `no client ${clientId} is connected` })
+    }
+    yield* logChange(node, "client disconnected by the administrator", { client_id: id })
+  })
 })
 
 /** Fails with the message `notFound` if the client is not connected and has no session. */
-export const showClient = Effect.fnUntraced(function* (node: ManagedNode, clientId: string, notFound: string) {
-  const subscriptions = yield* runInSlices(node, () => {
-    const all = node.sessions.ofClient(clientId)?.subscriptions
-    return makePage({ limit: subscriptionsShown }, {
-      entries: all ? atMost(all.size, all.values()) : [],
-      nameOf: ({ topicFilter }) => topicFilter,
-      rowOf: subscriptionRow
+export const showClient = Effect.fnUntraced(
+  function* (node: ManagedNode, scope: Scope, clientId: string, notFound: string) {
+    const id = scope.idOf(clientId)
+    const subscriptions = yield* runInSlices(node, () => {
+      const all = node.sessions.ofClient(id)?.subscriptions
+      return makePage({ limit: subscriptionsShown }, {
+        entries: all ? atMost(all.size, all.values()) : [],
+        nameOf: ({ topicFilter }) => topicFilter,
+        rowOf: (subscription) => subscriptionRow(scope, subscription)
+      })
     })
-  })
-  const session = node.sessions.ofClient(clientId)
-  if (session === undefined || session.isFinished) return yield* new NotFound({ message: notFound })
-  const topics = trafficWatchOf(node).current?.publishers.get(session.clientId)?.topics.map(({ topic }) => topic)
-  return {
-    ...detailsOf(session, subscriptions.rows, node.services.scheduler.clock),
-    ...(topics && { published_to: [...new Set(topics)].sort() }),
-    events: clientEvents(node, clientId)
+    const session = node.sessions.ofClient(id)
+    if (session === undefined || session.isFinished) return yield* new NotFound({ message: notFound })
+    const topics = trafficWatchOf(node).current?.publishers.get(session.clientId)?.topics.map(({ topic }) =>
+      scope.shownTopic(topic)
+    )
+    return {
+      ...detailsOf(scope, session, subscriptions.rows, node.services.scheduler.clock),
+      ...(topics && { published_to: [...new Set(topics)].sort() }),
+      events: clientEvents(node, scope, id)
+    }
   }
-})
+)
 
 /** Returns how many clients were disconnected. This includes clients whose CONNACK still waits for the store. */
 export const disconnectClients = (
@@ -109,10 +124,9 @@ interface Connected {
   readonly client: ClientConnection
 }
 
-function* connectedOf(sessions: Sessions): Iterable<Connected | undefined> {
-  for (const session of atMost(sessions.clientCount, sessions.ofClients())) {
-    const { client } = session
-    yield client === null || !client.accepting ? undefined : { session, client }
+function* connectedOf(sessions: Iterable<Session | undefined>): Iterable<Connected | undefined> {
+  for (const session of sessions) {
+    yield session?.client?.accepting === true ? { session, client: session.client } : undefined
   }
 }
 
@@ -145,8 +159,8 @@ const trafficOf = ({ outlet }: ClientConnection) => ({
   messages_out: outlet.messagesSent
 })
 
-const clientRow = ({ client, session }: Connected, clock: SteadyClock): Client => ({
-  client_id: shownId(session.clientId),
+const clientRow = (scope: Scope, { client, session }: Connected, clock: SteadyClock): Client => ({
+  ...scope.client(session.clientId),
   user_name: client.subject.userName ?? null,
   peer: client.remoteAddress,
   listener: client.subject.listener ?? "",
@@ -160,8 +174,8 @@ const clientRow = ({ client, session }: Connected, clock: SteadyClock): Client =
   expiry_seconds: secondsOf(session.expiryMillis)
 })
 
-export const subscriptionRow = (subscription: Subscription): ClientSubscription => ({
-  topic_filter: subscription.topicFilter,
+export const subscriptionRow = (scope: Scope, subscription: Subscription): ClientSubscription => ({
+  topic_filter: scope.shownFilter(subscription.topicFilter),
   qos: subscription.qos,
   no_local: subscription.noLocal,
   retain_as_published: subscription.retainAsPublished,
@@ -169,14 +183,14 @@ export const subscriptionRow = (subscription: Subscription): ClientSubscription 
   identifier: subscription.subscriptionIdentifier
 })
 
-const connectionOf = (client: ClientConnection, clock: SteadyClock): ClientConnected => ({
+const connectionOf = (scope: Scope, client: ClientConnection, clock: SteadyClock): ClientConnected => ({
   peer: client.remoteAddress,
   listener: client.subject.listener ?? "",
   protocol: client.version,
   connected_at: clock.toSystemTime(client.connectedAt),
   keep_alive_seconds: client.keepAliveSeconds,
   clean_start: client.cleanStart,
-  mountpoint: client.mountpoint,
+  mountpoint: scope.shownTopic(client.mountpoint),
   certificate_name: client.subject.certificateName ?? null,
   superuser: client.subject.superuser,
   receive_maximum: client.receiveMaximum,
@@ -188,6 +202,7 @@ const connectionOf = (client: ClientConnection, clock: SteadyClock): ClientConne
 })
 
 const detailsOf = (
+  scope: Scope,
   session: Session,
   subscriptions: ReadonlyArray<ClientSubscription>,
   clock: SteadyClock
@@ -195,10 +210,10 @@ const detailsOf = (
   const { client, clientId, details, durable, expiryMillis, owed, userName } = session
   const { expiresAt, outgoing, stored, will } = details
   return {
-    client_id: shownId(clientId),
+    ...scope.client(clientId),
     connected: client !== null && client.accepting,
     user_name: userName ?? null,
-    connection: client === null || !client.accepting ? null : connectionOf(client, clock),
+    connection: client === null || !client.accepting ? null : connectionOf(scope, client, clock),
     session: {
       expiry_seconds: secondsOf(expiryMillis),
       expires_at: expiresAt === Infinity ? null : clock.toSystemTime(expiresAt),
@@ -211,15 +226,22 @@ const detailsOf = (
       in_memory: outgoing?.queue.size ?? 0,
       bytes: outgoing?.queue.bytes ?? 0,
       on_disk: outgoing === null ? stored : outgoing.owed - outgoing.queue.size - outgoing.inflight.size,
-      messages: outgoing?.queue.first(messagesShown).map(({ message }) => waiting(message, clock)) ?? []
+      messages: outgoing?.queue.first(messagesShown).map(({ message }) => waiting(scope, message, clock)) ?? []
     },
-    in_flight: { total: outgoing?.inflight.size ?? 0, messages: outgoing === null ? [] : inFlight(outgoing, clock) },
-    will: willOf(will, clock)
+    in_flight: {
+      total: outgoing?.inflight.size ?? 0,
+      messages: outgoing === null ? [] : inFlight(scope, outgoing, clock)
+    },
+    will: willOf(scope, will, clock)
   }
 }
 
-const waiting = ({ payloadLength, qos, receivedAt, topic }: Message, clock: SteadyClock): WaitingMessage => ({
-  topic,
+const waiting = (
+  scope: Scope,
+  { payloadLength, qos, receivedAt, topic }: Message,
+  clock: SteadyClock
+): WaitingMessage => ({
+  topic: scope.shownTopic(topic),
   qos,
   payload_bytes: payloadLength,
   received_at: clock.toSystemTime(receivedAt)
@@ -234,7 +256,7 @@ const awaits = {
   [ExchangeState.AwaitingPubcomp]: "PUBCOMP"
 } as const
 
-const inFlight = ({ inflight }: Outgoing, clock: SteadyClock): ReadonlyArray<InFlight> => {
+const inFlight = (scope: Scope, { inflight }: Outgoing, clock: SteadyClock): ReadonlyArray<InFlight> => {
   const oldest = new FirstRows<InFlight>(messagesShown)
   for (const { message, order, packetIdentifier, state } of inflight.unordered()) {
     const position = { key: order, name: "" }
@@ -242,17 +264,17 @@ const inFlight = ({ inflight }: Outgoing, clock: SteadyClock): ReadonlyArray<InF
     oldest.add(position, {
       packet_identifier: packetIdentifier,
       awaits: awaits[state],
-      message: message === null ? null : waiting(message, clock)
+      message: message === null ? null : waiting(scope, message, clock)
     })
   }
   return oldest.takeAll()
 }
 
-const willOf = (will: LastWill | null, clock: SteadyClock): ClientWill | null => {
+const willOf = (scope: Scope, will: LastWill | null, clock: SteadyClock): ClientWill | null => {
   const content = will?.content
   if (will === null || content === undefined) return null
   return {
-    topic: content.topic,
+    topic: scope.shownTopic(content.topic),
     qos: content.qos,
     retain: content.retain,
     payload_bytes: content.payload.length,

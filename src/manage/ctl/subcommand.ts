@@ -66,14 +66,34 @@ interface Table<Row> {
   readonly noun?: string
   readonly headings: ReadonlyArray<string>
   readonly cells: (row: Row) => ReadonlyArray<string>
+  /** The number of columns before TENANT, which a page has if one of its rows has a tenant. Without it there is none. */
+  readonly tenantAfter?: number
 }
 
 const nodeOf = (row: object): string | undefined => "node" in row && typeof row.node === "string" ? row.node : undefined
 
+const tenantOf = (row: object): string | undefined =>
+  "tenant" in row && typeof row.tenant === "string" ? row.tenant : undefined
+
+const withTenants = <Row extends object>(table: Table<Row>, rows: ReadonlyArray<Row>): Table<Row> => {
+  const { cells, headings, tenantAfter } = table
+  return tenantAfter === undefined || rows.every((row) => tenantOf(row) === undefined) ? table : {
+    ...table,
+    headings: headings.toSpliced(tenantAfter, 0, "TENANT"),
+    cells: (row) => cells(row).toSpliced(tenantAfter, 0, plain(tenantOf(row) ?? "-"))
+  }
+}
+
+/** The line of a tenant among the details of one thing. */
+export const tenantRows = (thing: object): ReadonlyArray<ReadonlyArray<string>> => {
+  const tenant = tenantOf(thing)
+  return tenant === undefined ? [] : [["tenant", plain(tenant)]]
+}
+
 /** Prints one page of a long list. Rows name their node in a cluster, but not their worker. */
 export const printPage = Effect.fnUntraced(
   function* <Row extends object>(page: Page & { readonly rows: ReadonlyArray<Row> }, table: Table<Row>) {
-    const { cells, field, headings, noun = field } = table
+    const { cells, field, headings, noun = field } = withTenants(table, page.rows)
     const { hasWorkers, missingWorkers } = yield* nodeClient
     const { next = null, total } = page
     const rows = hasWorkers ? page.rows.map((row) => ({ ...row, node: undefined })) : page.rows

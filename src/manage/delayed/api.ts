@@ -5,7 +5,7 @@ import { sumOf } from "../../std/collections.ts"
 import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 import { shownPayloadFields } from "../retained/api.ts"
 
 export const ListedDelayed = Schema.Struct({
@@ -17,6 +17,7 @@ export const ListedDelayed = Schema.Struct({
   payload_bytes: Schema.Int,
   /** The client id, or a name such as "rule:NAME". */
   publisher: Schema.String,
+  ...tenantOfRow,
   user_name: Schema.NullOr(Schema.String),
   received_at: Schema.Finite,
   due_at: Schema.Finite,
@@ -27,6 +28,8 @@ export const DelayedPage = Schema.Struct({ ...pageFields, delayed: Schema.Array(
 
 /** A message has to meet all conditions that are given. */
 export const DelayedFilter = Schema.Struct({
+  /** Only the messages of this tenant's clients. `publisher` is then one of them. */
+  ...tenantQuery,
   /** A topic or a topic filter. */
   filter: Schema.optional(Schema.String),
   publisher: Schema.optional(Schema.String),
@@ -54,32 +57,36 @@ export const DelayedApi = group("delayed", {
   summary: "Delayed messages",
   description: "The messages to $delayed/SECONDS/TOPIC that wait for their time."
 }, [
-  HttpApiEndpoint.get("list", "/", { query, success: DelayedPage, error: Invalid }).pipe(declared({
+  HttpApiEndpoint.get("list", "/", { query, success: DelayedPage, error: [Invalid, NotFound] }).pipe(declared({
     summary: "List the delayed messages",
     description:
       `The next one that is due comes first by default. filter is a topic filter. The name of a message is its topic. ${paging}`,
+    forTenants: "Only the messages that the tenant has published.",
     combining: mergedPages
   })),
   HttpApiEndpoint.get("show", "/:id", { params, success: ShownDelayed, error: [NotFound, Refused] }).pipe(declared({
     summary: "Show a delayed message",
     description: "Returns the payload as text, or in base64 if it is not valid UTF-8.",
     showsPayloads: true,
+    forTenants: "Only the messages that the tenant has published.",
     combining: holder
   })),
   HttpApiEndpoint.delete("cancel", "/:id", { params, ...changeOfOne }).pipe(declared({
     summary: "Cancel a delayed message",
     description: "The message is deleted and will not be published.",
+    forTenants: "Only the messages that the tenant has published.",
     combining: holder
   })),
   HttpApiEndpoint.delete("cancelAll", "/", {
     query: DelayedFilter.fields,
     success: DelayedCancelled,
-    error: [Invalid, Refused]
+    error: [Invalid, NotFound, Refused]
   }).pipe(declared({
     summary: "Cancel all delayed messages that match",
     description:
       "The request needs a topic filter, a publisher or a user name. The nodes in missing may have kept their messages.",
     exampleQuery: { filter: "pump/#" },
+    forTenants: "Only the messages that the tenant has published.",
     combining: merged<DelayedCancelled>("members", (all) => ({ cancelled: sumOf(all, (one) => one.cancelled) }))
   }))
 ])

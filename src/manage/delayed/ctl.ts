@@ -2,13 +2,14 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { listFlags, namedArgument, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
+import { listFlags, namedArgument, optionalArgument, sortFlag, tenantOfClient, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print, tenantRows } from "../ctl/subcommand.ts"
 import { payloadLines } from "../retained/ctl.ts"
 import type { ShownDelayed } from "./api.ts"
 
 const publishers = {
+  tenant: tenantOfClient,
   publisher: textFlag("client", "CLIENT_ID", "Only messages of this client"),
   user_name: textFlag("user", "NAME", "Only messages of this user")
 }
@@ -22,6 +23,7 @@ const list = Command.make("list", {
   askForPage((api) => api.delayed.list({ query }), {
     field: "delayed",
     noun: "messages",
+    tenantAfter: 6,
     headings: ["ID", "DUE", "TOPIC", "QOS", "SIZE", "PUBLISHER"],
     cells: (one) => [
       one.id,
@@ -38,6 +40,7 @@ const messageLines = (one: ShownDelayed): ReadonlyArray<string> => [
     ["topic", plain(one.topic)],
     ["due", timeText(one.due_at)],
     ["since", `${timeText(one.received_at)} by ${plain(one.publisher)}`],
+    ...tenantRows(one),
     ["size", `${bytesText(one.payload_bytes)}, QoS ${one.qos}${one.retain ? ", retained" : ""}`],
     ["encoding", one.payload_encoding]
   ]),

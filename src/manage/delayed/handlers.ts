@@ -1,12 +1,13 @@
 // Lists, shows and cancels the delayed messages of this node.
 import { Effect } from "effect"
-import { shownId } from "../../config/sessionIds.ts"
+import { clientKeyOf } from "../../config/sessionIds.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { matchesName } from "../../mqtt/topicRelations.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { DelayedMessage } from "../../publish/delayed/DelayedMessage.ts"
 import { asRefused, Invalid, refuse } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
+import { ownScope, type Scope, scopeOf } from "../Scope.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
@@ -14,25 +15,31 @@ import type { DelayedApi, DelayedFilter, ListedDelayed } from "./api.ts"
 
 export const handlers: Handlers<typeof DelayedApi> = (node) => {
   const { delayed } = node.services
-  const find = (id: string) =>
-    orNotFound(delayed.get(id), `no delayed message ${id}. It may have been published or cancelled already`)
+  const find = Effect.fnUntraced(function* (id: string) {
+    const [scope, found] = [yield* ownScope, delayed.get(id)]
+    return yield* orNotFound(
+      found !== undefined && scope.has(found.publisher) ? found : undefined,
+      `no delayed message ${id}. It may have been published or cancelled already`
+    )
+  })
   return {
     list: Effect.fnUntraced(function* ({ query }) {
-      const matches = yield* matcherOf(query)
+      const scope = yield* scopeOf(node, query)
+      const matches = yield* matcherOf(scope, query)
       return yield* pageResponse(node, "delayed", query, () => ({
         entries: atMost(delayed.size, delayed.values()),
         nameOf: ({ id }) => id,
-        searchedOf: ({ topic }) => topic,
-        keyOf: (one) => query.sort === "topic" ? one.topic : systemTime(node, one.dueAt),
+        searchedOf: ({ topic }) => scope.shownTopic(topic),
+        keyOf: (one) => query.sort === "topic" ? scope.shownTopic(one.topic) : systemTime(node, one.dueAt),
         matches,
-        rowOf: (one) => rowOf(node, one)
+        rowOf: (one) => rowOf(node, scope, one)
       }))
     }),
     show: Effect.fnUntraced(function* ({ params: { id } }) {
       const found = yield* find(id)
       const content = yield* Effect.mapError(delayed.read(found), asRefused)
       const { message } = yield* orNotFound(content, `the store does not have the delayed message ${id}`)
-      return { ...rowOf(node, found), ...shownPayload(message.payload) }
+      return { ...rowOf(node, yield* ownScope, found), ...shownPayload(message.payload) }
     }),
     cancel: Effect.fnUntraced(function* ({ params: { id } }) {
       const found = yield* find(id)
@@ -43,7 +50,8 @@ export const handlers: Handlers<typeof DelayedApi> = (node) => {
       if ((query.filter ?? query.publisher ?? query.user_name) === undefined) {
         return yield* new Invalid({ message: "name the messages with filter, publisher or user_name" })
       }
-      const matches = yield* matcherOf(query)
+      const scope = yield* scopeOf(node, query)
+      const matches = yield* matcherOf(scope, query)
       const cancelled = yield* runInSlices(node, () => cancelling(node, matches))
       yield* cancelled === 0
         ? changedNothing
@@ -55,12 +63,14 @@ export const handlers: Handlers<typeof DelayedApi> = (node) => {
 
 type Matcher = (one: DelayedMessage) => boolean
 
-const matcherOf = ({ filter, publisher, user_name }: DelayedFilter): Effect.Effect<Matcher, Invalid> =>
+const matcherOf = (scope: Scope, { filter, publisher, user_name }: DelayedFilter): Effect.Effect<Matcher, Invalid> =>
   filter !== undefined && !validateTopicFilter(filter)
     ? new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` })
     : Effect.succeed((message) =>
-      (filter === undefined || matchesName(filter, message.topic)) &&
-      (publisher === undefined || publisher === shownId(message.publisher)) &&
+      scope.has(message.publisher) &&
+      (filter === undefined || matchesName(filter, scope.shownTopic(message.topic))) &&
+      (publisher === undefined ||
+        scope.idOf(publisher) === clientKeyOf(message.publisher)) &&
       (user_name === undefined || user_name === message.userName)
     )
 
@@ -80,13 +90,13 @@ function* cancelling({ services: { delayed } }: ManagedNode, matches: Matcher): 
 
 const systemTime = ({ services }: ManagedNode, at: number): number => services.scheduler.clock.toSystemTime(at)
 
-const rowOf = (node: ManagedNode, message: DelayedMessage): ListedDelayed => ({
+const rowOf = (node: ManagedNode, scope: Scope, message: DelayedMessage): ListedDelayed => ({
   id: message.id,
-  topic: message.topic,
+  topic: scope.shownTopic(message.topic),
   qos: message.qos,
   retain: message.retain,
   payload_bytes: message.payloadLength,
-  publisher: shownId(message.publisher),
+  ...scope.publisher(message.publisher),
   user_name: message.userName ?? null,
   received_at: systemTime(node, message.receivedAt),
   due_at: systemTime(node, message.dueAt)

@@ -1,7 +1,8 @@
 // The devices of this node: each client id that has logged in here last. A client gets its entry when it disconnects.
 // Until then its connection has all values, so a CONNECT and a connected client cost nothing here.
+// A `clientId` is a `clientKeyOf`, so that of a tenant's device contains the tenant.
 // Invariant: no newcomer displaces an established, named or watched device.
-import { isAssignedClientId, shownId } from "../../config/sessionIds.ts"
+import { clientKeyOf, isAssignedClientId, sessionIdOf, shownId } from "../../config/sessionIds.ts"
 import type { Settings } from "../../config/Settings.ts"
 import type { ConnectionObserver, DeviceConnection } from "../../connection/ConnectionServices.ts"
 import type { EventInfo } from "../../metrics/ClientEvents.ts"
@@ -70,8 +71,13 @@ const newcomerMillis = 25 * 60 * 60_000
 const bytesPerDevice = 300
 const memoryShare = 0.05
 
-export const isDeviceId = (clientId: string): boolean =>
-  clientId !== "" && clientId.length <= longestText && !isAssignedClientId(clientId)
+export const isDeviceId = (clientKey: string): boolean => {
+  const clientId = shownId(clientKey)
+  return clientId !== "" && clientId.length <= longestText && !isAssignedClientId(clientId)
+}
+
+const keyOf = ({ subject: { clientId, tenant } }: DeviceConnection): string =>
+  tenant === undefined ? clientId : sessionIdOf(clientId, tenant)
 
 export class Devices implements ConnectionObserver {
   readonly labels: NamedRecords<DeviceLabel>
@@ -129,7 +135,7 @@ export class Devices implements ConnectionObserver {
     let left = sessions.clientCount
     for (const { client, clientId: sessionId } of sessions.ofClients()) {
       if (left-- <= 0) return
-      const clientId = shownId(sessionId)
+      const clientId = clientKeyOf(sessionId)
       yield this.isListed(clientId, client) ? new Device(clientId, this.entries.get(clientId), client) : undefined
     }
   }
@@ -177,13 +183,15 @@ export class Devices implements ConnectionObserver {
     return true
   }
 
-  connected({ subject: { clientId } }: DeviceConnection): void {
+  connected(connection: DeviceConnection): void {
     const peers = this.peers.value
-    if (peers !== undefined && !this.entries.has(clientId) && isDeviceId(clientId)) peers.announce(clientId)
+    if (peers === undefined) return
+    const clientId = keyOf(connection)
+    if (!this.entries.has(clientId) && isDeviceId(clientId)) peers.announce(clientId)
   }
 
   disconnected(connection: DeviceConnection, because: string, reason = "the client sent DISCONNECT"): void {
-    const { clientId } = connection.subject
+    const clientId = keyOf(connection)
     if (!isDeviceId(clientId) || this.forgotten.has(connection)) return
     const record = new Device(clientId, this.entries.get(clientId), connection).record(this.now, reason)
     this.put(clientId, record)

@@ -4,7 +4,7 @@ import { HttpApiEndpoint, HttpApiSchema } from "effect/http-api"
 import { alone, gathered, holder, mergedPages } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
 /** In ms since 1970. Null means never. */
 const Time = Schema.NullOr(Schema.Finite)
@@ -14,6 +14,7 @@ const State = Schema.Literals(["online", "silent", "offline", "refused"])
 
 export const DeviceRow = Schema.Struct({
   client_id: Schema.String,
+  ...tenantOfRow,
   ...nodeField,
   /** "" if it has none. */
   display_name: Schema.String,
@@ -42,12 +43,14 @@ export const DevicesPage = Schema.Struct({ ...pageFields, devices: Schema.Array(
 
 export const DevicesQuery = Schema.Struct({
   ...pageQuery,
+  ...tenantQuery,
   sort: Schema.optional(Schema.Literals(["client_id", "name", "last_seen", "first_seen"])),
   state: Schema.optional(State),
   tag: Schema.optional(Schema.String)
 })
 
 export const ExportQuery = Schema.Struct({
+  ...tenantQuery,
   search: pageQuery.search,
   state: DevicesQuery.fields.state,
   tag: DevicesQuery.fields.tag,
@@ -75,36 +78,45 @@ export const DevicesApi = group("devices", {
   summary: "Devices",
   description: "The client ids that have logged in, also those that are offline."
 }, [
-  HttpApiEndpoint.get("list", "/", { query: DevicesQuery.fields, success: DevicesPage, error: Invalid }).pipe(declared({
-    summary: "List the devices",
-    description:
-      `state and tag narrow the list. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
-    combining: mergedPages
-  })),
+  HttpApiEndpoint.get("list", "/", { query: DevicesQuery.fields, success: DevicesPage, error: [Invalid, NotFound] })
+    .pipe(declared({
+      summary: "List the devices",
+      description:
+        `state and tag narrow the list. search looks into client id, display name, tags, note, user name and address, and ignores letter case. ${paging}`,
+      forTenants: "Only the tenant's devices.",
+      combining: mergedPages
+    })),
   // A path of one level would hide a client id.
   HttpApiEndpoint.get("export", "/export/csv", {
     query: ExportQuery.fields,
-    success: HttpApiSchema.StreamUint8Array({ contentType: "text/csv" })
+    success: HttpApiSchema.StreamUint8Array({ contentType: "text/csv" }),
+    error: NotFound
   }).pipe(declared({
     summary: "Export the devices as CSV",
     description:
-      "search, state and tag work as in the list. With bom=true a spreadsheet recognizes the CSV as UTF-8. Excel needs separator=semicolon in countries with a decimal comma. The header emqttd-missing names the nodes that do not respond.",
+      "search, state, tag and tenant work as in the list. A broker with tenants adds the column tenant. With bom=true a spreadsheet recognizes the CSV as UTF-8. Excel needs separator=semicolon in countries with a decimal comma. The header emqttd-missing names the nodes that do not respond.",
+    forTenants: "Only the tenant's devices.",
     combining: gathered
   })),
-  HttpApiEndpoint.get("show", "/:clientId", { params, success: DeviceRow, error: NotFound }).pipe(declared({
-    summary: "Show a device",
-    description: "Returns its state, its label, and when it was last connected and sent its last message.",
-    combining: holder
-  })),
+  HttpApiEndpoint.get("show", "/:clientId", { params, query: tenantQuery, success: DeviceRow, error: NotFound }).pipe(
+    declared({
+      summary: "Show a device",
+      description: "Returns its state, its label, and when it was last connected and sent its last message.",
+      forTenants: "Only the tenant's devices.",
+      combining: holder
+    })
+  ),
   HttpApiEndpoint.put("set", "/:clientId", {
     params,
+    query: tenantQuery,
     payload: LabelChange,
     success: changeOfOne.success,
-    error: [Invalid, Refused]
+    error: [Invalid, NotFound, Refused]
   }).pipe(declared({
     summary: "Set the display name, tags or note of a device",
     description:
       "A missing field keeps its value. A device with any of the three never expires, and is listed even if it has never connected.",
+    forTenants: "Only the tenant's devices.",
     combining: alone
   }))
 ])

@@ -2,7 +2,15 @@
 import { Console, Effect } from "effect"
 import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { choiceFlag, listFlags, sortFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
+import {
+  choiceFlag,
+  listFlags,
+  onlyTenant,
+  sortFlag,
+  switchFlag,
+  tenantOfClient,
+  textFlag
+} from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
 import { ask, askForPage, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
 import { importCommand } from "../onboarding/ctlImport.ts"
@@ -11,6 +19,7 @@ import { removeCommand } from "./ctlRemove.ts"
 import { clientId, showCommand, when } from "./ctlShow.ts"
 
 const filters = {
+  tenant: onlyTenant,
   search: textFlag("search", "TEXT", "Show only devices with this text in their id, name, tags, note, user or address"),
   state: choiceFlag("state", ["online", "silent", "offline", "refused"], "Show only devices in this state"),
   tag: textFlag("tag", "TAG", "Show only devices with this tag")
@@ -26,6 +35,7 @@ const list = Command.make("list", {
 }, (query) =>
   askForPage((api) => api.devices.list({ query }), {
     field: "devices",
+    tenantAfter: 1,
     headings: ["CLIENT ID", "NAME", "STATE", "LAST SEEN", "TAGS", "REASON"],
     cells: (device) => [
       plain(device.client_id),
@@ -53,14 +63,15 @@ const set = Command.make(
   "set",
   {
     clientId,
+    tenant: tenantOfClient,
     display_name: textFlag("name", "TEXT", "The display name"),
     tags: textFlag("tags", "TAG,TAG", "All tags of the device, separated by commas"),
     note: textFlag("note", "TEXT", "The note")
   },
-  Effect.fnUntraced(function* ({ clientId, display_name, note, tags }) {
+  Effect.fnUntraced(function* ({ clientId, display_name, note, tags, tenant }) {
     if ((display_name ?? tags ?? note) === undefined) return yield* wrongUsage("give --name, --tags or --note")
     const payload = { display_name, note, tags: tags?.split(",").map((tag) => tag.trim()).filter((tag) => tag !== "") }
-    yield* ask((api) => api.devices.set({ params: { clientId }, payload }))
+    yield* ask((api) => api.devices.set({ params: { clientId }, query: { tenant }, payload }))
     yield* print({ changed: clientId }, () => [`changed: ${plain(clientId)}`])
   })
 ).pipe(
@@ -81,12 +92,18 @@ const exportCommand = Command.make(
   Effect.fnUntraced(function* ({ bom, separator, ...filter }) {
     const { csvHead, csvLines } = yield* Effect.promise(() => import("./deviceCsv.ts"))
     const node = yield* nodeClient
-    let head = csvHead(bom, separator)
+    // The principal of a tenant may not list the tenants, and older nodes cannot.
+    const hasTenants = yield* node.ask((api) =>
+      api.tenants.list({ query: { limit: 0 } }).pipe(
+        Effect.match({ onSuccess: ({ total }) => total > 0, onFailure: () => false })
+      )
+    )
+    let head = csvHead(bom, separator, hasTenants)
     let isComplete = true
     for (let after: string | null | undefined; after !== null;) {
       const query = { ...filter, limit: 10_000, after }
       const page: DevicesPage = yield* node.ask((api) => api.devices.list({ query }))
-      const text = head + csvLines(page.devices, separator)
+      const text = head + csvLines(page.devices, separator, hasTenants)
       if (text !== "") yield* Console.log(text.slice(0, -1))
       isComplete &&= (page.missing?.length ?? 0) + node.missingWorkers.length === 0
       head = ""

@@ -3,7 +3,7 @@ import { Console, Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { askLine, hasPerson } from "../../terminal/askLine.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { namedArgument, requiredFlag, switchFlag } from "../../terminal/flags.ts"
+import { namedArgument, requiredFlag, switchFlag, tenantOfClient } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
 import { ask, print, printsJson, wrongUsage } from "../ctl/subcommand.ts"
 import type { DeviceRemoval, RemovalItem, RemovalQuery } from "./removal/api.ts"
@@ -29,19 +29,20 @@ const linesOf = ({ changes, client_id, dry_run, kept, missing }: DeviceRemoval):
 
 export const removeCommand = Command.make("remove", {
   clientId: namedArgument("client-id", "The client id of the device"),
+  tenant: tenantOfClient,
   retained: switchFlag("retained", "Also delete the retained messages that it has published"),
   ban: switchFlag("ban", "Also ban its client id, and a user name that the broker cannot revoke"),
   revoke: requiredFlag("revoke", "NAME", "Revoke this user or certificate although other devices may need it")
     .pipe(Flag.atLeast(0)),
   isDryRun: switchFlag("dry-run", "Only show what would go"),
   isConfirmed: switchFlag("yes", "Do not ask")
-}, ({ ban, clientId, isConfirmed, isDryRun, retained, revoke }) =>
+}, ({ ban, clientId, isConfirmed, isDryRun, retained, revoke, tenant }) =>
   Effect.gen(function* () {
     const send = (more: RemovalQuery) =>
       ask((api) =>
         api.deviceRemoval.remove({
           params: { clientId },
-          query: { ban: `${ban}`, retained: `${retained}`, ...revoke.length > 0 && { revoke }, ...more }
+          query: { tenant, ban: `${ban}`, retained: `${retained}`, ...revoke.length > 0 && { revoke }, ...more }
         })
       )
     let plan: string | undefined

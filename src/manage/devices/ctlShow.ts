@@ -1,10 +1,10 @@
 // `emqttd ctl devices show`: joins the entry of a device with its credentials, session and events.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { namedArgument } from "../../terminal/flags.ts"
+import { namedArgument, tenantOfClient } from "../../terminal/flags.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
-import { protocolName, sessionRows, subscriptionLines } from "../clients/ctl.ts"
-import { ask, print } from "../ctl/subcommand.ts"
+import { type NamedClient, protocolName, sessionRows, subscriptionLines } from "../clients/ctl.ts"
+import { ask, print, tenantRows } from "../ctl/subcommand.ts"
 import { askEvents, eventLines } from "../events/ctl.ts"
 import type { KeptUser } from "../users/api.ts"
 
@@ -16,14 +16,21 @@ export const when = (at: number | null, detail: string | null = null): string =>
 const userState = ({ client_id, disabled }: KeptUser): string =>
   disabled ? "disabled" : client_id === undefined ? "enabled" : `bound to ${plain(client_id)}`
 
-const askDetails = Effect.fnUntraced(function* (params: { readonly clientId: string }) {
-  const device = yield* ask((api) => api.devices.show({ params }))
-  const found = yield* ask((api) => Effect.catchTag(api.clients.show({ params }), "NotFound", Effect.succeed))
+const askDetails = Effect.fnUntraced(function* ({ tenant, ...params }: NamedClient) {
+  const device = yield* ask((api) => api.devices.show({ params, query: { tenant } }))
+  const found = yield* ask((api) =>
+    Effect.catchTag(api.clients.show({ params, query: { tenant } }), "NotFound", Effect.succeed)
+  )
   const client = found instanceof Error ? null : found
   const name = client?.connection?.certificate_name ?? device.user_name ?? params.clientId
   const { users } = yield* ask((api) => api.users.list({ query: { name } }))
-  const { certificates } = yield* ask((api) => api.certificates.listClients({ query: { name } }))
-  const { events } = yield* askEvents(params.clientId)
+  // Certificates are closed to the principals of tenants.
+  const { certificates } = yield* ask((api) =>
+    api.certificates.listClients({ query: { name } }).pipe(
+      Effect.catchTag("Forbidden", () => Effect.succeed({ certificates: [] }))
+    )
+  )
+  const { events } = yield* askEvents(params.clientId, { tenant })
   return { ...device, client, users, certificates, events }
 })
 
@@ -32,6 +39,7 @@ const detailLines = (
 ) => [
   ...aligned([
     ["device", plain(device.client_id)],
+    ...tenantRows(device),
     ["name", plain(device.display_name || "-")],
     ["state", device.state],
     ["tags", plain(device.tags.join(",") || "-")],
@@ -58,7 +66,7 @@ const detailLines = (
 
 export const showCommand = Command.make(
   "show",
-  { clientId },
+  { clientId, tenant: tenantOfClient },
   (params) => Effect.flatMap(askDetails(params), (details) => print(details, detailLines))
 ).pipe(
   Command.withDescription(

@@ -22,15 +22,18 @@ const columns = [
   "protocol"
 ] as const
 
+/** It comes last, so the other columns keep their places. */
+const withTenant = [...columns, "tenant"] as const
+
 type Separator = ExportQuery["separator"]
 
 const characterOf = (separator: Separator): string => separator === "semicolon" ? ";" : ","
 
 /** With a byte order mark, a spreadsheet recognizes UTF-8. */
-export const csvHead = (hasBom: boolean, separator: Separator): string =>
-  `${hasBom ? "\ufeff" : ""}${columns.join(characterOf(separator))}\r\n`
+export const csvHead = (hasBom: boolean, separator: Separator, hasTenants = false): string =>
+  `${hasBom ? "\ufeff" : ""}${(hasTenants ? withTenant : columns).join(characterOf(separator))}\r\n`
 
-const cellOf = (row: DeviceRow, column: (typeof columns)[number], between: string): string => {
+const cellOf = (row: DeviceRow, column: (typeof withTenant)[number], between: string): string => {
   const value = row[column]
   if (typeof value !== "number") {
     return csvCellBeside(between, typeof value === "string" ? value : value?.join(",") ?? "")
@@ -38,7 +41,8 @@ const cellOf = (row: DeviceRow, column: (typeof columns)[number], between: strin
   return column === "protocol" ? String(value) : new Date(value).toISOString()
 }
 
-export const csvLines = (rows: ReadonlyArray<DeviceRow>, separator: Separator): string => {
+export const csvLines = (rows: ReadonlyArray<DeviceRow>, separator: Separator, hasTenants = false): string => {
   const between = characterOf(separator)
-  return rows.map((row) => `${columns.map((column) => cellOf(row, column, between)).join(between)}\r\n`).join("")
+  const shown = hasTenants ? withTenant : columns
+  return rows.map((row) => `${shown.map((column) => cellOf(row, column, between)).join(between)}\r\n`).join("")
 }

@@ -1,16 +1,17 @@
 // A device as the API shows it, with times of the system clock.
+import type { Scope } from "../Scope.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { DeviceRow } from "./api.ts"
 import type { Device } from "./Device.ts"
 
-export const deviceRow = (node: ManagedNode, device: Device): DeviceRow => {
+export const deviceRow = (node: ManagedNode, scope: Scope, device: Device): DeviceRow => {
   const { clock, now } = node.services.scheduler
   const { devices } = node
   const label = devices.labels.find(device.clientId)
   const record = device.record(now)
   const time = (at: number) => at === 0 ? null : clock.toSystemTime(at)
   return {
-    client_id: device.clientId,
+    ...scope.client(device.clientId),
     display_name: label?.display_name ?? "",
     state: devices.stateOf(device),
     tags: label?.tags ?? [],
@@ -21,7 +22,7 @@ export const deviceRow = (node: ManagedNode, device: Device): DeviceRow => {
     disconnected_at: time(record.disconnected_at),
     disconnect_reason: record.reason || null,
     last_message_at: time(record.message_at),
-    last_topic: record.topic || null,
+    last_topic: scope.shownTopic(record.topic) || null,
     refused_at: time(record.refused_at),
     refusal_reason: record.refusal || null,
     user_name: record.user_name || null,

@@ -1,37 +1,44 @@
 // Lists, exports and shows devices, and sets their labels.
 import { Effect, Option, Stream } from "effect"
 import { HttpServerResponse } from "effect/http"
+import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { callerIsTold } from "../../metrics/generalAlerts.ts"
 import { until } from "../../otp/until.ts"
-import { Invalid, refuse } from "../errors.ts"
+import { Invalid } from "../errors.ts"
+import { type Scope, scopeOf } from "../Scope.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { missingHeaders } from "../server/jointResponse.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { askMembers } from "../server/OtherNodes.ts"
 import { type Listing, makePage, pageResponse } from "../server/pageResponse.ts"
+import { withinShare } from "../server/withinShare.ts"
 import type { DeviceRow, DevicesApi, DevicesPage, DevicesQuery, ExportQuery, LabelChange } from "./api.ts"
 import { Device } from "./Device.ts"
 import { csvHead, csvLines } from "./deviceCsv.ts"
+import { type DeviceLabel, labelLimits } from "./DeviceLabel.ts"
 import { deviceRow } from "./deviceRow.ts"
 import { labelError } from "./labelError.ts"
 
 export const handlers: Handlers<typeof DevicesApi> = (node) => ({
-  list: ({ query }) =>
-    pageResponse(node, "devices", { ...query, search: undefined }, () => ({
-      ...listing(node, query),
+  list: Effect.fnUntraced(function* ({ query }) {
+    const scope = yield* scopeOf(node, query)
+    return yield* pageResponse(node, "devices", { ...query, search: undefined }, () => ({
+      ...listing(node, scope, query),
       // Many devices are on the page for a while. Only those that stay need a row.
-      rowOf: (device) => ({ toJSON: () => deviceRow(node, device) })
-    })),
+      rowOf: (device) => ({ toJSON: () => deviceRow(node, scope, device) })
+    }))
+  }),
   export: ({ query }) => exportCsv(node, query),
-  show: ({ params: { clientId } }) =>
-    Effect.map(
-      orNotFound(node.devices.find(clientId), `there is no device ${clientId}`),
-      (device) => deviceRow(node, device)
-    ),
-  set: ({ params: { clientId }, payload }) => setLabel(node, clientId, payload)
+  show: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
+    const scope = yield* scopeOf(node, query)
+    const device = yield* orNotFound(node.devices.find(scope.idOf(clientId)), `there is no device ${clientId}`)
+    return deviceRow(node, scope, device)
+  }),
+  set: ({ params: { clientId }, payload, query }) =>
+    Effect.flatMap(scopeOf(node, query), (scope) => setLabel(node, scope.idOf(clientId), payload))
 })
 
-const listing = (node: ManagedNode, query: DevicesQuery): Listing<Device, Device> => {
+const listing = (node: ManagedNode, scope: Scope, query: DevicesQuery): Listing<Device, Device> => {
   const { order, search = "", sort, state, tag } = query
   const { devices } = node
   const { labels } = devices
@@ -39,23 +46,24 @@ const listing = (node: ManagedNode, query: DevicesQuery): Listing<Device, Device
   const wanted = search.toLowerCase()
   const has = (text: string) => text.toLowerCase().includes(wanted)
   const isFound = (device: Device) => {
-    if (has(device.clientId) || has(device.origin)) return true
+    if (has(shownId(device.clientId)) || has(device.origin)) return true
     const label = labels.find(device.clientId)
     return label !== undefined && (has(label.display_name) || has(label.note) || label.tags.some(has))
   }
   const keys = {
     client_id: undefined,
-    name: ({ clientId }: Device) => (labels.find(clientId)?.display_name || clientId).toLowerCase(),
+    name: ({ clientId }: Device) => (labels.find(clientId)?.display_name || shownId(clientId)).toLowerCase(),
     last_seen: ({ lastSeenAt }: Device) => lastSeenAt && lastSeenAt + behind,
     first_seen: ({ firstSeenAt }: Device) => firstSeenAt && firstSeenAt + behind
   }
   return {
     // A page is made fastest if its rows come early.
     entries: state === "online" || state === "silent" ? devices.online() : devices.all(order === "desc"),
-    nameOf: ({ clientId }) => clientId,
+    nameOf: ({ clientId }) => scope.position(clientId),
+    searchedOf: ({ clientId }) => shownId(clientId),
     keyOf: keys[sort ?? "client_id"],
     matches: (device) =>
-      (tag === undefined || labels.find(device.clientId)?.tags.includes(tag) === true) &&
+      scope.has(device.clientId) && (tag === undefined || labels.find(device.clientId)?.tags.includes(tag) === true) &&
       (state === undefined || devices.stateOf(device) === state) && (wanted === "" || isFound(device)),
     rowOf: (device) => device
   }
@@ -69,16 +77,23 @@ const linesAtOnce = 200
  * nodes that are absent at the start. If one fails later, the response breaks off, so it never looks complete.
  */
 const exportCsv = Effect.fnUntraced(function* (node: ManagedNode, { bom, separator, ...filter }: ExportQuery) {
+  const scope = yield* scopeOf(node, filter)
+  const hasTenants = !scope.isConfined && node.builtIn.tenants.size > 0
   const others = node.clusteredNode?.otherNodes
   const ask = (members: ReadonlyArray<string>, more: Readonly<Record<string, string | undefined>>) => {
     const query = Object.entries({ ...filter, ...more }).flatMap(([key, value]) => value ? [[key, value]] : [])
     return Effect.promise(() =>
-      askMembers<DevicesPage>(others, members, `/api/v1/devices?${new URLSearchParams(query)}`)
+      askMembers<DevicesPage>(
+        others,
+        members,
+        `/api/v1/devices?${new URLSearchParams(query)}`,
+        scope.isConfined ? scope.tenant : undefined
+      )
     )
   }
   const pageOf = Effect.fnUntraced(function* (member: string | undefined, after: string | undefined) {
     if (member === undefined) {
-      return yield* runInSlices(node, () => makePage({ limit: rowsAtOnce, after }, listing(node, filter)))
+      return yield* runInSlices(node, () => makePage({ limit: rowsAtOnce, after }, listing(node, scope, filter)))
     }
     const { missing: [absent], responses: [one] } = yield* ask([member], { limit: String(rowsAtOnce), after })
     if (one !== undefined) return { rows: one.response.devices, next: one.response.next ?? null }
@@ -96,9 +111,9 @@ const exportCsv = Effect.fnUntraced(function* (node: ManagedNode, { bom, separat
   const body = Stream.fromIterable([undefined, ...responses.map((one) => one.node)]).pipe(
     Stream.flatMap(rowsOf),
     Stream.grouped(linesAtOnce),
-    Stream.map((some) => some.map((one) => one instanceof Device ? deviceRow(node, one) : one)),
-    Stream.mapEffect((rows) => Effect.as(Effect.yieldNow, Buffer.from(csvLines(rows, separator)))),
-    Stream.prepend<Uint8Array>([Buffer.from(csvHead(bom === "true", separator))])
+    Stream.map((some) => some.map((one) => one instanceof Device ? deviceRow(node, scope, one) : one)),
+    Stream.mapEffect((rows) => Effect.as(Effect.yieldNow, Buffer.from(csvLines(rows, separator, hasTenants)))),
+    Stream.prepend<Uint8Array>([Buffer.from(csvHead(bom === "true", separator, hasTenants))])
   )
   return HttpServerResponse.stream(body, {
     contentType: "text/csv; charset=utf-8",
@@ -127,8 +142,11 @@ const setLabel = Effect.fnUntraced(function* (node: ManagedNode, clientId: strin
     const removed = devices.labels.remove(clientId)
     return yield* commitChange(node, "device label removed", { client_id: clientId }, removed?.batch)
   }
-  if (!devices.labels.hasRoomFor(clientId)) return yield* refuse(`${devices.labels.limit} devices have a label already`)
-  yield* commitChange(node, "device label set", { client_id: clientId }, devices.name(label))
+  const put = Effect.sync(() => devices.name(label))
+  const tenantOf = ({ name }: DeviceLabel) => tenantOfSession(name)
+  const shared = { noun: "labels of devices", records: devices.labels, tenantOf, limits: labelLimits }
+  const batch = yield* former === undefined ? withinShare(node, shared, tenantOf(label), put) : put
+  yield* commitChange(node, "device label set", { client_id: clientId }, batch)
   if (devices.find(clientId)?.firstSeenAt !== 0) return
   // Another node may have the device. Until it has said so, the list has the device twice.
   yield* Effect.timeoutOption(until(() => devices.peers.value?.isSettled !== false), "1 second")

@@ -5,6 +5,8 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { eventNames } from "../../metrics/ClientEvents.ts"
 import { type All, merged } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
+import { NotFound } from "../errors.ts"
+import { tenantOfRow, tenantQuery } from "../pages.ts"
 
 export const ClientEvent = Schema.Struct({
   /** The node of the event, if several nodes respond. */
@@ -30,7 +32,8 @@ export const ClientEvent = Schema.Struct({
   /** The user name that a refused client has given. */
   user_name: Schema.optional(Schema.String),
   /** Only in the events of an address. */
-  client_id: Schema.optional(Schema.String)
+  client_id: Schema.optional(Schema.String),
+  ...tenantOfRow
 })
 export type ClientEvent = typeof ClientEvent.Type
 
@@ -91,11 +94,14 @@ export const EventsApi = group("events", {
 }, [
   HttpApiEndpoint.get("ofClient", "/clients/:clientId/events", {
     params: { clientId: Schema.String },
-    success: Events
+    query: tenantQuery,
+    success: Events,
+    error: NotFound
   }).pipe(declared({
     summary: "Show the latest events of a client",
     description:
       "Returns the reasons why the client was refused or disconnected, its subscriptions, and what was denied or dropped, oldest first. Also works for clients that are away or were never let in. The node keeps the events in memory, within the limits of [history].",
+    forTenants: "Only the tenant's clients, and without the operator's access rules.",
     combining: merged("members", combinedEvents)
   })),
   HttpApiEndpoint.get("ofAddress", "/addresses/:address/events", {

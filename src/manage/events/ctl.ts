@@ -2,9 +2,9 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { namedArgument, switchFlag } from "../../terminal/flags.ts"
+import { namedArgument, switchFlag, tenantOfClient } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
-import { inHelp, nodeClient, print, printsJson } from "../ctl/subcommand.ts"
+import { inHelp, nodeClient, print, printsJson, wrongUsage } from "../ctl/subcommand.ts"
 import type { ClientEvent } from "./api.ts"
 
 const timeOf = (millis: number): string => new Date(millis).toISOString().replace("T", " ").replace("Z", "")
@@ -20,24 +20,31 @@ export const lastSeenLines = (at: number | undefined): ReadonlyArray<string> =>
   at === undefined ? [] : [`It was last seen at ${timeText(at)}. "emqttd ctl devices show" has more.`]
 
 /** Events name their worker only if they come from several. */
-export const askEvents = Effect.fnUntraced(function* (name: string, isAddress = false) {
-  const node = yield* nodeClient
-  const { events, last_seen_at } = yield* node.ask((api) =>
-    isAddress
-      ? api.events.ofAddress({ params: { address: name } })
-      : api.events.ofClient({ params: { clientId: name } })
-  )
-  if (!node.hasWorkers) return { events, last_seen_at }
-  const isOfOneWorker = events.every((event) => event.node === events[0]?.node)
-  return { events: events.map(({ node, ...event }) => isOfOneWorker ? event : { ...event, node }), last_seen_at }
-})
+export const askEvents = Effect.fnUntraced(
+  function* (
+    name: string,
+    { isAddress = false, tenant }: { readonly isAddress?: boolean; readonly tenant: string | undefined }
+  ) {
+    const node = yield* nodeClient
+    const { events, last_seen_at } = yield* node.ask((api) =>
+      isAddress
+        ? api.events.ofAddress({ params: { address: name } })
+        : api.events.ofClient({ params: { clientId: name }, query: { tenant } })
+    )
+    if (!node.hasWorkers) return { events, last_seen_at }
+    const isOfOneWorker = events.every((event) => event.node === events[0]?.node)
+    return { events: events.map(({ node, ...event }) => isOfOneWorker ? event : { ...event, node }), last_seen_at }
+  }
+)
 
 export const eventsCommand = Command.make("events", {
   name: namedArgument("client-id", "The id of the client, or with --address its address"),
-  isAddress: switchFlag("address", "Show the refusals of an address, and its connections that had no client id")
-}, ({ isAddress, name }) =>
+  isAddress: switchFlag("address", "Show the refusals of an address, and its connections that had no client id"),
+  tenant: tenantOfClient
+}, ({ isAddress, name, tenant }) =>
   Effect.gen(function* () {
-    const { events, last_seen_at } = yield* askEvents(name, isAddress)
+    if (isAddress && tenant !== undefined) return yield* wrongUsage("an address has no tenant. Leave out --tenant.")
+    const { events, last_seen_at } = yield* askEvents(name, { isAddress, tenant })
     if (events.length > 0 || (yield* printsJson)) {
       return yield* print({ events, last_seen_at }, () => eventLines(events))
     }

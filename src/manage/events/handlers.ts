@@ -1,26 +1,30 @@
 // Reads the latest events of clients, oldest first, with sentences for people and times of the system clock.
 import { Effect } from "effect"
+import { shownId } from "../../config/sessionIds.ts"
 import type { EventInfo, RecordedEvent } from "../../metrics/ClientEvents.ts"
 import { describeEvent } from "../../metrics/describeEvent.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
+import { type Scope, scopeOf, wholeBroker } from "../Scope.ts"
 import type { Handlers } from "../server/Handlers.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { recordersOf } from "../server/recorders.ts"
 import type { ClientEvent, EventsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof EventsApi> = (node) => ({
-  ofClient: ({ params: { clientId } }) => {
-    const events = clientEvents(node, clientId)
-    const at = events.length > 0 ? 0 : node.devices.find(clientId)?.lastSeenAt ?? 0
+  ofClient: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
+    const scope = yield* scopeOf(node, query)
+    const id = scope.idOf(clientId)
+    const events = clientEvents(node, scope, id)
+    const at = events.length > 0 ? 0 : node.devices.find(id)?.lastSeenAt ?? 0
     const seen = at === 0 ? {} : { last_seen_at: node.services.scheduler.clock.toSystemTime(at) }
-    return Effect.succeed({ node: nodeName(node), events, ...seen })
-  },
+    return { node: nodeName(node), events, ...seen }
+  }),
   ofAddress: ({ params }) => Effect.succeed({ node: nodeName(node), events: addressEvents(node, params.address) })
 })
 
 /** The client may be offline, or the broker may have refused it. */
-export const clientEvents = (node: ManagedNode, clientId: string): ReadonlyArray<ClientEvent> =>
-  rowsOf(node, node.services.log.history.ofClient(clientId))
+export const clientEvents = (node: ManagedNode, scope: Scope, id: string): ReadonlyArray<ClientEvent> =>
+  rowsOf(node, scope, node.services.log.history.ofClient(id))
 
 interface Listed extends Omit<RecordedEvent, "isKept"> {
   readonly clientId?: string
@@ -43,11 +47,23 @@ export const addressEvents = (node: ManagedNode, address: string): ReadonlyArray
   for (const [key, merged] of refusals) {
     if (merged.times > sumOf(kept.get(key) ?? [], ({ times }) => times)) kept.set(key, [merged])
   }
-  return rowsOf(node, [...kept.values()].flat().toSorted((one, other) => one.at - other.at))
+  return rowsOf(node, wholeBroker, [...kept.values()].flat().toSorted((one, other) => one.at - other.at))
 }
 
-const rowsOf = ({ builtIn, services: { scheduler: { clock } } }: ManagedNode, events: ReadonlyArray<Listed>) =>
-  events.map(({ at, clientId, info, times, until }): ClientEvent => {
+/** An access rule may name others. The topic of a subscription's event is a list of filters. */
+const forTenant = (scope: Scope, { by, topic, ...info }: EventInfo): EventInfo => ({
+  ...info,
+  ...by !== undefined && { by: "the operator's settings" },
+  ...topic !== undefined && { topic: topic.split(", ").map((one) => scope.shownFilter(one)).join(", ") }
+})
+
+const rowsOf = (
+  { builtIn, services: { scheduler: { clock } } }: ManagedNode,
+  scope: Scope,
+  events: ReadonlyArray<Listed>
+) =>
+  events.map(({ at, clientId, info: recorded, times, until }): ClientEvent => {
+    const info = scope.isConfined ? forTenant(scope, recorded) : recorded
     const { by, event, peer, reason, reasonCode, topic, userName } = info
     const byText = builtIn.rules.texts.explain(by)
     return {
@@ -55,7 +71,7 @@ const rowsOf = ({ builtIn, services: { scheduler: { clock } } }: ManagedNode, ev
       until: clock.toSystemTime(until),
       times,
       event,
-      message: (clientId ? `client "${clientId}" ` : "") + describeEvent({ ...info, by: byText ?? by }, times),
+      message: (clientId ? `client "${shownId(clientId)}" ` : "") + describeEvent({ ...info, by: byText ?? by }, times),
       ...(peer === undefined ? {} : { peer }),
       ...(reason === undefined ? {} : { reason }),
       ...(reasonCode === undefined ? {} : { reason_code: reasonCode }),
@@ -63,6 +79,6 @@ const rowsOf = ({ builtIn, services: { scheduler: { clock } } }: ManagedNode, ev
       ...(by === undefined ? {} : { by }),
       ...(byText === undefined ? {} : { by_text: byText }),
       ...(userName === undefined ? {} : { user_name: userName }),
-      ...(clientId ? { client_id: clientId } : {})
+      ...(clientId ? scope.client(clientId) : {})
     }
   })

@@ -5,11 +5,13 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { alone } from "../combining.ts"
 import { changeByName, changeOfOne, declared, group } from "../endpoint.ts"
-import { Invalid, Refused } from "../errors.ts"
-import { pageFields, pageQuery, paging } from "../pages.ts"
+import { Invalid, NotFound, Refused } from "../errors.ts"
+import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
 export const ListedKey = Schema.Struct({
+  /** The user name for Basic authentication. That of a tenant's key is TENANT/NAME. */
   name: Schema.String,
+  ...tenantOfRow,
   role: Schema.Literals(keyRoles),
   /** A publisher may publish to topics that match one of these filters. An empty list allows all topics. */
   topics: Schema.Array(Schema.String),
@@ -22,6 +24,7 @@ export const ListedKey = Schema.Struct({
 export const KeysPage = Schema.Struct({ ...pageFields, keys: Schema.Array(ListedKey) })
 export const NewKey = Schema.Struct({
   name: Schema.String,
+  ...tenantQuery,
   role: Schema.optional(Schema.Literals(keyRoles)),
   topics: Schema.optional(Schema.Array(Schema.String)),
   /** Null or missing if the key never expires. */
@@ -44,25 +47,33 @@ export const KeysApi = group("keys", {
   summary: "Keys",
   description: "The keys with which programs use this API."
 }, [
-  HttpApiEndpoint.get("list", "/", { query: pageQuery, success: KeysPage, error: Invalid }).pipe(declared({
+  HttpApiEndpoint.get("list", "/", {
+    query: { ...pageQuery, ...tenantQuery },
+    success: KeysPage,
+    error: [Invalid, NotFound]
+  }).pipe(declared({
     summary: "List the API keys",
     description: `No response contains a secret. ${paging}`,
+    forTenants: "Only the tenant's keys.",
     combining: alone
   })),
-  HttpApiEndpoint.post("add", "/", { payload: NewKey, success: AddedKey, error: Refused }).pipe(declared({
+  HttpApiEndpoint.post("add", "/", { payload: NewKey, success: AddedKey, error: [NotFound, Refused] }).pipe(declared({
     summary: "Make an API key",
     description:
-      "Only this response contains the secret. role is administrator by default. topics are the filters to which a publisher may publish; without them it may publish to all topics.",
+      "Only this response contains the secret. role is administrator by default. topics are the filters to which a publisher may publish; without them it may publish to all topics. With tenant the key reaches only that tenant, and its name is TENANT/NAME.",
+    forTenants: "The key belongs to the tenant.",
     combining: alone
   })),
   HttpApiEndpoint.delete("remove", "/:name", changeByName).pipe(declared({
     summary: "Delete an API key",
     description: "The key stops working at once.",
+    forTenants: "Only the tenant's keys.",
     combining: alone
   })),
   HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String }, ...changeOfOne }).pipe(declared({
     summary: "Delete an API key that the query names",
     description: `Use it for the names "." and "..", which do not fit into a path.`,
+    forTenants: "Only the tenant's keys.",
     combining: alone
   }))
 ])

@@ -3,29 +3,34 @@ import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
 import { keyRoles } from "../../access/keys/ApiKey.ts"
 import { isDotName } from "../../platform/isDotName.ts"
-import { listFlags, namedArgument, readLifetime, textFlag } from "../../terminal/flags.ts"
+import { listFlags, namedArgument, onlyTenant, readLifetime, tenantFlag, textFlag } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
 import { ask, askForPage, inHelp, nodeClient, print } from "../ctl/subcommand.ts"
 import type { ListedKey } from "./api.ts"
 
-const name = namedArgument("name", "The name of the key, which is also its user name")
+const name = namedArgument("name", "The name of the key, which is also its user name, such as shop or acme/backend")
 
-const list = Command.make("list", listFlags, (query) =>
-  askForPage((api) => api.keys.list({ query }), {
-    field: "keys",
-    headings: ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS"],
-    cells: ({ expires_at, from, name, role, topics }) => [
-      name,
-      role,
-      expires_at === null ? "never" : new Date(expires_at).toISOString(),
-      from,
-      topics.map(plain).join(" ") || "all"
-    ]
-  })).pipe(Command.withDescription("List the keys with role and expiry. Nobody can see their secrets again."))
+const list = Command.make(
+  "list",
+  { ...listFlags, tenant: onlyTenant },
+  (query) =>
+    askForPage((api) => api.keys.list({ query }), {
+      field: "keys",
+      tenantAfter: 1,
+      headings: ["KEY", "ROLE", "EXPIRES", "FROM", "TOPICS"],
+      cells: ({ expires_at, from, name, role, topics }) => [
+        name,
+        role,
+        expires_at === null ? "never" : new Date(expires_at).toISOString(),
+        from,
+        topics.map(plain).join(" ") || "all"
+      ]
+    })
+).pipe(Command.withDescription("List the keys with role and expiry. Nobody can see their secrets again."))
 
 /** A request that the key may make: its path, and for a publisher also its message. */
-const exampleFor = ({ role, topics: [filter = "test"] }: ListedKey): string => {
-  if (role !== "publisher") return "/api/v1/status"
+const exampleFor = ({ role, tenant, topics: [filter = "test"] }: ListedKey): string => {
+  if (role !== "publisher") return tenant === undefined ? "/api/v1/status" : "/api/v1/devices"
   const message = JSON.stringify({ topic: filter.replaceAll(/[+#]/g, "test"), payload: "hello" })
   return `/api/v1/publish -d '${plain(message.replaceAll("'", "'\\''"))}'`
 }
@@ -34,6 +39,7 @@ const durations = '"12h" or "90d"'
 
 const add = Command.make("add", {
   name,
+  tenant: tenantFlag("Limit the key to this tenant. Its name becomes TENANT/NAME"),
   role: Flag.Literals("role", keyRoles).pipe(
     Flag.withDescription("Let the key do everything, read, or publish"),
     Flag.withDefault("administrator")
@@ -44,19 +50,19 @@ const add = Command.make("add", {
     Flag.atLeast(0)
   ),
   lifetime: textFlag("for", "DURATION", `The key expires after this time, as in ${durations} (default: never)`)
-}, ({ lifetime, name, role, topics }) =>
+}, ({ lifetime, name, role, tenant, topics }) =>
   Effect.gen(function* () {
-    const payload = { name, role, topics, milliseconds: yield* readLifetime(lifetime, durations) }
+    const payload = { name, tenant, role, topics, milliseconds: yield* readLifetime(lifetime, durations) }
     const added = yield* ask((api) => api.keys.add({ payload }))
     const url = (yield* nodeClient).url ?? added.url
     yield* print(added, ({ key, secret }) => [
-      `${name}:${secret}`,
+      `${key.name}:${secret}`,
       "",
       ...(url === undefined
         ? ["This is the only time that the secret is shown. The node has no HTTP listener on a port (http.enabled)."]
         : [
           "This is the only time that the secret is shown. Try it:",
-          `  curl -u '${name}:${secret}' ${url}${exampleFor(key)}`
+          `  curl -u '${key.name}:${secret}' ${url}${exampleFor(key)}`
         ])
     ])
   })).pipe(
@@ -64,6 +70,7 @@ const add = Command.make("add", {
     Command.withShortDescription("Make a key for the HTTP API"),
     Command.withExamples([
       { command: "emqttd ctl keys add grafana --role viewer" },
+      { command: "emqttd ctl keys add backend --tenant acme" },
       { command: "emqttd ctl keys add shop --role publisher --topic 'orders/#' --for 90d" }
     ])
   )

@@ -1,43 +1,69 @@
 // Lists, makes and deletes the keys of the HTTP API.
 import { Effect } from "effect"
 import { type ApiKey, hashSecret, isKeyName, makeSecret } from "../../access/keys/ApiKey.ts"
-import type { ApiKeys } from "../../access/keys/ApiKeys.ts"
+import { keyLimits } from "../../access/keys/ApiKeys.ts"
 import { latestTime } from "../../access/latestTime.ts"
 import { firstPlaceholder } from "../../config/TopicTemplate.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { refuse } from "../errors.ts"
+import { ownScope, scopeOf, tenantField } from "../Scope.ts"
 import { commitChange, type Handlers, orNotFound, requireWritable } from "../server/Handlers.ts"
 import { localUrl } from "../server/localUrl.ts"
 import { pageResponse } from "../server/pageResponse.ts"
+import { withinShare } from "../server/withinShare.ts"
 import type { KeysApi, ListedKey, NewKey } from "./api.ts"
 
 export const handlers: Handlers<typeof KeysApi> = (node) => {
   const { keys } = node.builtIn
-  const remove = Effect.fnUntraced(function* (name: string) {
+  const shared = { noun: "keys", records: keys, tenantOf: ({ tenant }: ApiKey) => tenant, limits: keyLimits }
+  const remove = Effect.fnUntraced(function* (given: string) {
     yield* requireWritable(node)
-    const { batch } = yield* orNotFound(keys.remove(name), `there is no key ${name} in the store`)
+    const scope = yield* ownScope
+    const name = scope.qualified(given)
+    const removed = scope.includes(keys.find(name)?.tenant) ? keys.remove(name) : undefined
+    const { batch } = yield* orNotFound(removed, `there is no key ${given} in the store`)
     yield* commitChange(node, "API key removed", { key: name }, batch)
   })
   return {
-    list: ({ query }) =>
-      pageResponse(node, "keys", query, () => ({
+    list: Effect.fnUntraced(function* ({ query }) {
+      const scope = yield* scopeOf(node, query)
+      return yield* pageResponse(node, "keys", query, () => ({
         entries: keys.all(),
         nameOf: ({ name }) => name,
+        matches: ({ tenant }) => scope.includes(tenant),
         rowOf: (key) => listed(key, !keys.isStored(key.name))
-      })),
+      }))
+    }),
     add: Effect.fnUntraced(function* ({ payload: wanted }) {
       yield* requireWritable(node)
-      const error = errorOf(keys, wanted)
+      const scope = yield* scopeOf(node, wanted)
+      const error = errorOf({ ...wanted, name: scope.unqualified(wanted.name) })
       if (error !== undefined) return yield* refuse(error)
-      const { milliseconds = null, name, role = "administrator", topics = [] } = wanted
+      const { milliseconds = null, role = "administrator", topics = [] } = wanted
+      const [name, tenant] = [scope.qualified(wanted.name), scope.tenant]
       const secret = makeSecret()
       const since = Date.now()
       const expiresAt = milliseconds === null ? null : since + milliseconds
-      const key: ApiKey = { name, secretHash: hashSecret(secret), role, topics, since, expiresAt }
-      const { batch } = keys.put(key)
+      const key: ApiKey = {
+        name,
+        ...tenant && { tenant },
+        secretHash: hashSecret(secret),
+        role,
+        topics,
+        since,
+        expiresAt
+      }
+      // The key of a removed tenant of that name gives way.
+      const put = Effect.suspend(() => {
+        const former = keys.find(name)
+        return former !== undefined && former.tenant === tenant
+          ? refuse(`there is a key ${name} already`)
+          : Effect.succeed(keys.put(key))
+      })
+      const { batch } = yield* withinShare(node, shared, tenant, put)
       yield* commitChange(node, "API key added", { key: name, role }, batch)
-      const url = localUrl(node.httpAddresses, node.currentSettings.http)
+      const url = scope.isConfined ? undefined : localUrl(node.httpAddresses, node.currentSettings.http)
       return { key: listed(key, false), secret, ...(url === undefined ? {} : { url }) }
     }),
     remove: ({ params }) => remove(params.name),
@@ -45,11 +71,9 @@ export const handlers: Handlers<typeof KeysApi> = (node) => {
   }
 }
 
-const errorOf = (keys: ApiKeys, { milliseconds, name, role, topics = [] }: NewKey): string | undefined => {
+const errorOf = ({ milliseconds, name, role, topics = [] }: NewKey): string | undefined => {
   if (!isKeyName(name)) return "the name of a key has 1 to 64 letters a-z, digits and . _ @ -"
   if (isDotName(name)) return `the name of a key cannot be "." or ".."`
-  if (keys.find(name) !== undefined) return `there is a key ${name} already`
-  if (keys.isFull) return "there are 10,000 keys already"
   if (topics.length > 0 && role !== "publisher") return "only a key with the role publisher can have topics"
   if (topics.length > 100) return "a key has at most 100 topic filters"
   if (topics.some((topic) => !validateTopicFilter(topic))) return "a topic filter of the key is not valid"
@@ -59,8 +83,9 @@ const errorOf = (keys: ApiKeys, { milliseconds, name, role, topics = [] }: NewKe
   return undefined
 }
 
-const listed = ({ expiresAt, name, role, since, topics }: ApiKey, isFromFile: boolean): ListedKey => ({
+const listed = ({ expiresAt, name, role, since, tenant, topics }: ApiKey, isFromFile: boolean): ListedKey => ({
   name,
+  ...tenantField(tenant),
   role,
   topics,
   since,

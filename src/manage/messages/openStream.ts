@@ -6,7 +6,7 @@ import { setImmediate } from "node:timers"
 import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
-import { admitsPrincipal } from "../../http/principalLimits.ts"
+import { admitsPrincipal, shareOf } from "../../http/principalLimits.ts"
 import { ownerOf } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import { callerIsTold, harmlessLimit } from "../../metrics/generalAlerts.ts"
@@ -61,16 +61,17 @@ export const openStream = async (
   const { counters, log } = node.services
   const open = openStreamsOf(node)
   const { maxStreams } = node.builtIn.settings().http
-  if (!admitsPrincipal(open, principal, maxStreams)) {
+  const share = shareOf(principal)
+  if (!admitsPrincipal(open, share, maxStreams)) {
     counters.event_streams_refused_total++
     const fields = { caller: principal.name, limit: "http.max_streams", maxStreams }
     log.about(principal.name, "warning", "event stream refused: too many", fields, harmlessLimit)
-    const message =
-      `there are ${open.total} streams already, and ${principal.name} has no further share (http.max_streams)`
+    const count = principal.tenant === undefined ? open.total : "many"
+    const message = `there are ${count} streams already, and ${principal.name} has no further share (http.max_streams)`
     return refused(ReasonCode.ServerBusy, message)
   }
-  open.add(principal.name, 1)
-  const reader = new StreamReader(node, principal, request.filters, () => open.add(principal.name, -1))
+  open.add(share.name, 1)
+  const reader = new StreamReader(node, principal, request.filters, () => open.add(share.name, -1))
   const error = await reader.subscribe(request.retained).catch((defect: unknown) => {
     reader.close()
     throw defect

@@ -5,6 +5,7 @@ import { concernKinds, severities } from "../../metrics/AlertKind.ts"
 import type { Alert, Finding } from "../../metrics/Alerts.ts"
 import { alertRow } from "../alerts/alertRows.ts"
 import { reconnectingClients, refusedAddresses } from "../clients/checks.ts"
+import { wholeBroker } from "../Scope.ts"
 import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import type { Concern } from "./api.ts"
 import { type ConcernOfAlert, withDropsSummed } from "./dropConcerns.ts"
@@ -49,7 +50,13 @@ const detailsOf = (node: ManagedNode): ReadonlyArray<Concern> => {
       const row = alert && alertRow(node, alert)
       if (row?.silenced === true) return []
       const { advice, manual, name, severity } = alertKind
-      const released = { node: nodeName(node), kind, subject, message, client_id: clientId }
+      const released = {
+        node: nodeName(node),
+        kind,
+        subject,
+        message,
+        ...clientId !== undefined && wholeBroker.client(clientId)
+      }
       const added = { alert_id: row?.id, alert_kind: name, severity, advice, manual }
       return [{ ...released, since: Math.round(clock.toSystemTime(since)), ...added }]
     })

@@ -6,6 +6,7 @@ import { type All, holder, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
 import { MessageProperties } from "../messages/api.ts"
+import { tenantOfRow, tenantQuery } from "../pages.ts"
 import { shownPayloadFields } from "../retained/api.ts"
 
 export const QueuedMessage = Schema.Struct({
@@ -17,6 +18,7 @@ export const QueuedMessage = Schema.Struct({
   in_flight: Schema.Boolean,
   /** Empty for a message of the broker or an administrator. */
   publisher: Schema.String,
+  ...tenantOfRow,
   received_at: Schema.Finite,
   /** Null if the message never expires. */
   expires_at: Schema.NullOr(Schema.Finite),
@@ -47,6 +49,7 @@ export const QueueDeletion = Schema.Struct({
 })
 
 const range = {
+  ...tenantQuery,
   /** A topic filter. */
   filter: Schema.optional(Schema.String),
   after: Schema.optional(Schema.String)
@@ -99,18 +102,21 @@ export const QueuesApi = group("queues", {
     summary: "Show the queue of a session",
     description: aboutReading,
     roles,
+    forTenants: "Only the tenant's sessions.",
     combining: holder
   })),
   HttpApiEndpoint.delete("deleteOfSession", "/sessions/:clientId", { ...ofSession, ...deleting }).pipe(declared({
     summary: "Delete messages from the queue of a session",
     description: `${aboutDeleting} Messages in flight stay if the client is connected.`,
     exampleQuery,
+    forTenants: "Only the tenant's sessions.",
     combining: holder
   })),
   HttpApiEndpoint.get("ofGroup", "/groups/:group", { ...ofGroup, ...reading }).pipe(declared({
     summary: "Show the queue of a shared group",
     description: `${aboutGroup} ${aboutReading} limit applies to each node.`,
     roles,
+    forTenants: "Only the tenant's topics.",
     combining: merged<QueuePage>("members", (all) => ({
       total: sumOf(all, ({ total }) => total),
       messages: all.flatMap(({ messages }) => messages).sort((one, other) => one.received_at - other.received_at),
@@ -121,6 +127,7 @@ export const QueuesApi = group("queues", {
     summary: "Delete messages from the queue of a shared group",
     description: `${aboutGroup} ${aboutDeleting} A message that a member has taken is in the queue of its session.`,
     exampleQuery,
+    forTenants: "Only the tenant's topics.",
     combining: merged<QueueDeletion>("members", (all) => ({
       dry_run: all[0].dry_run,
       messages: sumOf(all, ({ messages }) => messages),

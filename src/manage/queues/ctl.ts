@@ -3,13 +3,14 @@ import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { counted } from "../../std/text.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { listFlags, numberFlag, optionalArgument, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { listFlags, numberFlag, optionalArgument, switchFlag, tenantOfClient, textFlag } from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
 import { ask, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
 import type { QueueDeletion, QueueDeletionQuery, QueuedMessage, QueuePage, QueueQuery } from "./api.ts"
 
 const queueFlags = {
   clientId: optionalArgument("client-id", "The client id of a session"),
+  tenant: tenantOfClient,
   group: textFlag("group", "FILTER", "A shared group in place of a session, such as '$share/workers/jobs'"),
   filter: textFlag("filter", "FILTER", "Only messages whose topics match")
 }
@@ -82,7 +83,7 @@ const remove = Command.make("delete", {
   id: textFlag("id", "ID", "Only the message with this id, as `emqttd ctl queues show` prints it"),
   isAll: switchFlag("all", "All messages"),
   isDryRun: switchFlag("dry-run", "Only count the messages")
-}, ({ clientId, filter, group, id, isAll, isDryRun }) =>
+}, ({ clientId, filter, group, id, isAll, isDryRun, tenant }) =>
   Effect.gen(function* () {
     yield* requireOneQueue(clientId, group)
     if ([isAll, filter !== undefined, id !== undefined].filter(Boolean).length !== 1) {
@@ -91,7 +92,14 @@ const remove = Command.make("delete", {
     let sum: Deleted = { dry_run: isDryRun, messages: 0, in_flight: 0 }
     let after: string | undefined
     do {
-      const query: QueueDeletionQuery = { id, filter, after, all: isAll ? "true" : undefined, dry_run: `${isDryRun}` }
+      const query: QueueDeletionQuery = {
+        tenant,
+        id,
+        filter,
+        after,
+        all: isAll ? "true" : undefined,
+        dry_run: `${isDryRun}`
+      }
       const { in_flight, messages, missing = [], next }: QueueDeletion = yield* ask((api) =>
         group === undefined
           ? api.queues.deleteOfSession({ params: { clientId: clientId ?? "" }, query })

@@ -1,8 +1,8 @@
 // Shows and deletes the messages in the queue of a session or a shared group.
 import { Effect } from "effect"
-import { shownId } from "../../config/sessionIds.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { firstPublisher } from "../../mqtt/firstPublisher.ts"
+import type { PublishProperties } from "../../mqtt/Packet.ts"
 import { matches, validateTopicFilter } from "../../mqtt/Topic.ts"
 import { stepsPerSlice } from "../../otp/inSlices.ts"
 import { groupKeyOf } from "../../router/Queues.ts"
@@ -14,6 +14,7 @@ import { sumOf } from "../../std/collections.ts"
 import { Invalid, NotFound, refuse, type Refused } from "../errors.ts"
 import { propertyFields, shownPayload } from "../messages/messageFields.ts"
 import { Author } from "../Principal.ts"
+import { type Scope, scopeOf } from "../Scope.ts"
 import { auditLogOf } from "../support/AuditLog.ts"
 import { awaitDisk, changedNothing, type Handlers, logRequest } from "../server/Handlers.ts"
 import { type ManagedNode, oncePerNode, runInSlices } from "../server/ManagedNode.ts"
@@ -41,18 +42,28 @@ interface NamedQueue extends Queue {
   readonly fields: LogFields
   /** True if only one node has the queue. */
   readonly isWhole: boolean
+  readonly scope: Scope
 }
 
-export const handlers: Handlers<typeof QueuesApi> = (node) => ({
-  ofSession: ({ params: { clientId }, query }) => show(node, sessionQueue(node, clientId), query),
-  deleteOfSession: ({ params: { clientId }, query }) => remove(node, sessionQueue(node, clientId), query),
-  ofGroup: ({ params: { group }, query }) => Effect.flatMap(groupQueue(node, group), (one) => show(node, one, query)),
-  deleteOfGroup: ({ params: { group }, query }) =>
-    Effect.flatMap(groupQueue(node, group), (one) => remove(node, one, query))
-})
+export const handlers: Handlers<typeof QueuesApi> = (node) => {
+  const ofSession = (clientId: string, query: QueueQuery) =>
+    Effect.map(scopeOf(node, query), (scope) => sessionQueue(node, scope, scope.idOf(clientId)))
+  const ofGroup = (group: string, query: QueueQuery) =>
+    Effect.flatMap(scopeOf(node, query), (scope) => groupQueue(node, scope, group))
+  return {
+    ofSession: ({ params, query }) =>
+      Effect.flatMap(ofSession(params.clientId, query), (one) => show(node, one, query)),
+    deleteOfSession: ({ params, query }) =>
+      Effect.flatMap(ofSession(params.clientId, query), (one) => remove(node, one, query)),
+    ofGroup: ({ params, query }) => Effect.flatMap(ofGroup(params.group, query), (one) => show(node, one, query)),
+    deleteOfGroup: ({ params, query }) =>
+      Effect.flatMap(ofGroup(params.group, query), (one) => remove(node, one, query))
+  }
+}
 
-const sessionQueue = (node: ManagedNode, clientId: string): NamedQueue => ({
+const sessionQueue = (node: ManagedNode, scope: Scope, clientId: string): NamedQueue => ({
   fields: { client_id: clientId },
+  scope,
   isWhole: true,
   inTurn: Effect.fnUntraced(function* <A>(run: (lines: ReadonlyArray<Outgoing>) => A) {
     const session = yield* findSession(node, clientId)
@@ -74,8 +85,8 @@ const sessionQueue = (node: ManagedNode, clientId: string): NamedQueue => ({
   })
 })
 
-const groupQueue = (node: ManagedNode, group: string): Effect.Effect<NamedQueue, NotFound> => {
-  const key = groupKeyOf(group)
+const groupQueue = (node: ManagedNode, scope: Scope, group: string): Effect.Effect<NamedQueue, NotFound> => {
+  const key = groupKeyOf(scope.filter(group))
   if (key === undefined) {
     return new NotFound({ message: `${JSON.stringify(group)} is not a shared group such as $share/workers/jobs` })
   }
@@ -86,12 +97,12 @@ const groupQueue = (node: ManagedNode, group: string): Effect.Effect<NamedQueue,
       // Messages that members have given back are older than those of the main line.
       return run(queue instanceof GroupQueue ? queue.lines.all.map(({ outgoing }) => outgoing).reverse() : [])
     })
-  return Effect.succeed({ fields: { topic_filter: key }, isWhole: false, inTurn })
+  return Effect.succeed({ fields: { topic_filter: key }, isWhole: false, scope, inTurn })
 }
 
-const matching = (filter: string | undefined): Effect.Effect<(one: WaitingMessage) => boolean, Invalid> =>
+const matching = (scope: Scope, filter: string | undefined): Effect.Effect<(one: WaitingMessage) => boolean, Invalid> =>
   filter === undefined || validateTopicFilter(filter)
-    ? Effect.succeed(({ message }) => filter === undefined || matches(filter, message.topic))
+    ? Effect.succeed(({ message }) => filter === undefined || matches(filter, scope.shownTopic(message.topic)))
     : new Invalid({ message: `filter: expected a topic filter, not ${JSON.stringify(filter)}` })
 
 /** Null if this node has reached the end of its part. */
@@ -105,7 +116,7 @@ const sizeOf = (queue: Queue) =>
 
 const show = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, query: QueueQuery) {
   const { after, filter, limit = defaultLimit } = query
-  const isMatch = yield* matching(filter)
+  const isMatch = yield* matching(queue.scope, filter)
   const total = yield* sizeOf(queue)
   const from = yield* cursorOf(node, queue, after)
   const messages: Array<QueuedMessage> = []
@@ -114,7 +125,7 @@ const show = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue, 
     for (const [index, one] of found.entries()) {
       if (!isMatch(one)) continue
       if (messages.length >= limit || bytes >= pageBytes) return index
-      messages.push(rowOf(node, line, one))
+      messages.push(rowOf(node, queue.scope, line, one))
       bytes += one.message.end - one.message.start
     }
     return undefined
@@ -133,7 +144,7 @@ const remove = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue
   if ([all, filter, id].filter((one) => one !== undefined).length !== 1) {
     return yield* new Invalid({ message: "expected exactly one of id, filter and all=true" })
   }
-  const isMatch = yield* matching(filter)
+  const isMatch = yield* matching(queue.scope, filter)
   // Only the holder of a session may judge the cursor.
   yield* sizeOf(queue)
   const from = id === undefined || after !== undefined ? yield* cursorOf(node, queue, after) : cursorBefore(id)
@@ -178,19 +189,24 @@ const remove = Effect.fnUntraced(function* (node: ManagedNode, queue: NamedQueue
   return { dry_run: !isChange, ...counts, next: hasLooked ? null : cursorText(node, next) }
 })
 
-const rowOf = ({ services }: ManagedNode, line: Outgoing, one: WaitingMessage): QueuedMessage => {
+const rowOf = ({ services }: ManagedNode, scope: Scope, line: Outgoing, one: WaitingMessage): QueuedMessage => {
   const { expiresAt, payload, payloadLength, properties, publisher, receivedAt, topic } = one.message
   const { toSystemTime } = services.scheduler.clock
   return {
     id: idOf(line, one),
-    topic,
+    topic: scope.shownTopic(topic),
     qos: one.qos,
     in_flight: one.isInFlight,
-    publisher: shownId(firstPublisher(publisher)),
+    ...scope.publisher(firstPublisher(publisher)),
     received_at: toSystemTime(receivedAt),
     expires_at: expiresAt === 0 ? null : toSystemTime(expiresAt),
     payload_bytes: payloadLength,
     ...shownPayload(payload),
-    ...properties !== null && { properties: propertyFields(properties) }
+    ...properties !== null && { properties: propertyFields(withShownTopic(scope, properties)) }
   }
 }
+
+const withShownTopic = (scope: Scope, properties: PublishProperties): PublishProperties =>
+  properties.responseTopic === undefined
+    ? properties
+    : { ...properties, responseTopic: scope.shownTopic(properties.responseTopic) }

@@ -4,7 +4,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { alone } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { pageFields, pageQuery, paging } from "../pages.ts"
+import { pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
 export const ListedRetained = Schema.Struct({
   topic: Schema.String,
@@ -12,6 +12,7 @@ export const ListedRetained = Schema.Struct({
   payload_bytes: Schema.Int,
   /** Empty for a message of the broker or an administrator. */
   publisher: Schema.String,
+  ...tenantOfRow,
   received_at: Schema.Finite,
   /** Null if the message never expires. */
   expires_at: Schema.NullOr(Schema.Finite)
@@ -20,6 +21,8 @@ export const ListedRetained = Schema.Struct({
 export const RetainedPage = Schema.Struct({ ...pageFields, retained: Schema.Array(ListedRetained) })
 
 const filters = {
+  /** Only the topics below the mount point of this tenant. */
+  ...tenantQuery,
   /** A topic filter. "#" by default, which matches no topics that begin with "$". */
   filter: Schema.optional(Schema.String),
   qos: Schema.optional(Schema.FiniteFromString),
@@ -66,33 +69,38 @@ export const RetainedApi = group("retained", {
   summary: "Retained messages",
   description: "The messages that new subscribers get at once."
 }, [
-  HttpApiEndpoint.get("list", "/", { query: RetainedQuery.fields, success: RetainedPage, error: Invalid }).pipe(
-    declared({
-      summary: "List the retained messages",
-      description: `filter is a topic filter. Size, age and QoS narrow the list further. ${paging}`,
-      combining: alone
-    })
-  ),
+  HttpApiEndpoint.get("list", "/", { query: RetainedQuery.fields, success: RetainedPage, error: [Invalid, NotFound] })
+    .pipe(
+      declared({
+        summary: "List the retained messages",
+        description: `filter is a topic filter. Size, age and QoS narrow the list further. ${paging}`,
+        forTenants: "Only the tenant's topics.",
+        combining: alone
+      })
+    ),
   HttpApiEndpoint.get("show", "/:topic", { params, success: RetainedMessage, error: NotFound }).pipe(declared({
     summary: "Show a retained message",
     description: "Returns the payload as text, or in base64 if it is not valid UTF-8.",
     showsPayloads: true,
+    forTenants: "Only the tenant's topics.",
     combining: alone
   })),
   HttpApiEndpoint.delete("remove", "/:topic", { params, ...changeOfOne }).pipe(declared({
     summary: "Delete a retained message",
     description:
       "Publishes an empty retained message, as MQTT clients do it. Subscribers of the topic get that message.",
+    forTenants: "Only the tenant's topics.",
     combining: alone
   })),
   HttpApiEndpoint.delete("removeAll", "/", {
     query: { ...filters, confirm: Schema.optional(Schema.FiniteFromString) },
     success: RetainedDeleted,
-    error: [Invalid, Refused]
+    error: [Invalid, NotFound, Refused]
   }).pipe(declared({
     summary: "Delete all retained messages that match",
     description:
       "Without confirm it only counts them. Send the request again with confirm=NUMBER to delete them. Nothing is deleted if the number has changed.",
+    forTenants: "Only the tenant's topics.",
     combining: alone
   }))
 ])

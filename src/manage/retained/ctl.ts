@@ -2,9 +2,17 @@
 import { Effect } from "effect"
 import { Command } from "effect/cli"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { listFlags, namedArgument, numberFlag, optionalArgument, sortFlag, textFlag } from "../../terminal/flags.ts"
+import {
+  listFlags,
+  namedArgument,
+  numberFlag,
+  optionalArgument,
+  sortFlag,
+  tenantFlag,
+  textFlag
+} from "../../terminal/flags.ts"
 import { aligned, bytesText, plain, timeText } from "../../terminal/render.ts"
-import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
+import { ask, askAndPrint, askForPage, inHelp, print, tenantRows } from "../ctl/subcommand.ts"
 import type { ShownPayload } from "../messages/messageFields.ts"
 import type { RetainedMessage } from "./api.ts"
 
@@ -19,12 +27,14 @@ const conditions = {
 const list = Command.make("list", {
   filter: optionalArgument("topic-filter", 'Only topics that match (default "#": all that do not begin with "$")'),
   ...listFlags,
+  tenant: tenantFlag("Only the topics of this tenant"),
   sort: sortFlag(["topic", "payload_bytes", "received_at"]),
   ...conditions
 }, (query) =>
   askForPage((api) => api.retained.list({ query }), {
     field: "retained",
     noun: "messages",
+    tenantAfter: 6,
     headings: ["TOPIC", "QOS", "SIZE", "SINCE", "EXPIRES", "PUBLISHER"],
     cells: (message) => [
       plain(message.topic),
@@ -51,6 +61,7 @@ const messageLines = (message: RetainedMessage): ReadonlyArray<string> => [
   ...aligned([
     ["topic", plain(message.topic)],
     ["since", `${timeText(message.received_at)} by ${message.publisher === "" ? "-" : plain(message.publisher)}`],
+    ...tenantRows(message),
     ["size", `${bytesText(message.payload_bytes)}, QoS ${message.qos}`],
     ...(message.payload_encoding === "base64" ? [["encoding", "base64, because the payload is not valid text"]] : [])
   ]),

@@ -2,7 +2,7 @@
 // the other nodes learn of the deletion in the usual way.
 // A request never deletes a message that arrived after the request.
 import { Effect } from "effect"
-import { shownId } from "../../config/sessionIds.ts"
+import { sessionIdOf } from "../../config/sessionIds.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { isSystemTopic, validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Work } from "../../otp/inSlices.ts"
@@ -11,6 +11,7 @@ import { AckMode, brokerSource } from "../../publish/Source.ts"
 import type { RetainedReading } from "../../retain/RetainedTree.ts"
 import { Invalid, refuse, Refused } from "../errors.ts"
 import { shownPayload } from "../messages/messageFields.ts"
+import { ownScope, type Scope, scopeOf, wholeBroker } from "../Scope.ts"
 import { changedNothing, changedOrNotFound, type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { type Listing, makePage, pageResponse } from "../server/pageResponse.ts"
@@ -23,37 +24,49 @@ const nodesPerStep = 10
 
 export const handlers: Handlers<typeof RetainedApi> = (node) => ({
   list: Effect.fnUntraced(function* ({ query }) {
-    const filter = yield* checkFilter(query.filter)
-    return yield* pageResponse(node, "retained", query, () => listing(node, filter, query))
+    const scope = yield* scopeOf(node, query)
+    const filter = scope.topic(yield* checkFilter(query.filter))
+    return yield* pageResponse(node, "retained", query, () => listing(node, filter, { ...query, scope }))
   }),
-  show: ({ params: { topic } }) => orNotFound(showRetained(node, topic), noMessage(topic)),
-  remove: ({ params: { topic } }) => changedOrNotFound(removeRetained(node, topic), noMessage(topic)),
-  removeAll: ({ query: { confirm, ...filter } }) => removeAllRetained(node, filter, confirm)
+  show: ({ params: { topic } }) =>
+    Effect.flatMap(ownScope, (scope) => orNotFound(showRetained(node, scope.topic(topic), scope), noMessage(topic))),
+  remove: ({ params: { topic } }) =>
+    Effect.flatMap(ownScope, (scope) => changedOrNotFound(removeRetained(node, scope.topic(topic)), noMessage(topic))),
+  removeAll: ({ query: { confirm, ...filter } }) =>
+    Effect.flatMap(scopeOf(node, filter), (scope) => removeAllRetained(node, { ...filter, scope }, confirm))
 })
 
-type Selection = RetainedFilter & { readonly publisher?: string }
+/** `publisher` comes from `Scope.idOf`. */
+type Selection = RetainedFilter & { readonly publisher?: string; readonly scope?: Scope }
 
 const noMessage = (topic: string): string => `topic ${topic} has no retained message`
 
-const listing = (node: ManagedNode, filter: string, query: RetainedQuery): Listing<Message, ListedRetained> => ({
+const listing = (
+  node: ManagedNode,
+  filter: string,
+  query: RetainedQuery & { readonly scope: Scope }
+): Listing<Message, ListedRetained> => ({
   entries: messagesOf(node.services.retainer.cursor(filter)),
-  nameOf: ({ topic }) => topic,
+  nameOf: ({ topic }) => query.scope.shownTopic(topic),
   keyOf: query.sort === "payload_bytes"
     ? ({ payloadLength }) => payloadLength
     : query.sort === "received_at"
     ? ({ receivedAt }) => node.services.scheduler.clock.toSystemTime(receivedAt)
     : undefined,
   matches: matching(node, query),
-  rowOf: (message) => rowOf(node, message)
+  rowOf: (message) => rowOf(node, query.scope, message)
 })
 
 /** Returns the first topic that matches a valid filter. */
 export const firstRetainedTopic = (node: ManagedNode, filter: string): Effect.Effect<string | undefined> =>
-  Effect.map(runInSlices(node, () => makePage({ limit: 1 }, listing(node, filter, {}))), ({ rows }) => rows[0]?.topic)
+  Effect.map(
+    runInSlices(node, () => makePage({ limit: 1 }, listing(node, filter, { scope: wholeBroker }))),
+    ({ rows }) => rows[0]?.topic
+  )
 
-export const showRetained = (node: ManagedNode, topic: string): RetainedMessage | undefined => {
+export const showRetained = (node: ManagedNode, topic: string, scope = wholeBroker): RetainedMessage | undefined => {
   const message = node.services.retainer.get(topic)
-  return message && { ...rowOf(node, message), ...shownPayload(message.payload) }
+  return message && { ...rowOf(node, scope, message), ...shownPayload(message.payload) }
 }
 
 /** Returns false if the topic has no retained message. */
@@ -68,7 +81,7 @@ export const removeRetained = Effect.fnUntraced(function* (node: ManagedNode, to
 export const removeAllRetained = Effect.fnUntraced(
   function* (node: ManagedNode, query: Selection, confirm: number | "any" | undefined) {
     const { retainer } = node.services
-    const filter = yield* checkFilter(query.filter)
+    const filter = (query.scope ?? wholeBroker).topic(yield* checkFilter(query.filter))
     if (isSystemTopic(filter)) return yield* new Invalid({ message: "filter: the broker itself keeps $SYS topics" })
     const matches = matching(node, query)
     // Both cursors see the same messages, and none that come later.
@@ -103,13 +116,17 @@ export const removeAllRetained = Effect.fnUntraced(
   }
 )
 
-const rowOf = ({ services: { retainer, scheduler: { clock } } }: ManagedNode, message: Message): ListedRetained => {
+const rowOf = (
+  { services: { retainer, scheduler: { clock } } }: ManagedNode,
+  scope: Scope,
+  message: Message
+): ListedRetained => {
   const expiresAt = retainer.expiryOf(message)
   return {
-    topic: message.topic,
+    topic: scope.shownTopic(message.topic),
     qos: message.qos,
     payload_bytes: message.payloadLength,
-    publisher: shownId(message.publisher),
+    ...scope.publisher(message.publisher),
     received_at: clock.toSystemTime(message.receivedAt),
     expires_at: expiresAt === 0 ? null : clock.toSystemTime(expiresAt)
   }
@@ -118,12 +135,14 @@ const rowOf = ({ services: { retainer, scheduler: { clock } } }: ManagedNode, me
 const matching = ({ services: { scheduler } }: ManagedNode, filter: Selection) => {
   const { max_age_seconds = Infinity, max_bytes = Infinity, min_age_seconds = 0, min_bytes = 0, qos } = filter
   const now = scheduler.refresh()
+  const { scope = wholeBroker } = filter
+  const publisher = filter.publisher === undefined ? undefined : sessionIdOf(filter.publisher)
   return (message: Message): boolean => {
     const seconds = (now - message.receivedAt) / 1000
     return message.payloadLength >= min_bytes && message.payloadLength <= max_bytes &&
       (min_age_seconds === 0 || seconds >= min_age_seconds) && seconds <= max_age_seconds &&
       (qos === undefined || message.qos === qos) &&
-      (filter.publisher === undefined || shownId(message.publisher) === filter.publisher)
+      (publisher === undefined || message.publisher === publisher) && scope.hasTopic(message.topic)
   }
 }
 

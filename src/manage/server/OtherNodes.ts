@@ -2,6 +2,7 @@
 // requestsBetweenNodes.ts implements the interface.
 import { Buffer } from "node:buffer"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
+import { isTenantKey, type TenantKey } from "../../config/tenantNames.ts"
 import type { Missing } from "../combining.ts"
 
 /** A response of this node or of another one. */
@@ -35,16 +36,17 @@ export interface WorkerResponses<A> {
 export const askWorkers = <A>(nodes: OtherNodes | undefined, path: string): Promise<WorkerResponses<A>> =>
   askMembers(nodes, nodes?.workers ?? [], path)
 
-/** Does the same for these members of the cluster. */
+/** Does the same for these members of the cluster. With `tenant` they respond as to a viewer of that tenant. */
 export const askMembers = async <A>(
   nodes: OtherNodes | undefined,
   names: ReadonlyArray<string>,
-  path: string
+  path: string,
+  tenant?: TenantKey
 ): Promise<WorkerResponses<A>> => {
   const responses: Array<{ readonly node: string; readonly response: A }> = []
   const missing: Array<Missing> = []
   if (nodes === undefined) return { responses, missing }
-  const request = requestOf({ name: nodes.self, role: "viewer" }, "GET", path)
+  const request = requestOf({ name: nodes.self, role: "viewer", tenant }, "GET", path)
   const all = await Promise.all(names.map(async (node) => [node, await nodes.ask(node, request)] as const))
   for (const [node, response] of all) {
     if ("reason" in response) missing.push(response)
@@ -54,9 +56,26 @@ export const askMembers = async <A>(
   return { responses, missing }
 }
 
+interface Asker {
+  readonly name: string
+  readonly role: string
+  readonly tenant?: TenantKey | undefined
+}
+
+/** The tenant is a part of the role, as in "viewer:acme@1". A release without tenants gives such a role no rights. */
+export const passedPrincipal = ({ name, role, tenant }: Asker): Pick<ApiRequest, "principal" | "role"> => ({
+  principal: name,
+  role: tenant === undefined ? role : `${role}:${tenant}`
+})
+
+export const askerOf = ({ principal: name, role: passed }: ApiRequest): Asker => {
+  const [role = "", tenant] = passed.split(":")
+  return isTenantKey(tenant) ? { name, role, tenant } : { name, role: passed }
+}
+
 /** Makes a request of this node to another one. `payload` is sent as JSON. */
 export const requestOf = (
-  by: { name: string; role: string },
+  by: Asker,
   method: string,
   path: string,
   payload?: object
@@ -66,8 +85,7 @@ export const requestOf = (
   contentType: payload === undefined ? "" : "application/json",
   accept: "",
   body: Buffer.from(payload === undefined ? "" : JSON.stringify(payload)),
-  principal: by.name,
-  role: by.role
+  ...passedPrincipal(by)
 })
 
 /** Returns undefined for an empty body. */

@@ -1,12 +1,13 @@
 // Lets one node serve the HTTP API for the whole cluster. It passes a request on to the nodes concerned, and combines
 // their responses as the endpoint declares. `?node=NAME` asks one node.
 // A request never leaves the node if its principal is an MQTT user or has the role publisher. Other nodes only know the
-// role of a principal, and not its access rules.
+// role and the tenant of a principal, and not its access rules.
 import { Effect } from "effect"
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import { nodeOfWorker } from "../../config/workerSettings.ts"
-import { combiningAt } from "../Api.ts"
+import { combiningAt, endpointAt } from "../Api.ts"
 import type { Among, Missing } from "../combining.ts"
+import { isOpenToTenants } from "../endpoint.ts"
 import { linesType } from "../pages.ts"
 import type { ApiHandler, Principal } from "../Principal.ts"
 import {
@@ -20,7 +21,7 @@ import {
   workersHeader
 } from "./jointResponse.ts"
 import { type ManagedNode, nodeName, runInSlices } from "./ManagedNode.ts"
-import type { JointNodeResponse, OtherNodes } from "./OtherNodes.ts"
+import { type JointNodeResponse, type OtherNodes, passedPrincipal } from "./OtherNodes.ts"
 import { jsonOfBody } from "./readJsonBody.ts"
 
 /** `own` responds for this node alone. */
@@ -32,6 +33,12 @@ export const allNodes = (
 async (request, principal) => {
   const url = new URL(request.url)
   const name = url.searchParams.get("node")
+  if (principal.tenant !== undefined) {
+    if (name !== null) return responseOf(forbidden)
+    const endpoint = endpointAt(request.method, url.pathname)
+    // This node refuses the request, so no other one is asked.
+    if (endpoint === undefined || !isOpenToTenants(endpoint)) return own(request, principal)
+  }
   if (name === null && (node.clusteredNode === undefined || !isPassedOn(principal))) return own(request, principal)
   const combining = combiningAt(request.method, url.pathname)
   if (name === null && combining._tag === "Alone") return own(request, principal)
@@ -49,8 +56,7 @@ async (request, principal) => {
     contentType,
     accept: accept ?? "",
     body,
-    principal: principal.name,
-    role: principal.role
+    ...passedPrincipal(principal)
   }
   const ownRequest = (accept?: string) =>
     new Request(url, {
@@ -129,7 +135,7 @@ const namedNodes = (nodes: OtherNodes, name: string): ReadonlyArray<string> => {
 
 const forbidden = jsonResponse(403, {
   _tag: "Forbidden",
-  message: "Only administrators and viewers can ask another node. Leave out the parameter node."
+  message: "Only the operator's administrators and viewers can ask another node. Leave out the parameter node."
 })
 
 const unknownNode = ({ members, self }: OtherNodes, name: string): ApiResponse =>

@@ -7,11 +7,11 @@ import { type ApiRequests, maxForPeer, maxResponseBytes } from "../../cluster/re
 import type { ApiRequest, ApiResponse } from "../../cluster/requests/RequestKind.ts"
 import type { Settings } from "../../config/Settings.ts"
 import { otherWorkers } from "../../config/workerSettings.ts"
-import { admitsWithin } from "../../http/principalLimits.ts"
+import { admitsWithin, shareOf } from "../../http/principalLimits.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import type { ClusteredNode } from "../cluster/ClusteredNode.ts"
-import { type ApiHandler, type Principal, roles } from "../Principal.ts"
-import { type JointNodeResponse, type OtherNodes, requestOf } from "./OtherNodes.ts"
+import { type ApiHandler, inTenant, type Principal, roles } from "../Principal.ts"
+import { askerOf, type JointNodeResponse, type OtherNodes, requestOf } from "./OtherNodes.ts"
 
 /** The time limit for a response of another node. */
 const timeoutMillis = 2_000
@@ -24,10 +24,10 @@ export const otherNodes = (
 ): OtherNodes => {
   const { apiRequests, membership } = clusteredNode
   const { self, table } = membership
-  // A node serves only some requests of this one at a time. Viewers must leave room for others.
+  // A node serves only some requests of this one at a time. Viewers and tenants must leave room for others.
   const ofViewers = new Map<string, Tally<string>>()
   const ask: OtherNodes["ask"] = async (node, request) => {
-    const principal = { name: request.principal, role: request.role }
+    const principal = shareOf(askerOf(request))
     const waiting = principal.role === "viewer" ? ofViewers.get(node) ?? new Tally<string>() : undefined
     if (waiting !== undefined) {
       if (!admitsWithin(waiting, principal, { limit: maxForPeer - forAdministrators })) {
@@ -76,12 +76,11 @@ const webRequest = ({ accept, body, contentType, method, path }: ApiRequest): Re
   })
 
 /** The other node has checked the principal's credentials. It passes on only requests of administrators and viewers. */
-const principalOf = ({ principal, role }: ApiRequest): Principal => ({
-  name: principal,
-  role: roles.find((one) => one === role) ?? "user",
-  subject: { ...nobodyKnown(principal), owner: principal, superuser: role === "administrator" },
-  mountpoint: ""
-})
+const principalOf = (request: ApiRequest): Principal => {
+  const { name, role, tenant } = askerOf(request)
+  const subject = { ...nobodyKnown(name), owner: name, superuser: role === "administrator" }
+  return inTenant({ name, role: roles.find((one) => one === role) ?? "user", subject, mountpoint: "" }, tenant)
+}
 
 /** Reads the whole response, but stops if the other node no longer waits. Fails if the response is too long. */
 const readResponse = async ({ body, headers, status }: Response, limitMillis: number): Promise<ApiResponse> => {

@@ -19,7 +19,7 @@ export const verifyAccount = Effect.fnUntraced(function* (
   // Guesses count for the address, together with those over MQTT. They also count for the name, from any address.
   const credentials: Credentials = {
     // No MQTT client can have U+0000 in its id. No account has a longer name.
-    clientId: `account\0${name.slice(0, 65)}`,
+    clientId: `account\0${name.slice(0, 129)}`,
     userName: name,
     password: bytes,
     address,

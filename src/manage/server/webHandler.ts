@@ -8,7 +8,7 @@ import { setImmediate as nextRound } from "node:timers/promises"
 import { Decimal } from "../../platform/json/Json.ts"
 import { writeJson } from "../../platform/json/writeJson.ts"
 import { Api, endpointsAt, RequestCheck, RoleCheck } from "../Api.ts"
-import { declarationOf, rolesFor } from "../endpoint.ts"
+import { declarationOf, isOpenToTenants, rolesFor } from "../endpoint.ts"
 import { Invalid } from "../errors.ts"
 import {
   type ApiHandler,
@@ -18,6 +18,7 @@ import {
   Forbidden,
   type Principal,
   refusalOf,
+  refusalOfTenant,
   withoutPayloads
 } from "../Principal.ts"
 import { resources } from "../resources.ts"
@@ -98,8 +99,11 @@ const roleCheck = (principalOf: (request: object) => Principal | undefined, node
     RoleCheck.of(Effect.fnUntraced(function* (response, { endpoint }) {
       const { source } = yield* HttpServerRequest.HttpServerRequest
       const principal = principalOf(source)
-      if (principal?.tenant !== undefined && declarationOf(endpoint).forTenants === undefined) {
-        return yield* new Forbidden({ message: closedToTenants })
+      if (principal?.tenant !== undefined) {
+        const message = isOpenToTenants(endpoint)
+          ? refusalOfTenant(node.builtIn.tenants, principal.tenant)
+          : closedToTenants
+        if (message !== undefined) return yield* new Forbidden({ message })
       }
       const message = principal?.role === "viewer" && declarationOf(endpoint).showsPayloads
         ? showsPayloads(node, principal.role) ? undefined : withoutPayloads

@@ -6,11 +6,12 @@ import { ClientDetails } from "../clients/api.ts"
 import { holder, merged, mergedPages, missing } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
 export const ListedSession = Schema.Struct({
   ...nodeField,
   client_id: Schema.String,
+  ...tenantOfRow,
   user_name: Schema.NullOr(Schema.String),
   connected: Schema.Boolean,
   /** True if the session is on disk. */
@@ -27,6 +28,7 @@ export const ListedSession = Schema.Struct({
 export const SessionsPage = Schema.Struct({ ...pageFields, sessions: Schema.Array(ListedSession) })
 
 const filters = {
+  ...tenantQuery,
   user_name: Schema.optional(Schema.String),
   /** "false" for the sessions of clients that are away. */
   connected: Schema.optional(Schema.Literals(["true", "false"])),
@@ -69,33 +71,39 @@ export const SessionsApi = group("sessions", {
   summary: "Sessions",
   description: "The sessions of this node. A session may outlive the connection of its client."
 }, [
-  HttpApiEndpoint.get("list", "/", { query: SessionsQuery.fields, success: SessionsPage, error: Invalid }).pipe(
-    declared({
-      summary: "List the sessions",
-      description: `connected=false lists the sessions of clients that are away. ${paging}`,
-      combining: mergedPages
-    })
-  ),
-  HttpApiEndpoint.get("show", "/:clientId", { params, success: ClientDetails, error: NotFound }).pipe(declared({
-    summary: "Show a session",
-    description: "Gives the same response as /api/v1/clients/ID.",
-    combining: holder
-  })),
-  HttpApiEndpoint.delete("end", "/:clientId", { params, ...changeOfOne }).pipe(declared({
+  HttpApiEndpoint.get("list", "/", { query: SessionsQuery.fields, success: SessionsPage, error: [Invalid, NotFound] })
+    .pipe(
+      declared({
+        summary: "List the sessions",
+        description: `connected=false lists the sessions of clients that are away. ${paging}`,
+        forTenants: "Only the tenant's sessions.",
+        combining: mergedPages
+      })
+    ),
+  HttpApiEndpoint.get("show", "/:clientId", { params, query: tenantQuery, success: ClientDetails, error: NotFound })
+    .pipe(declared({
+      summary: "Show a session",
+      description: "Gives the same response as /api/v1/clients/ID.",
+      forTenants: "Only the tenant's sessions.",
+      combining: holder
+    })),
+  HttpApiEndpoint.delete("end", "/:clientId", { params, query: tenantQuery, ...changeOfOne }).pipe(declared({
     summary: "End a session",
     description:
       "Deletes the session with its subscriptions and all messages that wait in it. Disconnects the client if it is connected. A will that waits is published.",
+    forTenants: "Only the tenant's sessions.",
     combining: holder
   })),
   HttpApiEndpoint.delete("endAll", "/", {
     query: DeletionQuery.fields,
     success: SessionsDeleted,
-    error: [Invalid, Refused]
+    error: [Invalid, NotFound, Refused]
   }).pipe(declared({
     summary: "End all sessions that match",
     description:
       "Needs at least one filter, and a session must match all of them. dry_run=true only counts, and dry_run=false deletes. The deletion goes on if the request is cancelled.",
     exampleQuery: { offline_for_seconds: "604800", dry_run: "true" },
+    forTenants: "Only the tenant's sessions.",
     combining: merged<SessionsDeleted>("members", (all) => ({
       dry_run: all[0].dry_run,
       sessions: sumOf(all, ({ sessions }) => sessions),

@@ -1,5 +1,5 @@
 // Finds the longest queues of sessions and shared groups, and those that removed bridges and message rules have left.
-import { shownId } from "../../config/sessionIds.ts"
+import { clientKeyOf, shownClient } from "../../config/sessionIds.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import type { Finding } from "../../metrics/Alerts.ts"
 import { abandonedQueue, jobStuck, longQueue } from "../../session/alerts.ts"
@@ -70,10 +70,10 @@ export const checks: ReadonlyArray<AlertCheck> = [{
       yield 1
       const { owed } = session
       if (owed < longMessages) continue
-      const [clientId, isAway] = [shownId(session.clientId), session.client === null]
+      const [clientId, isAway] = [clientKeyOf(session.clientId), session.client === null]
       // Phones and sleeping devices are often away. That needs a person only if they will lose messages.
       const queues = isAway && (now - session.leftAt > abandonedMillis || !isHalfFull(session)) ? abandoned : used
-      queues.add(clientId, owed, () => ({
+      queues.add(shownClient(clientId), owed, () => ({
         clientId,
         message: `${owed} messages wait, because the client ${isAway ? "is away" : "reads too slowly"}.`
       }))

@@ -5,10 +5,12 @@ import { parseDuration } from "../../config/Quantity.ts"
 import {
   choiceFlag,
   listFlags,
+  onlyTenant,
   optional,
   optionalArgument,
   sortFlag,
   switchFlag,
+  tenantOfClient,
   textFlag
 } from "../../terminal/flags.ts"
 import { plain, timeText } from "../../terminal/render.ts"
@@ -28,6 +30,7 @@ const offlineFor = optional(
 
 const list = Command.make("list", {
   ...listFlags,
+  tenant: onlyTenant,
   sort: sortFlag(["client_id", "owed", "expires_at"]),
   user_name: userFlag,
   connected: choiceFlag(
@@ -39,6 +42,7 @@ const list = Command.make("list", {
 }, (query) =>
   askForPage((api) => api.sessions.list({ query }), {
     field: "sessions",
+    tenantAfter: 1,
     headings: ["CLIENT ID", "USER", "CONNECTED", "EXPIRES", "SUBSCRIPTIONS", "PENDING"],
     cells: (session) => [
       plain(session.client_id),
@@ -56,7 +60,7 @@ const list = Command.make("list", {
     }])
   )
 
-const show = Command.make("show", { clientId }, showClient).pipe(
+const show = Command.make("show", { clientId, tenant: tenantOfClient }, showClient).pipe(
   Command.withDescription("Show a session, like `emqttd ctl clients show`")
 )
 
@@ -75,8 +79,9 @@ const remove = Command.make("delete", {
     ["true", "false"],
     "Only sessions of clients that are connected, or only of those that are away"
   ),
+  tenant: tenantOfClient,
   isDryRun: switchFlag("dry-run", "Only count the sessions that match the filters")
-}, ({ clientId, isDryRun, ...filter }) =>
+}, ({ clientId, isDryRun, tenant, ...filter }) =>
   Effect.gen(function* () {
     const values = [clientId, ...Object.values(filter)]
     if (values.includes("")) return yield* wrongUsage("<client-id>, --user or --prefix is empty")
@@ -84,11 +89,11 @@ const remove = Command.make("delete", {
       return yield* wrongUsage("name either one client id, or filters such as --offline-for 7d.")
     }
     if (clientId === undefined) {
-      const query = { ...filter, dry_run: isDryRun ? "true" : "false" } as const
+      const query = { ...filter, tenant, dry_run: isDryRun ? "true" : "false" } as const
       return yield* askAndPrint((api) => api.sessions.endAll({ query }), deletedLines)
     }
     if (isDryRun) return yield* wrongUsage("--dry-run needs filters. `emqttd ctl sessions show` shows one session.")
-    yield* ask((api) => api.sessions.end({ params: { clientId } }))
+    yield* ask((api) => api.sessions.end({ params: { clientId }, query: { tenant } }))
     yield* print({ deleted: clientId }, () => [`deleted: ${plain(clientId)}`])
   })).pipe(
     Command.withDescription(

@@ -7,29 +7,34 @@ import type { SteadyClock } from "../../otp/SteadyClock.ts"
 import type { Session } from "../../session/Session.ts"
 import { secondsOf, showClient } from "../clients/handlers.ts"
 import { Invalid, type NotFound, refuse, type Refused } from "../errors.ts"
+import { type Scope, scopeOf } from "../Scope.ts"
 import { changedNothing, commitChange, type Handlers, orNotFound } from "../server/Handlers.ts"
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
-import { atMost, pageResponse } from "../server/pageResponse.ts"
+import { pageResponse } from "../server/pageResponse.ts"
 import type { DeletionQuery, ListedSession, SessionsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof SessionsApi> = (node) => ({
-  list: ({ query }) => {
+  list: Effect.fnUntraced(function* ({ query }) {
+    const scope = yield* scopeOf(node, query)
     const { clock } = node.services.scheduler
     const { sort } = query
-    return pageResponse(node, "sessions", query, () => ({
-      entries: atMost(node.sessions.clientCount, node.sessions.ofClients()),
-      nameOf: ({ clientId }) => shownId(clientId),
+    return yield* pageResponse(node, "sessions", query, () => ({
+      entries: scope.sessions(node),
+      nameOf: ({ clientId }) => scope.position(clientId),
+      searchedOf: ({ clientId }) => shownId(clientId),
       keyOf: sort === "owed" ? ({ owed }) => owed : sort === "expires_at"
         // Cursors are JSON, which has no Infinity.
         ? ({ details }) => Math.min(clock.toSystemTime(details.expiresAt), Number.MAX_SAFE_INTEGER)
         : undefined,
       matches: matching(node, query),
-      rowOf: (session) => sessionRow(session, clock)
+      rowOf: (session) => sessionRow(scope, session, clock)
     }))
-  },
-  show: ({ params: { clientId } }) => showClient(node, clientId, noSession(clientId)),
-  end: Effect.fnUntraced(function* ({ params: { clientId } }) {
-    const session = yield* findSession(node, clientId)
+  }),
+  show: ({ params: { clientId }, query }) =>
+    Effect.flatMap(scopeOf(node, query), (scope) => showClient(node, scope, clientId, noSession(clientId))),
+  end: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
+    const id = (yield* scopeOf(node, query)).idOf(clientId)
+    const session = yield* findSession(node, id)
     const batch = yield* askSession<number>((respond) => {
       session.command({ _tag: "Step", run: () => respond(session.forget()) })
       session.command({
@@ -38,7 +43,7 @@ export const handlers: Handlers<typeof SessionsApi> = (node) => ({
         reason: endedByAdministrator
       })
     })
-    yield* commitChange(node, "session ended by the administrator", { client_id: clientId }, batch)
+    yield* commitChange(node, "session ended by the administrator", { client_id: id }, batch)
   }),
   // A deletion outlasts the time limit of its request, so that it is complete and audited.
   endAll: ({ query }) => Effect.uninterruptible(endMatching(node, query))
@@ -65,7 +70,8 @@ const endMatching = Effect.fnUntraced(function* (node: ManagedNode, { dry_run, .
     return yield* new Invalid({ message: "expected a filter: offline_for_seconds, user_name, prefix or connected" })
   }
   const isDryRun = dry_run === "true"
-  const ended = yield* runInSlices(node, () => endEach(node, filter, isDryRun))
+  const scope = yield* scopeOf(node, filter)
+  const ended = yield* runInSlices(node, () => endEach(node, scope, filter, isDryRun))
   const fields = { ...filter, sessions: ended.sessions, messages: ended.messages }
   yield* isDryRun || ended.sessions === 0
     ? changedNothing
@@ -78,6 +84,7 @@ const cost = { look: 1, end: 40 }
 
 function* endEach(
   node: ManagedNode,
+  scope: Scope,
   filter: Filter,
   isDryRun: boolean
 ): Work<Record<"connected" | "messages" | "sessions", number>> {
@@ -95,8 +102,8 @@ function* endEach(
     session.forget()
     session.terminate(ReasonCode.AdministrativeAction, endedByAdministrator)
   }
-  for (const session of atMost(node.sessions.clientCount, node.sessions.ofClients())) {
-    if (isDue(session)) {
+  for (const session of scope.sessions(node)) {
+    if (session !== undefined && isDue(session)) {
       session.command({ _tag: "Step", run: () => end(session) })
       yield cost.end
     } else yield cost.look
@@ -106,11 +113,12 @@ function* endEach(
   return ended
 }
 
-export const noSession = (clientId: string): string => `client ${clientId} has no session on this node`
+export const noSession = (id: string): string => `client ${shownId(id)} has no session on this node`
 
-export const findSession = ({ sessions }: ManagedNode, clientId: string): Effect.Effect<Session, NotFound> => {
-  const session = sessions.ofClient(clientId)
-  return orNotFound(session?.isFinished ? undefined : session, noSession(clientId))
+/** `id` comes from `Scope.idOf`. */
+export const findSession = ({ sessions }: ManagedNode, id: string): Effect.Effect<Session, NotFound> => {
+  const session = sessions.ofClient(id)
+  return orNotFound(session?.isFinished ? undefined : session, noSession(id))
 }
 
 /** `emqttd ctl` waits at most ten seconds for a response. */
@@ -129,10 +137,10 @@ export const askSession = <A>(ask: (respond: (value: A) => void) => void): Effec
 
 const isConnected = ({ client }: Session): boolean => client !== null && client.accepting
 
-const sessionRow = (session: Session, clock: SteadyClock): ListedSession => {
+const sessionRow = (scope: Scope, session: Session, clock: SteadyClock): ListedSession => {
   const { expiresAt } = session.details
   return {
-    client_id: shownId(session.clientId),
+    ...scope.client(session.clientId),
     user_name: session.userName ?? null,
     connected: isConnected(session),
     stored: session.durable !== null,

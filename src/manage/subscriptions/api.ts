@@ -5,11 +5,12 @@ import { ClientSubscription } from "../clients/api.ts"
 import { holder, mergedPages } from "../combining.ts"
 import { changeOfOne, declared, group } from "../endpoint.ts"
 import { Invalid, NotFound, Refused } from "../errors.ts"
-import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
 export const ListedSubscription = Schema.Struct({
   ...nodeField,
   client_id: Schema.String,
+  ...tenantOfRow,
   ...ClientSubscription.fields
 })
 
@@ -17,6 +18,7 @@ export const SubscriptionsPage = Schema.Struct({ ...pageFields, subscriptions: S
 
 export const SubscriptionsQuery = Schema.Struct({
   ...pageQuery,
+  ...tenantQuery,
   sort: Schema.optional(Schema.Literals(["client_id", "topic_filter"])),
   client_id: Schema.optional(Schema.String),
   /** The whole filter. `prefix` and `search` find parts of it. */
@@ -42,6 +44,7 @@ export const WaitingGroupsPage = Schema.Struct({ ...pageFields, groups: Schema.A
 
 export const NewSubscription = Schema.Struct({
   client_id: Schema.String,
+  ...tenantQuery,
   topic_filter: Schema.String,
   qos: Schema.optional(Schema.Literals([0, 1, 2])),
   no_local: Schema.optional(Schema.Boolean),
@@ -58,17 +61,27 @@ export const SubscriptionsApi = group("subscriptions", {
   summary: "Subscriptions",
   description: "The subscriptions of the sessions on this node."
 }, [
-  HttpApiEndpoint.get("list", "/", { query: SubscriptionsQuery.fields, success: SubscriptionsPage, error: Invalid })
+  HttpApiEndpoint.get("list", "/", {
+    query: SubscriptionsQuery.fields,
+    success: SubscriptionsPage,
+    error: [Invalid, NotFound]
+  })
     .pipe(declared({
       summary: "List the subscriptions",
       description:
         `Filters by client, topic filter, QoS and shared group. prefix and search apply to the topic filter. ${paging}`,
+      forTenants: "Only the tenant's clients and topics.",
       combining: mergedPages
     })),
-  HttpApiEndpoint.get("waiting", "/waiting", { query: pageQuery, success: WaitingGroupsPage, error: Invalid }).pipe(
+  HttpApiEndpoint.get("waiting", "/waiting", {
+    query: { ...pageQuery, ...tenantQuery },
+    success: WaitingGroupsPage,
+    error: [Invalid, NotFound]
+  }).pipe(
     declared({
       summary: "List the shared groups for which messages wait",
       description: `In a cluster a group has one row for each node on which messages wait. ${paging}`,
+      forTenants: "Only the tenant's topics.",
       combining: mergedPages
     })
   ),
@@ -80,14 +93,16 @@ export const SubscriptionsApi = group("subscriptions", {
     summary: "Subscribe a client",
     description:
       "Adds a subscription as if the client had sent it. The access rules of the client do not apply at first. They apply when the client connects again or the rules change. The filter includes the mount point of the client.",
+    forTenants: "Only the tenant's clients and topics.",
     combining: holder
   })),
   HttpApiEndpoint.delete("remove", "/", {
-    query: { client_id: Schema.String, topic_filter: Schema.String },
+    query: { client_id: Schema.String, topic_filter: Schema.String, ...tenantQuery },
     ...changeOfOne
   }).pipe(declared({
     summary: "Unsubscribe a client",
     description: "Removes a subscription as if the client had sent UNSUBSCRIBE.",
+    forTenants: "Only the tenant's clients and topics.",
     combining: holder
   }))
 ])

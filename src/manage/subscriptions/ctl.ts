@@ -1,13 +1,22 @@
 // `emqttd ctl subscriptions`.
 import { Effect } from "effect"
 import { Command, Flag } from "effect/cli"
-import { listFlags, namedArgument, numberFlag, sortFlag, textFlag } from "../../terminal/flags.ts"
+import {
+  listFlags,
+  namedArgument,
+  numberFlag,
+  onlyTenant,
+  sortFlag,
+  tenantOfClient,
+  textFlag
+} from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
 import { clientId } from "../clients/ctl.ts"
 import { ask, askAndPrint, askForPage, inHelp, print } from "../ctl/subcommand.ts"
 
 const list = Command.make("list", {
   ...listFlags,
+  tenant: onlyTenant,
   sort: sortFlag(["client_id", "topic_filter"]),
   client_id: textFlag("client", "ID", "Show only subscriptions of this client"),
   topic_filter: textFlag("topic", "FILTER", "Show only subscriptions with exactly this filter"),
@@ -16,6 +25,7 @@ const list = Command.make("list", {
 }, (query) =>
   askForPage((api) => api.subscriptions.list({ query }), {
     field: "subscriptions",
+    tenantAfter: 1,
     headings: ["CLIENT ID", "TOPIC FILTER", "QOS"],
     cells: ({ client_id, qos, topic_filter }) => [plain(client_id), plain(topic_filter), String(qos)]
   })).pipe(
@@ -25,7 +35,7 @@ const list = Command.make("list", {
 
 const waiting = Command.make(
   "waiting",
-  listFlags,
+  { ...listFlags, tenant: onlyTenant },
   (query) =>
     askForPage((api) => api.subscriptions.waiting({ query }), {
       field: "groups",
@@ -39,6 +49,7 @@ const waiting = Command.make(
 
 const subscription = {
   client_id: clientId,
+  tenant: tenantOfClient,
   topic_filter: namedArgument("topic-filter", "The topic filter, with the mount point of the client if it has one")
 }
 

@@ -1,53 +1,58 @@
 // Lists subscriptions and the queues of shared groups, and subscribes and unsubscribes clients. A change runs in the turn
 // of the session.
 import { Effect } from "effect"
-import { shownId } from "../../config/sessionIds.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
 import type { Subscription } from "../../router/Subscription.ts"
 import { AdministratorRequest, type ConnectionEvent } from "../../session/ClientConnection.ts"
 import type { Session } from "../../session/Session.ts"
-import type { Sessions } from "../../session/Sessions.ts"
 import { subscriptionRow } from "../clients/handlers.ts"
 import { NotFound, refuse, type Refused } from "../errors.ts"
+import { type Scope, scopeOf } from "../Scope.ts"
 import { type Handlers, logChange, orNotFound } from "../server/Handlers.ts"
-import { nodeName } from "../server/ManagedNode.ts"
+import { type ManagedNode, nodeName } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import { askSession, findSession, noSession } from "../sessions/handlers.ts"
 import type { ListedSubscription, SubscriptionsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
-  list: ({ query }) => {
+  list: Effect.fnUntraced(function* ({ query }) {
     const { client_id, group, qos, sort, topic_filter } = query
-    return pageResponse(node, "subscriptions", query, () => ({
-      entries: subscriptionsOf(sessionsOfClients(node.sessions, client_id)),
+    const scope = yield* scopeOf(node, query)
+    const filterOf = ({ subscription }: Subscribed) => scope.shownFilter(subscription.topicFilter)
+    return yield* pageResponse(node, "subscriptions", query, () => ({
+      entries: subscriptionsOf(sessionsOfClients(node, scope, client_id)),
       // U+0000 is not allowed in client ids, so the pairs are in the order of the client ids.
-      nameOf: ({ clientId, subscription }) => `${shownId(clientId)}\0${subscription.topicFilter}`,
-      searchedOf: ({ subscription }) => subscription.topicFilter,
-      keyOf: sort === "topic_filter" ? ({ subscription }) => subscription.topicFilter : undefined,
-      matches: ({ subscription }) =>
-        (topic_filter === undefined || subscription.topicFilter === topic_filter) &&
-        (qos === undefined || subscription.qos === qos) &&
-        (group === undefined || subscription.group === group),
-      rowOf: ({ clientId, subscription }) => listed(clientId, subscription)
+      nameOf: (one) => `${scope.position(one.clientId)}\0${filterOf(one)}`,
+      searchedOf: filterOf,
+      keyOf: sort === "topic_filter" ? filterOf : undefined,
+      matches: (one) =>
+        (topic_filter === undefined || filterOf(one) === topic_filter) &&
+        (qos === undefined || one.subscription.qos === qos) &&
+        (group === undefined || one.subscription.group === group),
+      rowOf: ({ clientId, subscription }) => listed(scope, clientId, subscription)
     }))
-  },
-  waiting: ({ query }) =>
-    pageResponse(node, "groups", query, () => ({
+  }),
+  waiting: Effect.fnUntraced(function* ({ query }) {
+    const scope = yield* scopeOf(node, query)
+    return yield* pageResponse(node, "groups", query, () => ({
       entries: atMost(node.services.groups.size, node.services.groups.values()),
       // Other nodes have the same groups, and their lists are merged with this one.
-      nameOf: ({ key }) => `${key}\0${nodeName(node)}`,
-      searchedOf: ({ key }) => key,
-      matches: ({ lines }) => lines.size > 0,
+      nameOf: ({ key }) => `${scope.shownFilter(key)}\0${nodeName(node)}`,
+      searchedOf: ({ key }) => scope.shownFilter(key),
+      matches: ({ key, lines }) => lines.size > 0 && scope.hasFilter(key),
       rowOf: ({ key, counts, lines }) => ({
-        topic_filter: key,
+        topic_filter: scope.shownFilter(key),
         messages: lines.size,
         bytes: lines.bytes,
         members: counts.all,
         connected: counts.reachable
       })
-    })),
+    }))
+  }),
   add: Effect.fnUntraced(function* ({ payload: wanted }) {
-    const { client_id, identifier = 0, qos = 0, topic_filter } = wanted
+    const { identifier = 0, qos = 0 } = wanted
+    const scope = yield* scopeOf(node, wanted)
+    const [client_id, topic_filter] = [scope.idOf(wanted.client_id), scope.filter(wanted.topic_filter)]
     const session = yield* findSession(node, client_id)
     const event = yield* askSession<ConnectionEvent>((respond) =>
       session.command({
@@ -70,12 +75,14 @@ export const handlers: Handlers<typeof SubscriptionsApi> = (node) => ({
     )
     yield* granted(event)
     yield* logChange(node, "client subscribed by the administrator", { client_id, topic_filter })
-    return listed(client_id, yield* orNotFound(session.subscriptions?.get(topic_filter), noSession(client_id)))
+    return listed(scope, client_id, yield* orNotFound(session.subscriptions?.get(topic_filter), noSession(client_id)))
   }),
-  remove: Effect.fnUntraced(function* ({ query: { client_id, topic_filter } }) {
+  remove: Effect.fnUntraced(function* ({ query }) {
+    const scope = yield* scopeOf(node, query)
+    const [client_id, topic_filter] = [scope.idOf(query.client_id), scope.filter(query.topic_filter)]
     const session = node.sessions.ofClient(client_id)
     if (session?.subscriptions?.get(topic_filter) === undefined) {
-      return yield* new NotFound({ message: `client ${client_id} has no subscription ${topic_filter}` })
+      return yield* new NotFound({ message: `client ${query.client_id} has no subscription ${query.topic_filter}` })
     }
     const event = yield* askSession<ConnectionEvent>((respond) =>
       session.command({
@@ -104,22 +111,20 @@ interface Subscribed {
 }
 
 /** `only` is a client id. */
-const sessionsOfClients = (sessions: Sessions, only: string | undefined): Iterable<Session> => {
-  if (only === undefined) return atMost(sessions.clientCount, sessions.ofClients())
-  const one = sessions.ofClient(only)
-  return one === undefined ? [] : [one]
-}
+const sessionsOfClients = (node: ManagedNode, scope: Scope, only: string | undefined): Iterable<Session | undefined> =>
+  only === undefined ? scope.sessions(node) : [node.sessions.ofClient(scope.idOf(only))]
 
 /** A session may have a million subscriptions, so each of them is a step. */
-export function* subscriptionsOf(sessions: Iterable<Session>): Iterable<Subscribed | undefined> {
-  for (const { clientId, subscriptions } of sessions) {
+export function* subscriptionsOf(sessions: Iterable<Session | undefined>): Iterable<Subscribed | undefined> {
+  for (const session of sessions) {
     yield undefined
-    if (subscriptions === null) continue
+    if (session === undefined || session.subscriptions === null) continue
+    const { clientId, subscriptions } = session
     for (const subscription of atMost(subscriptions.size, subscriptions.values())) yield { clientId, subscription }
   }
 }
 
-const listed = (clientId: string, subscription: Subscription): ListedSubscription => ({
-  client_id: shownId(clientId),
-  ...subscriptionRow(subscription)
+const listed = (scope: Scope, clientId: string, subscription: Subscription): ListedSubscription => ({
+  ...scope.client(clientId),
+  ...subscriptionRow(scope, subscription)
 })

@@ -1,12 +1,15 @@
 // The audit log: who has changed what through this node. It keeps the latest entries as records of the node's store.
 // The store is read at the first use, so the log costs nothing at the start.
-import { Effect, Record, Schema } from "effect"
+import { Effect, Option, Record, Schema } from "effect"
 import { randomBytes } from "node:crypto"
-import { fieldsAsTexts, type LogFields } from "../../metrics/EventLog.ts"
+import { tenantNameOf } from "../../config/tenantNames.ts"
+import { fieldsAsTexts, type LogFields, withShownId } from "../../metrics/EventLog.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
 import { readRoundedJson } from "../../platform/json/readJson.ts"
+import { increment } from "../../std/collections.ts"
 import { eachRecord } from "../../store/eachRecord.ts"
 import type { StoreFailure } from "../../store/Engine.ts"
+import { CurrentPrincipal } from "../Principal.ts"
 import { type ManagedNode, nodeName, oncePerNode } from "../server/ManagedNode.ts"
 import { AuditEntry, maxAuditEntries } from "./api.ts"
 
@@ -40,9 +43,16 @@ class AuditLog {
     const key = former ?? `${String(this.lastTime).padStart(18, "0")}-${randomBytes(3).toString("hex")}`
     const at = Math.round(clock.toSystemTime(now))
     const time = this.node.clusteredNode?.time
-    const shown = Record.filter(fieldsAsTexts(fields), (_, name) => !secretName.test(name))
-    const entry = { node: nodeName(this.node), at, by, action, fields: shown }
-    return Effect.as(this.put([[key, time === undefined ? entry : { ...entry, order: time.ofTimestamps() }]]), key)
+    const shown = Record.filter(fieldsAsTexts(withShownId(fields)), (_, name) => !secretName.test(name))
+    const order = time === undefined ? {} : { order: time.ofTimestamps() }
+    return Effect.flatMap(Effect.serviceOption(CurrentPrincipal), (principal) => {
+      const tenant = Option.getOrUndefined(principal)?.tenant
+      const author = { by, ...tenant && { tenant: tenantNameOf(tenant) } }
+      return Effect.as(
+        this.put([[key, { node: nodeName(this.node), at, ...author, action, fields: shown, ...order }]]),
+        key
+      )
+    })
   }
 
   put(entries: KeyedEntries): Effect.Effect<void> {
@@ -83,7 +93,22 @@ class AuditLog {
     }).pipe(Effect.map(() => void (this.isRestored = true)))
   }
 
+  /** Tenants get at most half of a full log. The one with the most entries loses its oldest. */
+  private trimTenants(): void {
+    const ofTenants = [...this.entries].flatMap(([key, { tenant }]) => tenant === undefined ? [] : [{ key, tenant }])
+      .sort((one, other) => one.key < other.key ? 1 : -1)
+    const excess = Math.min(this.entries.size - maxAuditEntries, ofTenants.length - maxAuditEntries / 2)
+    if (excess <= 0) return
+    const counts = new Map<string, number>()
+    const ranked = ofTenants.map(({ key, tenant }) => {
+      increment(counts, tenant)
+      return { key, rank: counts.get(tenant) ?? 0 }
+    })
+    this.remove(ranked.sort((one, other) => one.rank - other.rank).slice(-excess).map(({ key }) => key))
+  }
+
   private trim(): void {
+    if (this.entries.size > maxAuditEntries) this.trimTenants()
     if (this.entries.size > maxAuditEntries) this.remove([...this.entries.keys()].sort().slice(0, -maxAuditEntries))
   }
 }

@@ -42,6 +42,8 @@ export const AuditEntry = Schema.Struct({
   order: Schema.optional(Schema.Finite),
   /** The principal, such as "ctl" or "key backend". */
   by: Schema.String,
+  /** The tenant of that principal. */
+  tenant: Schema.optional(Schema.String),
   action: Schema.String,
   fields: Schema.Record(Schema.String, Schema.String)
 })

@@ -7,6 +7,7 @@ import { ascending, sumOf } from "../../std/collections.ts"
 import { type All, holder, merged, missing } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
 import { NotFound } from "../errors.ts"
+import { tenantOfRow } from "../pages.ts"
 
 export const maxBranches = 200
 
@@ -51,6 +52,7 @@ export const TopicValue = Schema.Struct({
   id: Schema.String,
   at: Schema.Finite,
   publisher: Schema.String,
+  ...tenantOfRow,
   qos: Schema.Int,
   retain: Schema.Boolean,
   /** At most the first 4 KiB, in base64. `payload_bytes` is the size of the whole payload. */
@@ -158,6 +160,7 @@ export const TopicTreeApi = group("topicTree", {
     summary: "List one level of the topic tree",
     description:
       "Returns at most 200 topics directly below parent. With search it responds with topics at any depth that contain this text. With loose=true, case and accents of the text do not matter. If search has + or #, it is a topic filter, and the response has the topics that match it. The node counts messages for two minutes after each request. Retained topics and those that a stream holds are always there.",
+    forTenants: "The tree begins at the tenant's mount point.",
     combining: merged("members", combinedBranches)
   })),
   HttpApiEndpoint.get("values", "/values", { query: { topic: Schema.String }, success: TopicValues }).pipe(declared({
@@ -165,12 +168,14 @@ export const TopicTreeApi = group("topicTree", {
     description:
       "After a request the node keeps up to ten messages a second of this topic, for 30 seconds. It responds with the last 20 of them, and always with the latest one. That may come from a stream.",
     showsPayloads: true,
+    forTenants: "The tree begins at the tenant's mount point.",
     combining: merged("members", combinedValues)
   })),
   HttpApiEndpoint.get("nearMiss", "/near-miss", { query: { filter: Schema.String }, success: NearMiss }).pipe(declared({
     summary: "Suggest a topic filter for one that matches nothing",
     description:
       "Compares filter with the topics in the tree. The suggestion differs in case, in a slash at an end, by a missing level or by a typing error.",
+    forTenants: "The tree begins at the tenant's mount point.",
     combining: merged("members", combinedNearMiss)
   })),
   HttpApiEndpoint.get("birth", "/birth", { query: { topic: Schema.String }, success: KnownBirth }).pipe(declared({
@@ -178,6 +183,7 @@ export const TopicTreeApi = group("topicTree", {
     description:
       "topic is any topic of a node or device of Sparkplug B. The response has the names, aliases and types from its last birth.",
     showsPayloads: true,
+    forTenants: "The tree begins at the tenant's mount point.",
     combining: merged("members", latestBirth)
   })),
   HttpApiEndpoint.get("payload", "/payload", {
@@ -189,6 +195,7 @@ export const TopicTreeApi = group("topicTree", {
     description:
       "id names a value of the topic. The node has the retained message, the last one in a stream, and the latest message since the values were requested.",
     showsPayloads: true,
+    forTenants: "The tree begins at the tenant's mount point.",
     combining: holder
   }))
 ])

@@ -3,7 +3,6 @@
 import { Effect } from "effect"
 import { HttpServerResponse } from "effect/http"
 import { Buffer } from "node:buffer"
-import { shownId } from "../../config/sessionIds.ts"
 import { upkeepFailed } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import { hasWildcard, splitLevels, validateTopicFilter } from "../../mqtt/Topic.ts"
@@ -11,6 +10,7 @@ import type { Work } from "../../otp/inSlices.ts"
 import type { RetainedNode } from "../../retain/RetainedTree.ts"
 import { type KeptTopic, type KeptValue, shortValueBytes } from "../../stream/KeptTopics.ts"
 import { clockStepMillis } from "../../stream/log/StreamLog.ts"
+import { ownScope, type Scope } from "../Scope.ts"
 import { type Handlers, maySeePayloads, orNotFound } from "../server/Handlers.ts"
 import { runInSlices } from "../server/ManagedNode.ts"
 import { atMost, makePage } from "../server/pageResponse.ts"
@@ -19,8 +19,9 @@ import { nearMiss } from "./nearMiss.ts"
 import { type Sample, sampleBytes, sampleOf, type TopicNode } from "./Traffic.ts"
 import { trafficWatchOf } from "./TrafficWatch.ts"
 
-/** A topic in all trees. The root has no topic. */
+/** A topic in all trees. The root has no topic. For a tenant, the root is its mount point. */
 interface TopicEntry {
+  readonly mountpoint: string
   readonly topic: string | undefined
   readonly counted: TopicNode | undefined
   readonly retained: RetainedNode | undefined
@@ -96,31 +97,39 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
     return { number, at, publisher, qos, retain, start, bytes: payload.length, stream: stream.name }
   })
 
-  const childOf = ({ counted, kept, retained, topic }: TopicEntry, level: string): TopicEntry => ({
+  const childOf = ({ counted, kept, mountpoint, retained, topic }: TopicEntry, level: string): TopicEntry => ({
+    mountpoint,
     topic: topic === undefined ? level : `${topic}/${level}`,
     counted: counted?.children?.get(level),
-    retained: (topic === undefined && level === "$SYS" ? retainer.systemRoot : retained)?.child(level),
+    retained: (topic === undefined && mountpoint === "" && level === "$SYS" ? retainer.systemRoot : retained)?.child(
+      level
+    ),
     kept: kept?.child(level)
   })
 
-  const find = (topic: string | undefined): TopicEntry =>
-    (topic?.split("/") ?? []).reduce(childOf, {
+  const find = ({ mountpoint }: Scope, topic: string | undefined): TopicEntry => {
+    const root = mountpoint.split("/").slice(0, -1).reduce<TopicEntry>(childOf, {
+      mountpoint: "",
       topic: undefined,
       counted: watch.look().root,
       retained: retainer.root,
       kept: streams.topics.root
     })
+    return (topic?.split("/") ?? []).reduce<TopicEntry>(childOf, { ...root, mountpoint, topic: undefined })
+  }
 
   const isTopic = (entry: TopicEntry): boolean =>
-    entry.kept?.values !== undefined || watch.current?.topics.has(entry.topic ?? "") === true ||
+    entry.kept?.values !== undefined || watch.current?.topics.has(entry.mountpoint + (entry.topic ?? "")) === true ||
     retainedAt(entry) !== undefined
 
   /** Yields undefined for a step that found nothing new. */
   function* childrenOf(entry: TopicEntry): Generator<TopicEntry | undefined, void> {
     const counted = entry.counted?.children
     for (const level of atMost(counted?.size ?? 0, counted?.keys() ?? [])) yield childOf(entry, level)
-    const { kept, retained, topic } = entry
-    for (const tree of topic === undefined ? [kept, retained, retainer.systemRoot] : [kept, retained]) {
+    const { kept, mountpoint, retained, topic } = entry
+    for (
+      const tree of topic === undefined && mountpoint === "" ? [kept, retained, retainer.systemRoot] : [kept, retained]
+    ) {
       if (tree === undefined) continue
       for (const level of atMost(tree.childCount, tree.levels())) {
         const isListed = counted?.has(level) === true || (tree !== kept && kept?.child(level) !== undefined)
@@ -165,13 +174,13 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   }
 
   /** No topic contains a wildcard, so a text with one is a filter. */
-  const listing = (parent: string | undefined, search: string, isLoose: boolean) => {
-    if (search === "") return { entries: childrenOf(find(parent)) }
+  const listing = (scope: Scope, parent: string | undefined, search: string, isLoose: boolean) => {
+    if (search === "") return { entries: childrenOf(find(scope, parent)) }
     if (!hasWildcard(search)) {
       const matches = containing(search, isLoose)
-      return { matches, entries: matchesBelow(find(parent), matches) }
+      return { matches, entries: matchesBelow(find(scope, parent), matches) }
     }
-    const entries = validateTopicFilter(search) ? filteredBelow(find(undefined), search) : []
+    const entries = validateTopicFilter(search) ? filteredBelow(find(scope, undefined), search) : []
     return { prefix: parent === undefined ? "" : `${parent}/`, entries }
   }
 
@@ -199,8 +208,8 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
   }
 
   /** Returns undefined if the node does not have the whole payload of this value. */
-  const payloadOf = (topic: string, id: string): Uint8Array | undefined => {
-    const entry = find(topic)
+  const payloadOf = (scope: Scope, topic: string, id: string): Uint8Array | undefined => {
+    const entry = find(scope, topic)
     const { last, samples } = entry.counted ?? {}
     const retained = retainedAt(entry)
     if (last !== undefined && idOf(last) === id) {
@@ -211,10 +220,11 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
 
   return {
     branches: Effect.fnUntraced(function* ({ query: { loose, parent, search = "" } }) {
+      const scope = yield* ownScope
       const withPayloads = yield* maySeePayloads(node)
       yield* runInSlices(node, () => watch.addKnownNames())
       const isCurrent = yield* streams.topics.refresh
-      const { prefix, ...found } = listing(parent, search, loose === "true")
+      const { prefix, ...found } = listing(scope, parent, search, loose === "true")
       const { rows, total } = yield* runInSlices(node, () =>
         makePage({ limit: maxBranches, prefix }, {
           ...found,
@@ -225,30 +235,31 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
       return HttpServerResponse.jsonUnsafe({
         total,
         branches,
-        left_out: watch.look().leftOut + streams.topics.leftOut,
+        left_out: scope.isConfined ? 0 : watch.look().leftOut + streams.topics.leftOut,
         ...(!isCurrent && { streams_unread: true })
       })
     }),
     values: Effect.fnUntraced(function* ({ query: { topic } }) {
+      const scope = yield* ownScope
       yield* streams.topics.refresh
-      const entry = find(topic)
+      const entry = find(scope, topic)
       const traffic = watch.look()
-      const counted = entry.counted ?? (entry.retained === undefined ? undefined : traffic.add(topic))
+      const counted = entry.counted ?? (entry.retained === undefined ? undefined : traffic.add(scope.topic(topic)))
       if (counted !== undefined) traffic.open(counted)
       const last = lastAt(entry)
       const isLive = counted?.samples?.latest !== undefined
       const kept = isLive ? undefined : keptAfter(entry, last)
-      const latest = (kept && (yield* keptSample(topic, kept))) ?? last
+      const latest = (kept && (yield* keptSample(scope.topic(topic), kept))) ?? last
       const samples: ReadonlyArray<Sample & { readonly stream?: string }> =
         (isLive ? counted?.samples?.all : latest && [latest]) ?? []
-      const birth = hooks.births?.of(topic)
+      const birth = hooks.births?.of(scope.topic(topic))
       return {
         ...(birth && { birth_at: birth.at }),
         messages: counted?.messages ?? 0,
         values: samples.map((sample) => ({
           id: idOf(sample),
           at: timeOf(sample.at),
-          publisher: shownId(sample.publisher),
+          ...scope.publisher(sample.publisher),
           qos: sample.qos,
           retain: sample.retain,
           payload: btoa(sample.start),
@@ -258,6 +269,7 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
       }
     }),
     nearMiss: Effect.fnUntraced(function* ({ query: { filter } }) {
+      const scope = yield* ownScope
       yield* runInSlices(node, () => watch.addKnownNames())
       if (!(yield* streams.topics.refresh)) return { matches_nothing: false, suggestion: null }
       const childAt = (entry: TopicEntry, level: string) => {
@@ -267,17 +279,19 @@ export const handlers: Handlers<typeof TopicTreeApi> = (node) => {
       const levelOf = ({ topic = "" }: TopicEntry) => topic.slice(topic.lastIndexOf("/") + 1)
       return yield* runInSlices(
         node,
-        () => nearMiss(filter, { root: find(undefined), childrenOf, childAt, levelOf, isTopic })
+        () => nearMiss(filter, { root: find(scope, undefined), childrenOf, childAt, levelOf, isTopic })
       )
     }),
-    birth: ({ query: { topic } }) => {
-      const birth = hooks.births?.of(topic)
-      return Effect.succeed(HttpServerResponse.jsonUnsafe({ at: birth?.at ?? null, metrics: birth?.names.all ?? [] }))
-    },
+    birth: Effect.fnUntraced(function* ({ query: { topic } }) {
+      const scope = yield* ownScope
+      const birth = hooks.births?.of(scope.topic(topic))
+      return HttpServerResponse.jsonUnsafe({ at: birth?.at ?? null, metrics: birth?.names.all ?? [] })
+    }),
     payload: Effect.fnUntraced(function* ({ query: { id, topic } }) {
-      const kept = find(topic).kept?.last
+      const scope = yield* ownScope
+      const kept = find(scope, topic).kept?.last
       const isKept = kept !== undefined && idOf({ at: kept.at, number: kept.offset }) === id
-      const whole = isKept ? (yield* readKept(topic, kept))?.payload : payloadOf(topic, id)
+      const whole = isKept ? (yield* readKept(scope.topic(topic), kept))?.payload : payloadOf(scope, topic, id)
       const bytes = yield* orNotFound(whole, "the broker has only the start of this message. Try a newer one.")
       return HttpServerResponse.uint8Array(bytes, download)
     })

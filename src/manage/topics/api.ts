@@ -3,8 +3,8 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { mergedPages } from "../combining.ts"
 import { declared, group } from "../endpoint.ts"
-import { Invalid } from "../errors.ts"
-import { nodeField, pageFields, pageQuery, paging } from "../pages.ts"
+import { Invalid, NotFound } from "../errors.ts"
+import { nodeField, pageFields, pageQuery, paging, tenantOfRow, tenantQuery } from "../pages.ts"
 
 export const ListedTopic = Schema.Struct({
   ...nodeField,
@@ -17,11 +17,12 @@ export const ListedTopic = Schema.Struct({
 
 export const TopicsPage = Schema.Struct({ ...pageFields, topics: Schema.Array(ListedTopic) })
 
-export const TopicsQuery = Schema.Struct(pageQuery)
+export const TopicsQuery = Schema.Struct({ ...pageQuery, ...tenantQuery })
 
 export const Receiver = Schema.Struct({
   ...nodeField,
   client_id: Schema.String,
+  ...tenantOfRow,
   connected: Schema.Boolean,
   /** The subscription that matches. If there are several, it is the one with the highest QoS. */
   topic_filter: Schema.String,
@@ -32,7 +33,7 @@ export const Receiver = Schema.Struct({
 
 export const ReceiversPage = Schema.Struct({ ...pageFields, receivers: Schema.Array(Receiver) })
 
-export const ReceiversQuery = Schema.Struct({ ...pageQuery, topic: Schema.String })
+export const ReceiversQuery = Schema.Struct({ ...pageQuery, ...tenantQuery, topic: Schema.String })
 
 export type ListedTopic = typeof ListedTopic.Type
 export type TopicsQuery = typeof TopicsQuery.Type
@@ -42,17 +43,25 @@ export const TopicsApi = group("topics", {
   summary: "Topics",
   description: "The topic filters that clients have subscribed to."
 }, [
-  HttpApiEndpoint.get("list", "/", { query: TopicsQuery.fields, success: TopicsPage, error: Invalid }).pipe(declared({
-    summary: "List the topic filters and their routes",
-    description:
-      `Returns the number of subscribers of each filter. In a cluster each row is a route: a filter and a node that gets its messages. ${paging}`,
-    combining: mergedPages
-  })),
-  HttpApiEndpoint.get("match", "/match", { query: ReceiversQuery.fields, success: ReceiversPage, error: Invalid }).pipe(
+  HttpApiEndpoint.get("list", "/", { query: TopicsQuery.fields, success: TopicsPage, error: [Invalid, NotFound] }).pipe(
+    declared({
+      summary: "List the topic filters and their routes",
+      description:
+        `Returns the number of subscribers of each filter. In a cluster each row is a route: a filter and a node that gets its messages. ${paging}`,
+      forTenants: "Only the subscriptions of the tenant's clients.",
+      combining: mergedPages
+    })
+  ),
+  HttpApiEndpoint.get("match", "/match", {
+    query: ReceiversQuery.fields,
+    success: ReceiversPage,
+    error: [Invalid, NotFound]
+  }).pipe(
     declared({
       summary: "Show who gets a message on a topic",
       description:
         `Returns the subscribers that match. Access rules that check each message may still keep it from some of them. ${paging}`,
+      forTenants: "Only the subscriptions of the tenant's clients.",
       combining: mergedPages
     })
   )

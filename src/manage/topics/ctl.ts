@@ -1,7 +1,7 @@
 // `emqttd ctl topics`.
 import { Effect } from "effect"
 import { Command } from "effect/cli"
-import { listFlags, namedArgument } from "../../terminal/flags.ts"
+import { listFlags, namedArgument, onlyTenant } from "../../terminal/flags.ts"
 import { plain } from "../../terminal/render.ts"
 import { ask, askForPage, inHelp, nodeClient, printPage } from "../ctl/subcommand.ts"
 import { withinLimit, writeCursor } from "../pages.ts"
@@ -37,7 +37,7 @@ const askFilters = Effect.fnUntraced(function* (query: TopicsQuery) {
   return { total: page.total, next, rows: filters.slice(0, limit) }
 })
 
-const list = Command.make("list", listFlags, (query) =>
+const list = Command.make("list", { ...listFlags, tenant: onlyTenant }, (query) =>
   Effect.gen(function* () {
     yield* printPage(yield* askFilters(query), {
       field: "topics",
@@ -52,11 +52,13 @@ const list = Command.make("list", listFlags, (query) =>
 
 const match = Command.make("match", {
   topic: namedArgument("topic", "The topic name, without wildcards"),
-  ...listFlags
+  ...listFlags,
+  tenant: onlyTenant
 }, (query) =>
   askForPage((api) => api.topics.match({ query }), {
     field: "receivers",
     noun: "subscribers",
+    tenantAfter: 1,
     headings: ["CLIENT ID", "CONNECTED", "TOPIC FILTER", "QOS", "GROUP"],
     cells: ({ client_id, connected, group, qos, topic_filter }) => [
       plain(client_id),

@@ -3,21 +3,34 @@
 import { Effect } from "effect"
 import { isOfClient, shownId } from "../../config/sessionIds.ts"
 import type { TopicName, TopicTable } from "../../mqtt/TopicTable.ts"
+import type { Work } from "../../otp/inSlices.ts"
 import type { Matches } from "../../router/Matches.ts"
 import type { Route } from "../../router/Route.ts"
 import type { Subscription } from "../../router/Subscription.ts"
+import { getOrInsert } from "../../std/collections.ts"
 import { Invalid } from "../errors.ts"
+import { type Scope, scopeOf } from "../Scope.ts"
 import type { Handlers } from "../server/Handlers.ts"
-import { nodeName } from "../server/ManagedNode.ts"
+import { type ManagedNode, nodeName, runInSlices } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import { subscriptionsOf } from "../subscriptions/handlers.ts"
-import type { TopicsApi } from "./api.ts"
+import type { ListedTopic, TopicsApi } from "./api.ts"
 
 export const handlers: Handlers<typeof TopicsApi> = (node) => {
   const { services: { router, topics }, sessions } = node
   return {
-    list: ({ query }) =>
-      pageResponse(node, "topics", query, () => ({
+    list: Effect.fnUntraced(function* ({ query }) {
+      const scope = yield* scopeOf(node, query)
+      if (scope.tenant !== undefined) {
+        const rows = yield* runInSlices(node, () => filtersOfTenant(node, scope))
+        return yield* pageResponse(node, "topics", query, () => ({
+          entries: rows,
+          nameOf: ({ topic_filter }) => `${topic_filter}\0${nodeName(node)}`,
+          searchedOf: ({ topic_filter }) => topic_filter,
+          rowOf: (row) => row
+        }))
+      }
+      return yield* pageResponse(node, "topics", query, () => ({
         entries: subscriptionsOf(atMost(sessions.size, sessions.all())),
         // Other nodes have the same filters, and their lists are merged with this one.
         nameOf: ({ subscription }) => `${filterOf(subscription)}\0${nodeName(node)}`,
@@ -35,20 +48,22 @@ export const handlers: Handlers<typeof TopicsApi> = (node) => {
             shared_subscribers: sharedSubscribers
           }
         }
-      })),
+      }))
+    }),
     match: Effect.fnUntraced(function* ({ query }) {
-      const topicName = yield* nameOf(topics, query.topic)
+      const scope = yield* scopeOf(node, query)
+      const topicName = yield* nameOf(topics, scope, query.topic)
       return yield* pageResponse(node, "receivers", query, () => ({
         entries: routesOf(router.match(topicName)),
         nameOf: ({ group, subscriber, topicFilter }) =>
-          `${shownId(subscriber.clientId)}\0${group === undefined ? "" : topicFilter}`,
+          `${scope.position(subscriber.clientId)}\0${group === undefined ? "" : scope.shownFilter(topicFilter)}`,
         searchedOf: ({ subscriber }) => shownId(subscriber.clientId),
         // A subscription that has ended in between has no client any more.
-        matches: ({ subscriber }) => subscriber.clientId !== "" && isOfClient(subscriber.clientId),
+        matches: ({ subscriber: { clientId } }) => clientId !== "" && isOfClient(clientId) && scope.has(clientId),
         rowOf: ({ group, qos, subscriber, topicFilter }) => ({
-          client_id: shownId(subscriber.clientId),
+          ...scope.client(subscriber.clientId),
           connected: subscriber.connected,
-          topic_filter: topicFilter,
+          topic_filter: scope.shownFilter(topicFilter),
           qos,
           group: group?.name ?? null
         })
@@ -59,9 +74,22 @@ export const handlers: Handlers<typeof TopicsApi> = (node) => {
 
 const filterOf = ({ filter, local }: Subscription): string => local ? `$local/${filter}` : filter
 
-const nameOf = (topics: TopicTable, topic: string): Effect.Effect<TopicName, Invalid> =>
+/** The router's counts include the operator's subscribers. */
+function* filtersOfTenant(node: ManagedNode, scope: Scope): Work<Iterable<ListedTopic>> {
+  const rows = new Map<string, { topic_filter: string; subscribers: number; shared_subscribers: number }>()
+  for (const one of subscriptionsOf(scope.sessions(node))) {
+    yield 1
+    if (one === undefined) continue
+    const topic_filter = scope.shownFilter(filterOf(one.subscription))
+    const row = getOrInsert(rows, topic_filter, () => ({ topic_filter, subscribers: 0, shared_subscribers: 0 }))
+    row[one.subscription.group === undefined ? "subscribers" : "shared_subscribers"]++
+  }
+  return rows.values()
+}
+
+const nameOf = (topics: TopicTable, scope: Scope, topic: string): Effect.Effect<TopicName, Invalid> =>
   Effect.try({
-    try: () => topics.of(topic),
+    try: () => topics.of(scope.topic(topic)),
     catch: () =>
       new Invalid({ message: `topic: expected a topic name without wildcards, not ${JSON.stringify(topic)}` })
   })

@@ -33,11 +33,13 @@ export const trySso = Effect.fnUntraced(function* (settings: Settings, draft: Ss
     if (response === undefined) return { ...resultOf(found), login: { url: await client.loginUrl(attempt), verifier } }
     const result = await client.redeem(attempt, response)
     if (result instanceof SsoFailed) return resultOf(found, failed("login", result.message))
-    const { name, role } = result.person
+    const { name, role, tenant } = result.person
     const steps = [
       found,
       passed("login", `the person is ${name}`),
-      role === undefined ? failed("role", noRoleReason(result)) : passed("role", role),
+      role === undefined
+        ? failed("role", noRoleReason(result))
+        : passed("role", tenant === undefined ? role : `${role} of the tenant ${tenant}`),
       await tryRecheck(client, result, sso)
     ]
     return { ...resultOf(...steps), claims: result.claims }
@@ -55,7 +57,7 @@ const tryRecheck = async (client: SsoClient, first: ProviderResponse, sso: SsoSe
   }
   const again = await client.refresh(tokens, tokens.refreshToken)
   if (again instanceof SsoFailed) return failed("recheck", again.message)
-  return again.person.role === person.role
+  return again.person.role === person.role && again.person.tenant === person.tenant
     ? passed("recheck", "the provider confirms the person at a refresh")
     : failed("recheck", "a refresh gives other groups or roles than the login")
 }

@@ -4,6 +4,7 @@
 import { formatDuration } from "../../config/Quantity.ts"
 import { maxSensors } from "../../config/sections/homeAssistant.ts"
 import type { WatchSettings } from "../../config/sections/watches.ts"
+import { shownId } from "../../config/sessionIds.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { Device } from "../devices/Device.ts"
 import { type Devices, isDeviceId } from "../devices/Devices.ts"
@@ -130,12 +131,13 @@ export class DeviceWatches {
   }
 
   private describe({ clientId, seenAt }: Suspect, watch: WatchSettings, isOffline: boolean, since: number) {
-    const displayName = this.list.labels.find(clientId)?.display_name || clientId
+    const id = shownId(clientId)
+    const displayName = this.list.labels.find(clientId)?.display_name || id
     const state = seenAt === 0 ? "has not connected" : isOffline ? "is offline" : "has sent no message"
     const limit = formatDuration(isOffline ? watch.offlineMillis : watch.silentMillis)
-    const message = `The device ${
-      displayName === clientId ? clientId : `${displayName} (${clientId})`
-    } ${state} since ${timeText(this.node, since)}. The watch ${watch.name} allows ${limit}.`
+    const message = `The device ${displayName === id ? id : `${displayName} (${id})`} ${state} since ${
+      timeText(this.node, since)
+    }. The watch ${watch.name} allows ${limit}.`
     return { clientId, since, message }
   }
 }

@@ -1,6 +1,7 @@
 // The devices or topics that one scan has found late. All times are in ms on the broker's clock.
 // Invariant: what was late stays late until there is a later sign of life, also during a grace period.
 import type { WatchSettings } from "../../config/sections/watches.ts"
+import { shownClient } from "../../config/sessionIds.ts"
 import type { AlertKind } from "../../metrics/AlertKind.ts"
 import { type Finding, maxSubjects, otherSubjects } from "../../metrics/Alerts.ts"
 import { getOrInsert } from "../../std/collections.ts"
@@ -58,7 +59,8 @@ export class Lateness {
     if (this.foundAt.has(name)) return
     this.foundAt.set(name, this.before.get(name) ?? now)
     this.isAnyNew ||= !this.before.has(name)
-    if (this.alerted.has(name) || this.room-- > 0) this.named.push({ ...describe(), kind: this.kind, subject: name })
+    const subject = shownClient(name)
+    if (this.alerted.has(subject) || this.room-- > 0) this.named.push({ ...describe(), kind: this.kind, subject })
   }
 
   /** One finding stands for all above the limit of alerts. */

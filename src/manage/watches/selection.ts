@@ -1,5 +1,6 @@
 // Decides which devices and topics a watch covers. Pure.
 import type { WatchSettings } from "../../config/sections/watches.ts"
+import { shownId, shownTenant } from "../../config/sessionIds.ts"
 import { splitLevels } from "../../mqtt/Topic.ts"
 
 /** `parts` are the texts between the stars. A regular expression could take very long on a long client id. */
@@ -24,10 +25,14 @@ const anyId = (given: ReadonlyArray<string>): (clientId: string) => boolean => {
   return (clientId) => exact.has(clientId) || patterns.some((parts) => fits(parts, clientId))
 }
 
+/** The device of a tenant has the name TENANT/CLIENT-ID here. */
 export const deviceSelector = ({ devices, except, tags }: WatchSettings) => {
   const [isListed, isExcepted] = [anyId(devices), anyId(except)]
-  return (clientId: string, hasTags: ReadonlyArray<string> = []): boolean =>
-    (isListed(clientId) || hasTags.some((tag) => tags.includes(tag))) && !isExcepted(clientId)
+  return (clientKey: string, hasTags: ReadonlyArray<string> = []): boolean => {
+    const { tenant } = shownTenant(clientKey)
+    const name = tenant === undefined ? clientKey : `${tenant}/${shownId(clientKey)}`
+    return (isListed(name) || hasTags.some((tag) => tags.includes(tag))) && !isExcepted(name)
+  }
 }
 
 const expressionOf = (filter: string): string =>

@@ -3,7 +3,7 @@ import { Effect } from "effect"
 import type { Account } from "../../access/accounts/Account.ts"
 import { verifyAccount } from "../../manage/server/verifyAccount.ts"
 import { strangersCauseIt } from "../../metrics/generalAlerts.ts"
-import { refuseBannedAccount, tooManyFailures } from "../identifyPrincipal.ts"
+import { refuseBannedAccount, refuseTenant, tooManyFailures } from "../identifyPrincipal.ts"
 import { errorResponse } from "../responses.ts"
 import type { SiteRequest, SiteServices } from "../SiteRequest.ts"
 
@@ -16,7 +16,7 @@ export const checkPassword = async (
   if (banned !== undefined) return banned
   // A browser that has gone leaves the queue.
   const result = await Effect.runPromise(verifyAccount(node, given, address), { signal })
-  if (typeof result !== "string") return result
+  if (typeof result !== "string") return (result.tenant && refuseTenant(node.builtIn.tenants, result.tenant)) ?? result
   if (result === "paused") return tooManyFailures(settings(), "from this address or for this name")
   if (result === "busy") {
     return errorResponse(503, "Busy", "Too many passwords wait to be checked. Try again.", { "retry-after": "1" })

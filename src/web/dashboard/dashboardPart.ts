@@ -28,12 +28,13 @@ type Handler = (asked: SiteRequest) => Response | Promise<Response>
 
 const readers = rolesOfMethod("GET")
 
+/** These paths are open to tenants. They concern only the login, or pass the principal on. */
 const only = (
   roles: ReadonlyArray<PrincipalRole>,
   respond: (asked: SiteRequest, principal: Principal) => Response | Promise<Response>
 ): Handler =>
 async (asked) => {
-  const principal = await asked.principal()
+  const principal = await asked.principalOfAnyTenant()
   if (principal instanceof Response) return principal
   const refusal = refusalOf(principal, roles)
   return refusal === undefined ? respond(asked, principal) : errorResponse(403, "Forbidden", refusal)
@@ -75,7 +76,7 @@ export const dashboardPart = (parts: SiteServices): SitePart => {
     ["/dashboard/login", { GET: only(readers, (asked, principal) => describeLogin(parts, asked, principal)) }],
     ["/dashboard/live", { POST: only(readers, liveResponses(parts)) }],
     ["/dashboard/change", { POST: change, PUT: change, PATCH: change, DELETE: change }],
-    ["/dashboard/mqtt", { GET: only(["administrator"], (asked) => testClient(parts.node, asked)) }]
+    ["/dashboard/mqtt", { GET: only(["administrator"], (asked, { tenant }) => testClient(parts.node, asked, tenant)) }]
   ])
   return (asked) => {
     const { request: { method }, url: { pathname } } = asked

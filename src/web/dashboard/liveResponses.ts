@@ -4,7 +4,7 @@
 // so are those whose responses no longer change.
 import { Buffer } from "node:buffer"
 import { setTimeout as sleep } from "node:timers/promises"
-import { admitsPrincipal } from "../../http/principalLimits.ts"
+import { admitsPrincipal, shareOf } from "../../http/principalLimits.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import { streamResponse } from "../../manage/messages/eventStream.ts"
 import type { Principal } from "../../manage/Principal.ts"
@@ -48,17 +48,19 @@ export const liveResponses = ({ api, counters, log, settings }: SiteServices) =>
     if (!isQuestions(questions)) {
       return errorResponse(400, "Invalid", `Expected a list of 1 to ${maxQuestions} paths below /api/v1/.`)
     }
-    if (!admitsPrincipal(open, principal, settings().http.maxStreams)) {
+    const share = shareOf(principal)
+    if (!admitsPrincipal(open, share, settings().http.maxStreams)) {
       counters.event_streams_refused_total++
       log.about(principal.name, "warning", "dashboard refused: too many", {
         caller: principal.name,
         limit: "http.max_streams"
       }, harmlessLimit)
+      const count = principal.tenant === undefined ? open.total : "Many"
       const message =
-        `${open.total} dashboards are open already, and ${principal.name} has no further share (http.max_streams).`
+        `${count} dashboards are open already, and ${principal.name} has no further share (http.max_streams).`
       return errorResponse(503, "Busy", message, { "retry-after": "5" })
     }
-    open.add(principal.name, 1)
+    open.add(share.name, 1)
     counters.event_streams_opened_total++
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
     const writer = writable.getWriter()
@@ -66,7 +68,7 @@ export const liveResponses = ({ api, counters, log, settings }: SiteServices) =>
     const { signal } = ending
     // The stream only ends by an error: its reader has cancelled it, or a request has failed.
     void writer.closed.catch(() => {
-      open.add(principal.name, -1)
+      open.add(share.name, -1)
       ending.abort()
     })
     for (const [index, path] of questions.entries()) {

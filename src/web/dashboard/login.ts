@@ -15,8 +15,10 @@ import { sinkDeclarations } from "../../config/sections/declarations.ts"
 import type { SinkForm } from "../../config/sections/sinkType.ts"
 import { hasDashboardClient } from "../../config/sections/sso.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { tenantNameOf } from "../../config/tenantNames.ts"
 import { awaitReplicas } from "../../manage/cluster/awaitReplicas.ts"
 import type { Principal, PrincipalRole } from "../../manage/Principal.ts"
+import { loadDefinition } from "../../manage/server/lazyApi.ts"
 import { showsPayloads } from "../../manage/server/ManagedNode.ts"
 import { isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { harmlessLimit } from "../../metrics/generalAlerts.ts"
@@ -33,6 +35,10 @@ import { checkPassword } from "./checkPassword.ts"
 export interface Login {
   readonly name: string
   readonly role: PrincipalRole
+  /** The tenant to which the login is limited. The operator's logins have neither this field nor the next. */
+  readonly tenant?: string
+  /** The endpoints that are open to tenants, such as "GET /api/v1/clients/:clientId". The role applies too. */
+  readonly endpoints?: ReadonlyArray<string>
   /** The CSRF token of this request, or "" if it is not that of the cookie. */
   readonly token: string
   readonly payloads: boolean
@@ -174,22 +180,36 @@ export const logOut = async (services: SiteServices, asked: SiteRequest): Promis
   return Response.json({ _tag: "Refused", message, code: "not_on_disk" }, { status: 409, headers })
 }
 
-export const describeLogin = (
+export const describeLogin = async (
   { logins, node, settings }: SiteServices,
   { request }: SiteRequest,
-  { name, role }: Principal
-): Response => {
-  const { access, authentication: { links }, listeners } = settings()
+  { name, role, tenant }: Principal
+): Promise<Response> => {
+  const { access, authentication: { links }, http, listeners } = settings()
   const token = request.headers.get(tokenHeader) ?? ""
-  const login: Login = {
+  const own = {
     name,
     role,
     token: isTokenOf(loginsOf(logins, request)[0]?.secret ?? "", token) ? token : "",
-    payloads: showsPayloads(node, role),
-    anonymous: links.includes("anonymous") ? access.anonymous : null,
-    paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""])),
-    channels: Record.map(channelForms, ({ needed }) => needed),
-    sinks: Record.map(sinkDeclarations, ({ form, tables }) => ({ ...form, hasTables: tables !== undefined }))
+    payloads: showsPayloads(node, role)
   }
+  const login: Login = tenant === undefined
+    ? {
+      ...own,
+      anonymous: links.includes("anonymous") ? access.anonymous : null,
+      paths: Object.fromEntries(listeners.map(({ name, path }) => [name, [path].flat()[0] ?? ""])),
+      channels: Record.map(channelForms, ({ needed }) => needed),
+      sinks: Record.map(sinkDeclarations, ({ form, tables }) => ({ ...form, hasTables: tables !== undefined }))
+    }
+    : {
+      ...own,
+      tenant: tenantNameOf(tenant),
+      endpoints: await loadDefinition().then(async () => (await import("../../manage/Api.ts")).openToTenants()),
+      anonymous: null,
+      // The test client of a tenant reaches only this listener.
+      paths: { [http.usersOf]: "" },
+      channels: {},
+      sinks: {}
+    }
   return Response.json(login, { headers: { "cache-control": "no-store" } })
 }

@@ -1,6 +1,8 @@
 // Passes the WebSocket of the dashboard's test client on to an MQTT listener. So the page needs no second port, and
 // works behind the same proxy. The listener sees the address of the browser, and the connection ends with the login.
+// A tenant reaches only the listener `http.users_of`, and only with a login of its own.
 import { Buffer } from "node:buffer"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { HttpRemote } from "../../http/HttpServer.ts"
 import { upgradeResponse } from "../../http/Upgrade.ts"
@@ -14,7 +16,11 @@ import { checkMillis } from "../whileAllowed.ts"
 
 const handshake = ["upgrade", "connection", "sec-websocket-key", "sec-websocket-version", "sec-websocket-protocol"]
 
-export const testClient = (node: ManagedNode, { isStillAllowed, remote, request, url }: SiteRequest): Response => {
+export const testClient = (
+  node: ManagedNode,
+  { isStillAllowed, remote, request, url }: SiteRequest,
+  tenant: TenantKey | undefined
+): Response => {
   if (!request.headers.has("upgrade")) {
     return errorResponse(
       426,
@@ -22,12 +28,13 @@ export const testClient = (node: ManagedNode, { isStillAllowed, remote, request,
       "This path is for WebSocket. A proxy has to pass the header Upgrade on."
     )
   }
-  const listener = node.listeners.open.find(({ settings }) => settings.name === url.searchParams.get("listener"))
+  const name = tenant === undefined ? url.searchParams.get("listener") : node.currentSettings.http.usersOf
+  const listener = node.listeners.open.find(({ settings }) => settings.name === name)
   if (listener === undefined) return errorResponse(404, "NotFound", "No listener of this name is open.")
   const handlers = handlersOf(listener, node.services)
   const headers = handshake.map((name) => `${name}: ${request.headers.get(name) ?? ""}\r\n`).join("")
   return upgradeResponse((socket) => {
-    const state = handlers.open(withRemote(socket, remote))
+    const state = handlers.open(withRemote(socket, remote, tenant))
     handlers.data(state, Buffer.from(`GET / HTTP/1.1\r\n${headers}\r\n`, "latin1"))
     const end = () => socket.destroy()
     const timer = setInterval(() => void isStillAllowed().then((isStill) => isStill || end(), end), checkMillis)
@@ -68,7 +75,12 @@ const handlersOf = (
     }
   }, listener)
 
-const withRemote = (socket: TcpSocket, { address, port }: HttpRemote): TcpSocket => ({
+const withRemote = (
+  socket: TcpSocket,
+  { address, port }: HttpRemote,
+  onlyTenant: TenantKey | undefined
+): TcpSocket => ({
+  onlyTenant,
   remoteAddress: address,
   remotePort: port,
   get bufferedBytes() {

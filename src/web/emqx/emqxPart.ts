@@ -2,7 +2,7 @@
 // their own: each asks ManagedNode or /api/v1. docs/reference/api.md lists them.
 // The same roles apply as in /api/v1. Viewers read, and only administrators change something.
 import { Effect, Schema } from "effect"
-import { Author, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
+import { Author, closedToTenants, type Principal, refusalOf, rolesOfMethod } from "../../manage/Principal.ts"
 import { auditInBulk } from "../../manage/server/Handlers.ts"
 import { tryOr } from "../../std/errors.ts"
 import type { SitePart, SiteRequest, SiteServices } from "../SiteRequest.ts"
@@ -139,6 +139,7 @@ const login = Effect.fnUntraced(function* ({ identify, keys, tokens }: EmqxParts
         : "The broker refuses this name or address for now."
     )
   }
+  if (principal.tenant !== undefined) return yield* refused(403, closedToTenants)
   const key = keys.find(username)
   if (key === undefined || (principal.role !== "administrator" && principal.role !== "viewer")) {
     return yield* refused(403, "Only API keys with the role administrator or viewer can log in.")

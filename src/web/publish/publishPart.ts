@@ -13,9 +13,9 @@ const legacyPaths: ReadonlySet<string> = new Set([
 ])
 const emqxPaths: ReadonlySet<string> = new Set(["/api/v5/publish", "/api/v5/publish/bulk"])
 
-/** `api` refuses principals that may not publish. */
+/** `api` refuses principals that may not publish. The messages of a tenant get its mount point on all paths. */
 export const publishPart = ({ api, node, settings }: SiteServices): SitePart => (asked) => {
-  const { principal, request, url } = asked
+  const { principalOfAnyTenant: principal, request, url } = asked
   if (request.method !== "POST") return undefined
   if (url.pathname === "/api/v1/publish" && url.search === "") {
     return principal().then((found) =>
@@ -27,6 +27,8 @@ export const publishPart = ({ api, node, settings }: SiteServices): SitePart => 
     )
   }
   return emqxPaths.has(url.pathname) || (legacyPaths.has(url.pathname) && settings().http.legacyPublish)
-    ? import("./formerPublish.ts").then(({ formerPublish }) => formerPublish(asked, node, settings().http.maxBody))
+    ? import("./formerPublish.ts").then(({ formerPublish }) =>
+      formerPublish({ ...asked, principal }, node, settings().http.maxBody)
+    )
     : undefined
 }

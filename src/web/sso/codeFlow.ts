@@ -9,6 +9,7 @@ import { personIsTold } from "../../access/alerts.ts"
 import { makeSecret } from "../../access/keys/ApiKey.ts"
 import { hasDashboardClient } from "../../config/sections/sso.ts"
 import { Tally } from "../../ledger/Tally.ts"
+import { refusalOfTenant } from "../../manage/Principal.ts"
 import { oncePerNode } from "../../manage/server/ManagedNode.ts"
 import { type Fields, isObject, jsonOfBody } from "../../manage/server/readJsonBody.ts"
 import { harmlessLimit, setupProblem } from "../../metrics/generalAlerts.ts"
@@ -90,14 +91,17 @@ export const finishLogin = (services: SiteServices, asked: SiteRequest): Promise
     }
     // The record names the provider in force.
     if (settings().sso.issuer !== sso.issuer) return refuse("the provider has just changed")
-    const { name, role } = result.person
+    const { name, role, tenant: tenantName } = result.person
     if (role === undefined) return refuse(noRoleReason(result), name)
+    const tenant = tenantName === undefined ? undefined : node.builtIn.tenants.keyOf(tenantName)
+    const closed = tenantName === undefined ? undefined : refusalOfTenant(node.builtIn.tenants, tenant)
+    if (closed !== undefined) return refuse(closed, name)
     if (result.tokens.refreshToken === undefined) {
       log.warning("single sign-on gets no refresh token", withoutRefreshToken(sso), setupProblem)
     }
     counters.sso_logins_total++
-    log.info("login by single sign-on", { person: name, role, peer })
-    const headers = await replaceLogin(services, asked, "person", () => node.builtIn.people.open(result, role))
+    log.info("login by single sign-on", { person: name, role, tenant: tenantName, peer })
+    const headers = await replaceLogin(services, asked, "person", () => node.builtIn.people.open(result, role, tenant))
     return new Response(null, { status: 204, headers })
   })
 

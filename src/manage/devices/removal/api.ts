@@ -3,11 +3,13 @@ import { Schema } from "effect"
 import { HttpApiEndpoint } from "effect/http-api"
 import { alone, gathered, Missing } from "../../combining.ts"
 import { declared, group } from "../../endpoint.ts"
-import { Invalid, Refused } from "../../errors.ts"
+import { Invalid, NotFound, Refused } from "../../errors.ts"
+import { tenantQuery } from "../../pages.ts"
 
 const flag = Schema.optional(Schema.Literals(["true", "false"]))
 
 const RemovalQuery = Schema.Struct({
+  ...tenantQuery,
   dry_run: flag,
   /** "true" also deletes the retained messages that this client id has published. */
   retained: flag,
@@ -95,22 +97,25 @@ export const DeviceRemovalApi = group("deviceRemoval", {
     params,
     query: RemovalQuery.fields,
     success: DeviceRemoval,
-    error: [Invalid, Refused]
+    error: [Invalid, NotFound, Refused]
   }).pipe(declared({
     summary: "Remove a device",
     description:
       "Revokes its user and certificates. Then it deletes its connection, session, will, delayed messages, access rules and entry. The will is not published. With dry_run=true the response only says what would go. Pass its plan on, so that no other credentials go than those you have seen. Credentials that other devices may need are kept, unless revoke names them. retained=true deletes its retained messages, and ban=true bans it. Repeat the request if missing names a node.",
     exampleQuery: { dry_run: "true" },
+    forTenants: "Only the tenant's devices and credentials, and without a ban.",
     combining: gathered
   })),
   HttpApiEndpoint.post("step", "/:clientId/removal-step", {
     params,
+    query: tenantQuery,
     payload: RemovalStep,
     success: DeviceTraces,
-    error: Refused
+    error: [NotFound, Refused]
   }).pipe(declared({
     summary: "Carry out one step of a removal on one node",
     description: "Nodes send this request to each other. To remove a device, use DELETE /api/v1/devices/ID.",
+    forTenants: "Only the tenant's devices.",
     combining: alone
   }))
 ])

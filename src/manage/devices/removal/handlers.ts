@@ -14,10 +14,11 @@ import { counted } from "../../../std/text.ts"
 import { addBan } from "../../bans/handlers.ts"
 import { awaitReplicas } from "../../cluster/awaitReplicas.ts"
 import type { Missing } from "../../combining.ts"
-import { refuse } from "../../errors.ts"
+import { Invalid, refuse } from "../../errors.ts"
 import { CurrentPrincipal } from "../../Principal.ts"
 import { removeAllRetained } from "../../retained/handlers.ts"
 import { logRule } from "../../accessRules/handlers.ts"
+import { type Scope, scopeOf, tenantField } from "../../Scope.ts"
 import {
   auditInBulk,
   changedNothing,
@@ -36,24 +37,28 @@ import { takeStep } from "./takeStep.ts"
 export const handlers: Handlers<typeof DeviceRemovalApi> = (node) => ({
   // A removal outlasts the time limit of its request, so that it is complete and audited.
   remove: ({ params, query }) => Effect.uninterruptible(auditInBulk(node, removeDevice(node, params.clientId, query))),
-  step: Effect.fnUntraced(function* ({ params: { clientId }, payload }) {
-    const traces = yield* takeStep(node, clientId, payload)
+  step: Effect.fnUntraced(function* ({ params: { clientId }, payload, query }) {
+    const scope = yield* scopeOf(node, query)
+    const traces = yield* takeStep(node, scope, clientId, payload)
     const { step } = payload
     const isChange = step === "end"
       ? describeTraces([traces]).length > 0
       : step !== "look" && traces.will_topic !== null
-    yield* isChange ? commitChange(node, "step of a device's removal", { client_id: clientId, step }) : changedNothing
+    yield* isChange
+      ? commitChange(node, "step of a device's removal", { client_id: scope.idOf(clientId), step })
+      : changedNothing
     return traces
   }, Effect.uninterruptible)
 })
 
 /** Returns a function that runs a step on all nodes. It adds those that do not respond to `missing`. */
-const onAllNodes = (node: ManagedNode, clientId: string, missing: Map<string, Missing>) =>
+const onAllNodes = (node: ManagedNode, scope: Scope, clientId: string, missing: Map<string, Missing>) =>
   Effect.fnUntraced(function* (step: RemovalStep["step"], names: ReadonlyArray<string> = []) {
-    const all = [yield* takeStep(node, clientId, { step, names })]
+    const all = [yield* takeStep(node, scope, clientId, { step, names })]
     const nodes = node.clusteredNode?.otherNodes
     if (nodes === undefined) return all
-    const path = `/api/v1/devices/${encodeURIComponent(clientId)}/removal-step`
+    const query = scope.tenant === undefined ? "" : `?${new URLSearchParams(tenantField(scope.tenant))}`
+    const path = `/api/v1/devices/${encodeURIComponent(clientId)}/removal-step${query}`
     const request = requestOf(yield* CurrentPrincipal, "POST", path, { step, names })
     // A node that has missed a step keeps the device. Only it may know the credentials, which a repeat has to find.
     const asked = [...new Set([...nodes.workers, ...nodes.members()])].filter((one) => !missing.has(one))
@@ -103,17 +108,29 @@ const selectInSlices = <A>(node: ManagedNode, all: Iterable<A>, isWanted: (one: 
 
 const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: string, query: RemovalQuery) {
   const [isDryRun, deletesRetained] = [query.dry_run === "true", query.retained === "true"]
+  const scope = yield* scopeOf(node, query)
+  const { tenant } = scope
+  const id = scope.idOf(clientId)
+  if (tenant !== undefined && query.ban === "true") {
+    return yield* new Invalid({ message: "ban: a ban of this client id would hit the devices of others too" })
+  }
   if (!isDryRun) yield* requireWritable(node)
   const { clientCertificates, rules, users } = node.builtIn
   const { labels } = node.devices
   const missing = new Map<string, Missing>()
-  const everywhere = onAllNodes(node, clientId, missing)
+  const everywhere = onAllNodes(node, scope, clientId, missing)
 
   const traces = yield* everywhere("look")
   const logins = traces.flatMap((one) => one.logins)
-  const bound = yield* selectInSlices(node, atMost(users.size, users.all()), (user) => user.clientId === clientId)
-  const wanted = [query.revoke ?? []].flat()
-  const names = [...new Set([clientId, ...namesIn(logins), ...wanted, ...bound.map(({ name }) => name)])]
+  const bound = yield* selectInSlices(
+    node,
+    atMost(users.size, users.all()),
+    (user) => user.clientId === clientId && user.tenant === tenant
+  )
+  const wanted = [query.revoke ?? []].flat().map((name) => scope.qualified(name))
+  const names = [
+    ...new Set([scope.qualified(clientId), ...namesIn(logins), ...wanted, ...bound.map(({ name }) => name)])
+  ]
   const issued = atMost(clientCertificates.size, clientCertificates.values())
   const credentials = planCredentials({
     clientId,
@@ -121,8 +138,8 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
     settings: node.currentSettings,
     others: (yield* everywhere("look", names)).flatMap(({ others }) => others),
     isComplete: missing.size === 0,
-    certificates: yield* selectInSlices(node, issued, ({ name }) => names.includes(name)),
-    users: names.flatMap((name) => users.find(name) ?? []),
+    certificates: yield* selectInSlices(node, issued, (one) => names.includes(one.name) && tenant === undefined),
+    users: names.flatMap((name) => users.find(name) ?? []).filter((user) => user.tenant === tenant),
     wanted
   })
   const bans = query.ban !== "true" ? [] : [
@@ -134,7 +151,7 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
   if ((query.plan ?? plan) !== plan) {
     return yield* refuse("the credentials of the device have changed since the dry run. Nothing was removed. Try again")
   }
-  const found = describeTraces(traces, labels.find(clientId) !== undefined)
+  const found = describeTraces(traces, labels.find(id) !== undefined)
 
   if (!isDryRun) {
     yield* everywhere("drop_will")
@@ -160,24 +177,31 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
   if (!isDryRun) {
     yield* Effect.promise(() => awaitReplicas(node.clusteredNode))
     yield* everywhere("end", credentials.users)
-    labels.remove(clientId)
+    labels.remove(id)
   }
   changes.push(...found)
 
-  const published = { publisher: clientId }
+  const published = { publisher: id, scope }
   const { matching } = yield* removeAllRetained(node, published, undefined)
   const retained = counted(matching, "retained message")
   if (matching > 0 && deletesRetained) {
     yield* attempt({ kind: "retained", text: `Delete ${retained}.` }, removeAllRetained(node, published, "any"))
   } else if (matching > 0) kept.push({ kind: "retained", text: `The broker keeps ${retained} of the device.` })
 
-  for (const { name } of node.currentSettings.watches.filter(({ devices }) => devices.includes(clientId))) {
+  for (const { name } of node.currentSettings.watches.filter(({ devices }) => devices.includes(id))) {
     kept.push({ kind: "watch", name, text: `The watch ${name} will report the device as missing. Take it out there.` })
   }
 
   const isLockedOut = missing.size === 0 && credentials.kept.length === 0 &&
     credentials.users.length + credentials.certificates.length > 0
-  for (const { number, rest } of ownRules(rules.list, { clientId, names: credentials.ownNames, isLockedOut })) {
+  // The access rules are the operator's, and one that names this client id applies to others too.
+  for (
+    const { number, rest } of ownRules(tenant === undefined ? rules.list : [], {
+      clientId,
+      names: credentials.ownNames,
+      isLockedOut
+    })
+  ) {
     const name = `${builtIn}:${number}`
     const shown = rules.texts.explain(name) ?? name
     if (rest !== undefined) {
@@ -205,7 +229,7 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
     const kindsOf = (items: ReadonlyArray<RemovalItem>) =>
       [...new Set(items.map(({ kind }) => kind))].join() || undefined
     yield* commitChange(node, "device removed", {
-      client_id: clientId,
+      client_id: id,
       changes: kindsOf(changes),
       kept: kindsOf(kept),
       missing: [...missing.keys()].join() || undefined
