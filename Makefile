@@ -232,6 +232,9 @@ bench-sizing: build #: measure memory, disk and writes for each client and messa
 bench-devices: build #: measure the memory of an offline device, and a search on four workers (DEVICES=1000000)
 	@$(BUN) scripts/bench/devices.ts
 
+bench-tenants: build #: measure the CPU time of 100,000 devices in 10,000 tenants, and the latency beside a flooding tenant (TENANTS=10000 RUNS=3 SECS=10 ONLY=connect,flood)
+	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/tenants.ts
+
 bench-pauses: build #: measure how long a client waits while another one causes much work (RUNS=5)
 	@EMQTTD=$${EMQTTD:-dist/emqttd} $(BUN) scripts/bench/pauses.ts
 

@@ -1057,6 +1057,12 @@ export interface BrokerSettings {
     readonly delayed_messages?: number | undefined
     /** Messages per second that the owner publishes on each node, over MQTT and HTTP together, 0 to 100,000,000. */
     readonly message_rate?: number | undefined
+    /** Networks whose clients have no quotas, as in ["127.0.0.1", "10.0.0.0/8"]. Only for clients without a verified user name. An IPv6 address stands for its /64. */
+    readonly exempt_addresses?: ReadonlyArray<string> | undefined
+    /** The API keys that have no quotas. The key of a tenant is never exempt. */
+    readonly exempt_keys?: ReadonlyArray<string> | undefined
+    /** The MQTT listeners whose clients have no quotas, from their next connection. Tenants and the users in quotas.users keep theirs. */
+    readonly exempt_listeners?: ReadonlyArray<string> | undefined
     /** One table for each user with other quotas. */
     readonly users?: ReadonlyArray<{
       /** The name of the user. Required. The table applies only to clients whose name an authenticator has verified. */
@@ -1080,6 +1086,25 @@ export interface BrokerSettings {
       /** The quota of this user: it replaces quotas.message_rate. 0 = no quota. */
       readonly message_rate?: string | number | undefined
     }> | undefined
+  } | undefined
+  /** The default quotas of each tenant, for all its clients and keys together (docs/reference/tenants.md). "default" takes the value of [quotas]. A tenant's own quotas replace them. */
+  readonly tenant_quotas?: {
+    /** The quota of each tenant: it replaces quotas.connections. 0 = no quota. */
+    readonly connections?: string | number | undefined
+    /** The quota of each tenant: it replaces quotas.sessions. 0 = no quota. */
+    readonly sessions?: string | number | undefined
+    /** The quota of each tenant: it replaces quotas.subscriptions. 0 = no quota. */
+    readonly subscriptions?: string | number | undefined
+    /** The quota of each tenant: it replaces quotas.queued_bytes. 0 = no quota. */
+    readonly queued_bytes?: string | number | undefined
+    /** The quota of each tenant: it replaces quotas.retained_messages. 0 = no quota. */
+    readonly retained_messages?: string | number | undefined
+    /** The quota of each tenant: it replaces quotas.retained_bytes. 0 = no quota. */
+    readonly retained_bytes?: string | number | undefined
+    /** The quota of each tenant: it replaces quotas.delayed_messages. 0 = no quota. */
+    readonly delayed_messages?: string | number | undefined
+    /** The quota of each tenant: it replaces quotas.message_rate. 0 = no quota. */
+    readonly message_rate?: string | number | undefined
   } | undefined
   /** Banned clients: `emqttd ctl bans add|remove|list`. Bans are kept in the store. */
   readonly bans?: {
@@ -1280,6 +1305,13 @@ export interface BrokerSettings {
     readonly create_at_login?: boolean | undefined
     /** Logins create tenants only while there are fewer tenants than this, 0 to 1,000,000. Above it: CONNACK 0x97 (3.x: 3), and an alert. */
     readonly create_up_to?: number | undefined
+  } | undefined
+  /** The daily usage of tenants, for billing: `emqttd ctl usage` (docs/reference/tenants.md). */
+  readonly usage?: {
+    /** The number of days whose usage each node keeps, 2 to 3,660. Only days with usage count, so a wrong clock deletes no history. Each tenant takes about 150 bytes a day on each node or worker. */
+    readonly retention_days?: number | undefined
+    /** The number of tenants that have their own label in the metrics, 0 to 10,000. The oldest tenants get one. All others share the label "(other)". */
+    readonly metric_tenants?: number | undefined
   } | undefined
   readonly store?: {
     /** The store for durable state: "sqlite" (a file in node.data_dir), "postgres" (see url), or "memory" (nothing survives the process). */

@@ -62,6 +62,7 @@ import { Shutdown } from "./Shutdown.ts"
 import { type Core, type CoreParts, startCore } from "./startCore.ts"
 import { startHeartbeat } from "./startHeartbeat.ts"
 import { startSystemTopics } from "./startSystemTopics.ts"
+import { startUsage } from "./startUsage.ts"
 import { startWatches } from "./startWatches.ts"
 import { openStore } from "./store/openStore.ts"
 import { restoreFromStore } from "./store/restoreFromStore.ts"
@@ -322,6 +323,7 @@ export class Broker {
         if ((yield* AdoptedAt) === undefined) yield* meetPeers(clusteredNode, settings, core.services.log)
       }
       yield* broker.catchUp.run(broker)
+      if ((yield* AdoptedAt) === undefined) yield* startUsage(broker, shutdown)
       yield* listeners.startAll
       store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))
       yield* broker.nodeSettings.follow

@@ -6,7 +6,8 @@ import { keyOfTenant } from "../access/tenants/Tenant.ts"
 import { slowdownOf, tickMillis, tickMillisAt } from "../config/crowding.ts"
 import { type ConnectionServices, publishLimitsOf } from "../connection/ConnectionServices.ts"
 import { OwnerRates } from "../connection/publish/PublishRate.ts"
-import { ownerOf } from "../ledger/Owner.ts"
+import { reportTenantQuota } from "../ledger/limitAlertOf.ts"
+import { ownerOf, shownOwner } from "../ledger/Owner.ts"
 import type { Overload } from "../listener/Overload.ts"
 import type { PreparedNode } from "../manage/cluster/ClusteredNode.ts"
 import { RuleSessions } from "../messageRules/RuleSession.ts"
@@ -82,6 +83,7 @@ export const startCore = Effect.fn("startCore")(function* (
   })
   const ticker = new Ticker(scheduler, tickMillis, tickMillisAt(slowdownOf(foundation.settings)))
   const { wheel } = ticker
+  followTenantQuotas(foundation.ledger, parts.access.builtIn.tenants)
   const retainer = makeRetainer(foundation, store, wheel)
   const marks = new BridgeMarks({
     names: () => ({ current: identity(), former: sessions.bridges.identities }),
@@ -142,6 +144,16 @@ export const startCore = Effect.fn("startCore")(function* (
   return { root, services, sessions, ruleSessions, identity, overload, live }
 })
 
+const followTenantQuotas = (ledger: Foundation["ledger"], tenants: ConnectionServices["tenants"]): void => {
+  for (const tenant of tenants.all()) ledger.changeTenant(keyOfTenant(tenant), tenant.quotas)
+  tenants.changed.listen(({ after, before }) => {
+    if (after !== undefined) ledger.changeTenant(keyOfTenant(after), after.quotas)
+    if (before !== undefined && before.generation !== after?.generation) {
+      ledger.changeTenant(keyOfTenant(before), undefined)
+    }
+  })
+}
+
 const makeRetainer = (
   { ledger, log, scheduler, settings }: Foundation,
   { journal }: DurableStore,
@@ -153,13 +165,16 @@ const makeRetainer = (
     settings: retainWithin(settings),
     wheel,
     journal,
-    onLimit: (limit, message) =>
+    onLimit: (limit, message) => {
+      const owner = ownerOf(message.origin)
+      reportTenantQuota(log.alerts, owner, limit, "message not retained")
       log.about(limit, "warning", "message not retained", {
         limit,
-        owner: ownerOf(message.origin) || undefined,
+        owner: shownOwner(owner) || undefined,
         topic: message.topic,
         client_id: message.publisher
       }, message.qos > 0 ? notRetained : keepingLimit)
+    }
   })
 
 const makeRouter = (

@@ -24,7 +24,7 @@ import { admin, node } from "./sections/node.ts"
 import { outbound } from "./sections/outbound.ts"
 import { plugins, pluginSettings } from "./sections/plugins.ts"
 import { queue } from "./sections/queue.ts"
-import { quotas } from "./sections/quotas.ts"
+import { quotas, tenantQuotas } from "./sections/quotas.ts"
 import { retain } from "./sections/retain.ts"
 import { rewrite } from "./sections/rewrite.ts"
 import { router, shared } from "./sections/router.ts"
@@ -101,6 +101,7 @@ const declared = {
   authorization: inCategory("Access rules", authorization),
   limits: inCategory("Limits", limits),
   quotas: inCategory("Limits", quotas),
+  tenant_quotas: inCategory("Limits", tenantQuotas),
   bans,
   connection: inCategory("Clients and sessions", connection),
   session: inCategory("Clients and sessions", session),

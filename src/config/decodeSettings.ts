@@ -124,6 +124,12 @@ const quotaErrors = ({ quotas: { users } }: Settings): ReadonlyArray<CrossError>
   })
 }
 
+const exemptionErrors = ({ listeners, quotas }: Settings): ReadonlyArray<CrossError> =>
+  quotas.exemptListeners.filter((name) => !listeners.some((one) => one.name === name)).map((name) => ({
+    paths: [["quotas", "exempt_listeners"]],
+    message: `there is no listener ${JSON.stringify(name)}`
+  }))
+
 const streamErrors = ({ streams }: Settings): ReadonlyArray<CrossError> =>
   streams.flatMap(({ filters, name }) =>
     !/^[\w-]{1,64}$/.test(name)
@@ -150,6 +156,7 @@ const crossKeyErrors = (settings: Settings): ReadonlyArray<CrossError> => {
     ...backupErrors(settings),
     ...topicErrors(settings),
     ...quotaErrors(settings),
+    ...exemptionErrors(settings),
     ...bridgeErrors(settings)
   ]
   for (const zone of ["", ...settings.zones.map(({ name }) => name)]) {

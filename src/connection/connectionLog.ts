@@ -3,7 +3,7 @@
 import { clientsLockedOut } from "../access/alerts.ts"
 import type { Subject } from "../access/rules/Rule.ts"
 import { sessionIdOfClaim, tenantOfSession } from "../config/sessionIds.ts"
-import { ownerOf } from "../ledger/Owner.ts"
+import { isTenant, ownerOf } from "../ledger/Owner.ts"
 import type { FollowedClientInfo } from "../metrics/EventFollower.ts"
 import { setupProblem, strangersCauseIt } from "../metrics/generalAlerts.ts"
 import type { ProtocolError } from "../mqtt/ProtocolError.ts"
@@ -90,7 +90,7 @@ const authenticated = (connection: Logged, claimed: string | undefined): void =>
 
 const warnIfUnverified = ({ services: { log }, sessionId, subject }: Logged, claimed: string): void => {
   const owner = ownerOf(subject)
-  if (owner.startsWith("user ")) return
+  if (owner.startsWith("user ") || isTenant(owner)) return
   log.about(claimed, "warning", "quotas of a user not applied: no authenticator has verified its name", {
     client_id: sessionId,
     user_name: claimed,
@@ -106,6 +106,8 @@ const connected = (
 ): void => {
   const { counters, log, presence } = connection.services
   counters.clients_connected_total++
+  const { tenant } = connection.subject
+  if (tenant !== undefined) connection.services.ledger.traffic.connected(tenant)
   connection.services.clientHooks.observer?.connected(connection)
   log.history.record(connection.sessionId, {
     event: "connected",

@@ -1,24 +1,41 @@
 // Decides who is charged for what a client makes the broker hold.
 // A client cannot choose its owner. Client ids and unverified user names do not count.
+import { type TenantKey, tenantNameOf } from "../config/tenantNames.ts"
 import type { Message, Origin } from "../mqtt/Message.ts"
 import { networkKey } from "../platform/addresses.ts"
 
-/** The store, other nodes, the log and the API have the same text. */
-export type Owner = `user ${string}` | `key ${string}` | `address ${string}` | typeof noOwner
+/** The store and other nodes have the same text. The log and the API have `shownOwner`. */
+export type Owner = `${"user" | "key" | "address" | "listener"} ${string}` | TenantOwner | typeof noOwner
+
+type TenantOwner = `tenant ${TenantKey}`
+
+export const tenantOwner = (key: TenantKey): TenantOwner => `tenant ${key}`
+
+export const isTenant = (owner: Owner): owner is TenantOwner => owner.startsWith("tenant ")
+
+export const tenantOfOwner = (owner: Owner): TenantKey | undefined =>
+  isTenant(owner) ? owner.slice("tenant ".length) as TenantKey : undefined
+
+/** Operators see a tenant without its generation. */
+export const shownOwner = (owner: Owner): string => {
+  const tenant = tenantOfOwner(owner)
+  return tenant === undefined ? owner : `tenant ${tenantNameOf(tenant)}`
+}
 
 /** The broker itself, its bridges, message rules and plugins, and data of earlier releases. It has no quota. */
 export const noOwner = ""
 
-/** The verified user name, the API key, or else the address. It makes a new text, so keep the result. */
+/** The tenant, the verified user name, the API key, or else the address. It makes a new text, so keep the result. */
 export const ownerOf = (origin: Origin): Owner => {
   if (typeof origin === "string") return noOwner
-  const { address, by, owner, userName } = origin
+  const { address, by, owner, tenant, userName } = origin
+  if (tenant !== undefined) return tenantOwner(tenant)
   if (owner !== undefined) return parseOwner(owner)
   if (userName !== undefined && by !== "anonymous") return `user ${userName}`
   return address === undefined ? noOwner : `address ${networkKey(address)}`
 }
 
-const isOwner = (text: string): text is Owner => /^(user|key|address) /.test(text)
+const isOwner = (text: string): text is Owner => /^(user|key|address|listener|tenant) /.test(text)
 
 /** For a text from the store or from another node. */
 export const parseOwner = (text: string | undefined): Owner => text !== undefined && isOwner(text) ? text : noOwner

@@ -40,6 +40,7 @@ export const resources = [
   resource(() => import("./streams/api.ts"), () => import("./streams/handlers.ts")),
   resource(() => import("./bans/api.ts"), () => import("./bans/handlers.ts")),
   resource(() => import("./tenants/api.ts"), () => import("./tenants/handlers.ts")),
+  resource(() => import("./usage/api.ts"), () => import("./usage/handlers.ts")),
   resource(() => import("./users/api.ts"), () => import("./users/handlers.ts")),
   resource(() => import("./onboarding/api.ts"), () => import("./onboarding/handlers.ts")),
   resource(() => import("./accessRules/api.ts"), () => import("./accessRules/handlers.ts")),

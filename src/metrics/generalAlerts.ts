@@ -62,6 +62,18 @@ export const clientLimit: AlertKind = {
   subjectField: "limit"
 }
 
+export const tenantQuota: AlertKind = {
+  name: "tenant_quota",
+  severity: "warning",
+  title: "A tenant has reached a quota",
+  advice: "Find out why the tenant needs so much, or raise its quota with: emqttd ctl tenants set",
+  manual: "docs/reference/tenants.md#quotas",
+  ends: fiveMinutes,
+  delayMillis: 60_000,
+  concern: "limit",
+  subjectField: "owner"
+}
+
 export const harmlessLimit: AlertKind = {
   name: "harmless_limit",
   severity: "info",

@@ -34,6 +34,8 @@ export interface Identity {
   readonly address: string | undefined
   /** The authenticator that allowed the client. "anonymous" may accept a name without checking it. */
   readonly by?: string | undefined
+  /** The key of its tenant (config/tenantNames.ts). */
+  readonly tenant?: `${string}@${number}` | undefined
   /** The owner, if the other fields do not show it (ledger/Owner.ts). */
   readonly owner?: string | undefined
 }

@@ -5,7 +5,8 @@ import { awaited } from "../access/rules/AskedRules.ts"
 import { brokersOwn } from "../access/rules/Authorization.ts"
 import { type Decision, unmountedTopic } from "../access/rules/Rule.ts"
 import { isOfTenant } from "../config/sessionIds.ts"
-import { messageOwner, noOwner, type Owner } from "../ledger/Owner.ts"
+import { quotaAlertOr } from "../ledger/limitAlertOf.ts"
+import { messageOwner, noOwner, type Owner, shownOwner } from "../ledger/Owner.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import type { Message, Recorded } from "../mqtt/Message.ts"
@@ -276,13 +277,14 @@ const refusalOf = ({ counters, log, retainer }: PublishParts, message: Message):
   }
   const limit = message.retain && message.qos > 0 ? retainer.limitFor(message) : undefined
   if (limit === undefined) return undefined
+  const owner = messageOwner(message)
   log.about(message.publisher, "warning", "retained message refused", {
     client_id: message.publisher,
     topic: message.topic,
     limit,
-    owner: messageOwner(message) || undefined
-  }, keepingLimit)
-  return refuse(counters, refusedForOwner(messageOwner(message), limit) ?? overQuota)
+    owner: shownOwner(owner) || undefined
+  }, quotaAlertOr(keepingLimit, owner, limit))
+  return refuse(counters, refusedForOwner(owner, limit) ?? overQuota)
 }
 
 /**

@@ -3,7 +3,7 @@
 // Limits and quotas are checked before the claim, because a claim ends or moves the session on another node.
 import { isOfClient } from "../config/sessionIds.ts"
 import { limitAlertOf } from "../ledger/limitAlertOf.ts"
-import { noOwner, type Owner, ownerOf } from "../ledger/Owner.ts"
+import { noOwner, type Owner, ownerOf, shownOwner } from "../ledger/Owner.ts"
 import { raisedBeside } from "../metrics/generalAlerts.ts"
 import type { Connect } from "../mqtt/Packet.ts"
 import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
@@ -139,8 +139,8 @@ export class Admission {
     if (limit !== undefined) {
       log.warning(
         "connection refused: too many sessions",
-        { client_id: clientId, limit, owner },
-        isFull ? raisedBeside : limitAlertOf(owner)
+        { client_id: clientId, limit, owner: shownOwner(owner) },
+        isFull ? raisedBeside : limitAlertOf(owner, limit)
       )
       if (isFull) overload?.refuse(scheduler.now, limit, ReasonCode.QuotaExceeded)
       return refuse(request, "too many sessions")
@@ -185,8 +185,8 @@ export class Admission {
         owner,
         "warning",
         "connection refused: quota exceeded",
-        { client_id: clientId, limit, owner },
-        limitAlertOf(owner)
+        { client_id: clientId, limit, owner: shownOwner(owner) },
+        limitAlertOf(owner, limit)
       )
       return refuse(request, `quota exceeded (${limit})`)
     }

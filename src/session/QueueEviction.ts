@@ -2,6 +2,7 @@
 // refusals. It concerns the sessions and shared groups whose `queue.capacity` is automatic. The SpaceBudget calls it,
 // and outgoing/planEviction.ts chooses the queues.
 // Invariant: one round runs at a time. It ends when the store has committed its drops, so the next one sees their effect.
+import { tenantOfOwner } from "../ledger/Owner.ts"
 import { raisedBeside } from "../metrics/generalAlerts.ts"
 import { sumOf } from "../std/collections.ts"
 import type { SpaceUser } from "../store/StoredState.ts"
@@ -120,14 +121,23 @@ export class QueueEviction implements SpaceUser {
       const load = lazyOutgoing ?? { storedMessages: owed, storedBytes: durable.storedBytes }
       if (load.storedMessages <= 0) continue
       const absentMillis = connected ? undefined : now - leftAt
+      const tenant = tenantOfOwner(session.owner)
       const evict = (count: number) => evictFrom(session, count)
-      yield { clientId, messages: load.storedMessages, bytes: storedSizeOf(load), absentMillis, evict }
+      yield { clientId, messages: load.storedMessages, bytes: storedSizeOf(load), absentMillis, evict, tenant }
     }
     for (const queue of groups.values()) {
       const { absentMillis, key: clientId } = queue
+      const tenant = tenantOfOwner(queue.payer.owner)
       for (const outgoing of queue.evictable) {
         const evict = (count: number) => evictNow(outgoing, count)
-        yield { clientId, messages: outgoing.storedMessages, bytes: storedSizeOf(outgoing), absentMillis, evict }
+        yield {
+          clientId,
+          messages: outgoing.storedMessages,
+          bytes: storedSizeOf(outgoing),
+          absentMillis,
+          evict,
+          tenant
+        }
       }
     }
   }

@@ -135,8 +135,8 @@ export class SessionTallies {
 
   /** Empties the tallies that have no quota, and are far from their limits. */
   relax(): void {
-    const { counts: { connections, sessions, subscriptions }, ledger: { hasQuota }, limits } = this
-    if (!hasQuota.connections) dropTally(connections, Infinity)
+    const { counts: { connections, sessions, subscriptions }, ledger: { hasQuota, hasTenants }, limits } = this
+    if (!hasQuota.connections && !hasTenants) dropTally(connections, Infinity)
     if (!hasQuota.sessions) dropTally(sessions, limits.sessions)
     if (!hasQuota.subscriptions) dropTally(subscriptions, limits.subscriptions)
   }

@@ -36,6 +36,10 @@ export const notificationLogKind = "notification_log"
 export const watchStateKind = "watch_state"
 export const watchedTopicsKind = "watched_topics"
 
+/** The records of manage/usage/UsageLog.ts. The usage moves with a hand-over, and the id of the store stays. */
+export const usageKind = "usage"
+export const usageStoreKind = "usage_store"
+
 export type StateKind = (typeof stateKinds)[number]
 
 /** The part of the contract that the budget for disk space uses. */

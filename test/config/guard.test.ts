@@ -45,6 +45,9 @@ describe("each setting that can be stored and takes a free text", () => {
     "rewrite.rules": "filter pattern to",
     "shared.groups": "name dead_letter_topic",
     "auto_subscribe.topics": "filter users zones",
+    quotas: "exempt_addresses exempt_keys exempt_listeners",
+    tenant_quotas:
+      "connections sessions subscriptions queued_bytes retained_messages retained_bytes delayed_messages message_rate",
     "quotas.users":
       "name connections sessions subscriptions queued_bytes retained_messages retained_bytes delayed_messages message_rate",
     access: "refused_subscriptions",

@@ -11,7 +11,7 @@ import { groupOfRow } from "../../session/groups/Line.ts"
 import { increment } from "../../std/collections.ts"
 import type { RecordRow } from "../../store/Engine.ts"
 import { lossKind } from "../../store/Loss.ts"
-import { alertRecordKind } from "../../store/StoredState.ts"
+import { alertRecordKind, usageKind } from "../../store/StoredState.ts"
 import { type Line, recordOf, sessionOf } from "../../store/transfer/lines.ts"
 import { logKind } from "../../stream/log/records.ts"
 
@@ -21,6 +21,7 @@ const ofRecords = new Map([
   ...recordKinds.filter((kind) => kind.export === "warn")
     .map(({ name, since, title }) => [name, needs(since, title)] as const),
   // These records belong to one node.
+  [usageKind, needs("0.4.0", "the usage of tenants")],
   [delayedKind, needs("0.3.0", "delayed messages")],
   [logKind, needs("0.3.0", "logs of streams")],
   [lossKind, needs("0.3.0", "reports of damage")],

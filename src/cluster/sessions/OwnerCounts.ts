@@ -1,8 +1,8 @@
-// Tells the peers how many connections and sessions each owner with a quota has on this node, and keeps their reports. So
-// a CONNECT needs no round trip. Without such a quota nothing is sent. A part of the cluster; the registry and the sessions
-// call `countOf` and `changed` in their own turns.
+// Tells the peers how many connections and sessions each tenant and each owner with a quota has on this node, and keeps
+// their reports. So a CONNECT needs no round trip. Without such owners nothing is sent. A part of the cluster; the
+// registry and the sessions call `countOf` and `changed` in their own turns.
 // Invariant: only peers with a link count. Reports are absolute, and each link begins with all of them.
-import { type Owner, parseOwner } from "../../ledger/Owner.ts"
+import { isTenant, type Owner, parseOwner } from "../../ledger/Owner.ts"
 import type { ClusterResource } from "../../session/Admission.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { forNext } from "../../std/collections.ts"
@@ -38,11 +38,13 @@ export class OwnerCounts implements BusPart {
   private readonly unsent = new Map<string, Unsent>()
   private readonly body = new BodyWriter()
   private hasQuota: Readonly<Record<ClusterResource, boolean>>
+  private counted: Readonly<Record<ClusterResource, boolean>>
   private isPosted = false
 
   constructor(options: OwnerCountsOptions) {
     this.options = options
     this.hasQuota = options.ledger.hasQuota
+    this.counted = countedIn(options.ledger)
   }
 
   countOf(resource: ClusterResource, owner: Owner, except?: ReadonlyArray<string>): number {
@@ -85,17 +87,18 @@ export class OwnerCounts implements BusPart {
     if (this.hasQuota !== ledger.hasQuota) {
       const wasOn = this.isOn
       this.hasQuota = ledger.hasQuota
+      this.counted = countedIn(ledger)
       if (wasOn || this.isOn) { for (const peer of bus.peers.keys()) this.begin(peer) }
     }
     this.sendAll()
   }
 
   private get isOn(): boolean {
-    return this.hasQuota.connections || this.hasQuota.sessions
+    return this.counted.connections || this.counted.sessions
   }
 
   private isLimited(owner: Owner): boolean {
-    return resources.some((resource) => this.options.ledger.quotaOf(resource, owner) < Infinity)
+    return isTenant(owner) || resources.some((resource) => this.options.ledger.quotaOf(resource, owner) < Infinity)
   }
 
   private begin(peer: string): void {
@@ -106,7 +109,7 @@ export class OwnerCounts implements BusPart {
   /** Each connection has a session. */
   private *owners(): Iterator<Owner> {
     if (this.isOn) {
-      yield* this.options.tallies.tallyOf(this.hasQuota.sessions ? "sessions" : "connections").byOwner.keys()
+      yield* this.options.tallies.tallyOf(this.counted.sessions ? "sessions" : "connections").byOwner.keys()
     }
   }
 
@@ -122,7 +125,7 @@ export class OwnerCounts implements BusPart {
   }
 
   private send(peer: string, unsent: Unsent): void {
-    const { body, hasQuota, options: { bus, tallies } } = this
+    const { body, counted, options: { bus, tallies } } = this
     const { changed } = unsent
     unsent.all = forNext(unsent.all, ownersPerFrame - changed.size, (owner) => {
       if (this.isLimited(owner)) changed.add(owner)
@@ -132,7 +135,7 @@ export class OwnerCounts implements BusPart {
     for (const owner of changed) {
       if (body.length >= frameBytes) break
       body.data(Buffer.from(owner))
-      for (const resource of resources) body.uint32(hasQuota[resource] ? tallies.tallyOf(resource).of(owner) : 0)
+      for (const resource of resources) body.uint32(counted[resource] ? tallies.tallyOf(resource).of(owner) : 0)
       written.push(owner)
     }
     if (!bus.send(peer, FrameKind.OwnerCounts, body.written())) return
@@ -141,5 +144,10 @@ export class OwnerCounts implements BusPart {
     if (hasWork(unsent)) this.sendSoon()
   }
 }
+
+const countedIn = ({ hasQuota, hasTenants }: OwnerCountsOptions["ledger"]) => ({
+  connections: hasQuota.connections || hasTenants,
+  sessions: hasQuota.sessions
+})
 
 const hasWork = ({ all, changed, isFirst }: Unsent): boolean => isFirst || all !== null || changed.size > 0

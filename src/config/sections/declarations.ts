@@ -20,6 +20,7 @@ import { tables as devicesTables } from "../../manage/devices/settings.ts"
 import { tables as delayedTables } from "../../manage/delayed/settings.ts"
 import { tables as bansTables } from "../../manage/bans/settings.ts"
 import { tables as tenantsTables } from "../../manage/tenants/settings.ts"
+import { tables as usageTables } from "../../manage/usage/settings.ts"
 
 export const authenticatorDeclarations = {
   client_id_file: clientIdFileAuthenticator,
@@ -48,5 +49,6 @@ export const resourceTables = {
   ...devicesTables,
   ...delayedTables,
   ...bansTables,
-  ...tenantsTables
+  ...tenantsTables,
+  ...usageTables
 }

@@ -1,5 +1,15 @@
-// `[quotas]`: how much one owner may hold. The properties have the names of the ledger's resources.
-import { codec, integer, mqttText, size, trueOrFalse, type ValueCodec } from "../settingCodecs.ts"
+// `[quotas]` and `[tenant_quotas]`: how much one owner may hold. The properties have the names of the ledger's resources.
+import {
+  cidrList,
+  codec,
+  integer,
+  mqttText,
+  size,
+  textList,
+  trueOrFalse,
+  type ValueCodec,
+  wordList
+} from "../settingCodecs.ts"
 import { section, setting, tableList } from "../table.ts"
 
 const count = integer(0, 100_000_000)
@@ -26,32 +36,38 @@ const amounts = {
 
 export type Quota = keyof typeof amounts
 
-const ofUser = <Written>(key: Quota, { read, write }: ValueCodec<number, Written>, expected: string) => {
-  const orDefault = codec<number | "default", Written | "default">(`${expected}, 0 for no quota, or "default"`, {
-    shape: { kind: "other" },
-    read: (input) => input === "default" ? input : read(input),
-    write: (value) => value === "default" ? value : write(value)
-  })
-  return setting(key, amounts[key].label, orDefault, "default")`
-    The quota of this user: it replaces quotas.${key}. 0 = no quota.`
-}
+export const quotaNames = Object.keys(amounts) as ReadonlyArray<Quota>
 
-const countOfUser = (key: Quota) => ofUser(key, count, "a whole number up to 100,000,000")
-const bytesOfUser = (key: Quota) => ofUser(key, bytes, `a size up to "16TiB"`)
+/** The quotas of a table that replaces `[quotas]` for some owners. */
+const replacing = (whose: string) => {
+  const of = <Written>({ read, write }: ValueCodec<number, Written>, expected: string) => (key: Quota) => {
+    const orDefault = codec<number | "default", Written | "default">(`${expected}, 0 for no quota, or "default"`, {
+      shape: { kind: "other" },
+      read: (input) => input === "default" ? input : read(input),
+      write: (value) => value === "default" ? value : write(value)
+    })
+    return setting(key, amounts[key].label, orDefault, "default")`
+      The quota of ${whose}: it replaces quotas.${key}. 0 = no quota.`
+  }
+  const [ofCount, ofBytes] = [of(count, "a whole number up to 100,000,000"), of(bytes, `a size up to "16TiB"`)]
+  return {
+    connections: ofCount("connections"),
+    sessions: ofCount("sessions"),
+    subscriptions: ofCount("subscriptions"),
+    queued_bytes: ofBytes("queued_bytes"),
+    retained_messages: ofCount("retained_messages"),
+    retained_bytes: ofBytes("retained_bytes"),
+    delayed_messages: ofCount("delayed_messages"),
+    message_rate: ofCount("message_rate")
+  }
+}
 
 const userFields = {
   name: setting("name", "User name", mqttText, "")`
     The name of the user. Required. The table applies only to clients whose name an authenticator has verified.`,
   exempt: setting("exempt", "Exempt", trueOrFalse, false)`
     Whether this user is exempt from the default quotas. The values in this table still apply.`,
-  connections: countOfUser("connections"),
-  sessions: countOfUser("sessions"),
-  subscriptions: countOfUser("subscriptions"),
-  queued_bytes: bytesOfUser("queued_bytes"),
-  retained_messages: countOfUser("retained_messages"),
-  retained_bytes: bytesOfUser("retained_bytes"),
-  delayed_messages: countOfUser("delayed_messages"),
-  message_rate: countOfUser("message_rate")
+  ...replacing("this user")
 }
 
 export const quotas = section({
@@ -62,9 +78,25 @@ export const quotas = section({
     nothing.`,
   fields: {
     ...amounts,
+    exemptAddresses: setting("exempt_addresses", "Exempt addresses", cidrList, [])`
+      Networks whose clients have no quotas, as in ["127.0.0.1", "10.0.0.0/8"]. Only for clients without a verified
+      user name. An IPv6 address stands for its /64.`,
+    exemptKeys: setting("exempt_keys", "Exempt API keys", textList("names of API keys"), [])`
+      The API keys that have no quotas. The key of a tenant is never exempt.`,
+    exemptListeners: setting("exempt_listeners", "Exempt listeners", wordList("names of listeners"), [])`
+      The MQTT listeners whose clients have no quotas, from their next connection. Tenants and the users in
+      quotas.users keep theirs.`,
     users: tableList("users", "Quotas of single users", "a list of tables with name and quotas", userFields)`
       One table for each user with other quotas.`
   }
+})
+
+export const tenantQuotas = section({
+  isLive: true,
+  explanation: `
+    The default quotas of each tenant, for all its clients and keys together (docs/reference/tenants.md). "default"
+    takes the value of [quotas]. A tenant's own quotas replace them.`,
+  fields: replacing("each tenant")
 })
 
 export type QuotaSettings = typeof quotas.defaults

@@ -167,7 +167,7 @@ export class Incoming implements PublishHandler, RateOwner {
     this.services.log.warning(
       "client publishes faster than its limit",
       fields,
-      this.limits.whenExceeded === "slow" ? harmlessLimit : limitAlertOf(this.session.owner)
+      this.limits.whenExceeded === "slow" ? harmlessLimit : limitAlertOf(this.session.owner, limit)
     )
   }
 
@@ -462,7 +462,10 @@ export class Incoming implements PublishHandler, RateOwner {
     if (result === later) return later
     if (result.denied !== undefined) this.deny(message, result.denied)
     else {
-      const { arrivedAt, services: { scheduler }, times } = this
+      const { arrivedAt, origin: { tenant }, services: { scheduler }, times } = this
+      if (tenant !== undefined && result.reasonCode < 0x80) {
+        this.services.ledger.traffic.received(tenant, message.payloadLength)
+      }
       if (arrivedAt !== 0) times.published(arrivedAt, scheduler)
       if (times.tracer !== null) times.tracer.published(message, result.receivers, scheduler)
     }

@@ -1,7 +1,7 @@
 // Rate limits for publishers, with token buckets: those of one client, and the quota of one owner.
 import type { LimitsSettings } from "../../config/Settings.ts"
 import { limitAlertOf } from "../../ledger/limitAlertOf.ts"
-import type { Owner } from "../../ledger/Owner.ts"
+import { type Owner, shownOwner } from "../../ledger/Owner.ts"
 import type { Timed, Timer, TimerWheel } from "../../otp/TimerWheel.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
 import { TokenBucket } from "../../std/TokenBucket.ts"
@@ -134,8 +134,8 @@ export class OwnerRates {
       owner,
       "warning",
       "message refused: quota exceeded",
-      { client_id: clientId, limit: rateQuota, owner },
-      limitAlertOf(owner)
+      { client_id: clientId, limit: rateQuota, owner: shownOwner(owner) },
+      limitAlertOf(owner, rateQuota)
     )
     return bucket.waitMillis(now)
   }

@@ -7,7 +7,8 @@ import { awaited } from "../../access/rules/AskedRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { type Decision, unmountedTopic } from "../../access/rules/Rule.ts"
 import { admitsPrincipal, shareOf } from "../../http/principalLimits.ts"
-import { ownerOf } from "../../ledger/Owner.ts"
+import { quotaAlertOr } from "../../ledger/limitAlertOf.ts"
+import { ownerOf, shownOwner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import { callerIsTold, harmlessLimit } from "../../metrics/generalAlerts.ts"
 import type { Message } from "../../mqtt/Message.ts"
@@ -123,8 +124,8 @@ export class StreamReader {
         "event streams",
         "warning",
         "event stream refused: too many subscriptions",
-        { limit, owner },
-        harmlessLimit
+        { limit, owner: shownOwner(owner) },
+        quotaAlertOr(harmlessLimit, owner, limit)
       )
       return refused(ReasonCode.QuotaExceeded, `the broker has too many subscriptions (${limit})`)
     }
@@ -171,8 +172,14 @@ export class StreamReader {
         counters.event_streams_messages_dropped_total++
         if (limit === "http.stream_buffer") return
         if (limit !== "queue.max_memory") counters.quota_exceeded_total++
-        const fields = { limit, owner: ownerOf(subject) }
-        log.about(this.principal.name, "warning", "event stream is too slow: message dropped", fields, harmlessLimit)
+        const fields = { limit, owner: shownOwner(owner) }
+        log.about(
+          this.principal.name,
+          "warning",
+          "event stream is too slow: message dropped",
+          fields,
+          quotaAlertOr(harmlessLimit, owner, limit)
+        )
       }
     })
     stream.mayRead = this.authorizerOf(decisions)
@@ -207,6 +214,8 @@ export class StreamReader {
       const next = stream.take()
       if (next?._tag === "Message") {
         bytes += next.message.end - next.message.start
+        const { tenant } = this.principal.subject
+        if (tenant !== undefined) this.node.services.ledger.traffic.sent(tenant, next.message.payloadLength)
         entries.push(this.entryOf(next.message, next.isRetained))
         continue
       }

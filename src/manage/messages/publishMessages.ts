@@ -193,6 +193,9 @@ class Publishing implements Task {
         callerIsTold
       )
     }
+    if (subject.tenant !== undefined && reasonCode < 0x80) {
+      this.parts.services.ledger.traffic.received(subject.tenant, message.payloadLength)
+    }
     this.results[index] = { reasonCode, receivers, message: explanations[reasonCode] ?? "" }
     if (--this.waiting > 0) return
     if (this.permissions !== undefined) this.parts.permissions.giveBack(subject, this.permissions)

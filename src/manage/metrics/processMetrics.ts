@@ -39,6 +39,7 @@ export const processMetrics = (broker: ManagedNode) => {
         expiryGauge(broker),
         ...acmeGauges(broker),
         ...messageGauges(broker),
+        ...broker.services.ledger.traffic.recorder.value?.metrics() ?? [],
         ...storeGauges(broker),
         ...backupGauges(broker),
         clusterGauge(broker),

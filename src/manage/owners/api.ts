@@ -8,7 +8,7 @@ import { pageQuery } from "../pages.ts"
 import { amountNames, noAmounts } from "./amounts.ts"
 
 const ListedOwner = Schema.Struct({
-  /** "user NAME", "key NAME" or "address ADDRESS". "" is the broker itself, and data of earlier releases. */
+  /** Such as "user ann" or "tenant acme". "" is the broker itself, and data of earlier releases. */
   owner: Schema.String,
   ...Record.map(noAmounts, () => Schema.Finite)
 })
@@ -72,7 +72,7 @@ const query = {
 export const OwnersApi = group("owners", {
   prefix: "/api/v1/owners",
   summary: "Owners",
-  description: "The users, API keys and addresses that are charged for what the broker holds."
+  description: "The tenants, users, API keys and addresses that are charged for what the broker holds."
 }, [
   HttpApiEndpoint.get("list", "/", { query, success: Owners }).pipe(declared({
     summary: "List the largest owners",

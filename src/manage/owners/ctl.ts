@@ -26,7 +26,10 @@ const ownerLines = ({ owners, sort, truncated }: Owners): ReadonlyArray<string> 
 }
 
 export const ownersCommand = Command.make("owners", {
-  owner: optionalArgument("owner", "Only this owner: 'user NAME', 'key NAME' or 'address ADDRESS'"),
+  owner: optionalArgument(
+    "owner",
+    "Only this owner: 'tenant NAME', 'user NAME', 'key NAME', 'listener NAME' or 'address ADDRESS'"
+  ),
   sort: sortFlag(amountNames),
   limit: numberFlag("limit", "N", "Show at most this many owners (default 20, at most 10,000)")
 }, (flags) =>

@@ -1,6 +1,6 @@
 // Finds the largest owners of this node, in slices. It reads the sessions themselves, because the ledger has their owners
 // only under a quota or at a limit.
-import type { Owner } from "../../ledger/Owner.ts"
+import { type Owner, shownOwner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import type { SessionServices } from "../../session/SessionServices.ts"
@@ -29,7 +29,7 @@ function* largestQueueOwners({ services: { ledger } }: ManagedNode): Work<QueueO
     rowOf: ([owner, bytes]) => {
       const quota = ledger.wholeQuotaOf("queued_bytes", owner)
       return {
-        owner,
+        owner: shownOwner(owner),
         queued_bytes: bytes,
         quota_bytes: quota === Infinity ? null : quota,
         quota_used: bytes / ledger.quotaOf("queued_bytes", owner)
@@ -47,7 +47,7 @@ function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: st
   const memory = memoryByOwner(node.services)
   const sizes = new Map<Owner, number>()
   yield* eachAmount(node, memory, (owner, name, amount) => {
-    if (only === undefined || owner === only) increment(sizes, owner, name === sort ? amount : 0)
+    if (only === undefined || shownOwner(owner) === only) increment(sizes, owner, name === sort ? amount : 0)
   })
   const { rows, total } = yield* makePage({ limit }, {
     entries: sizes,
@@ -60,7 +60,12 @@ function* largestOwners(node: ManagedNode, sort: Amount, limit: number, only: st
     const row = byOwner.get(owner)
     if (row !== undefined) row[name] += amount
   })
-  return { sort, limit, truncated: total > limit, owners: rows }
+  return {
+    sort,
+    limit,
+    truncated: total > limit,
+    owners: rows.map((row) => ({ ...row, owner: shownOwner(row.owner) }))
+  }
 }
 
 function* eachAmount(

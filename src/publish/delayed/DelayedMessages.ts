@@ -7,6 +7,8 @@ import { Cause, Effect } from "effect"
 import { randomInt } from "node:crypto"
 import type { DelayedSettings } from "../../config/Settings.ts"
 import type { Ledger } from "../../ledger/Ledger.ts"
+import { quotaAlertOr } from "../../ledger/limitAlertOf.ts"
+import { shownOwner } from "../../ledger/Owner.ts"
 import { reserveOf, Tally } from "../../ledger/Tally.ts"
 import type { Alerting } from "../../metrics/AlertKind.ts"
 import type { Counters } from "../../metrics/Counters.ts"
@@ -347,8 +349,8 @@ export class DelayedMessages {
       user_name: userName,
       topic,
       limit,
-      owner: owner || undefined
-    }, keepingLimit)
+      owner: shownOwner(owner) || undefined
+    }, quotaAlertOr(keepingLimit, owner, limit))
     log.history.droppedFrom(publisher, topic, `it cannot be delayed: ${limit}`)
     return result
   }

@@ -1,5 +1,6 @@
 // The queues of all shared groups, as sessions and the management API see them. GroupQueues.ts implements this
 // interface. It stands apart because the queues use the services of sessions, which include them.
+import type { Owner } from "../../ledger/Owner.ts"
 import type { Message } from "../../mqtt/Message.ts"
 import type { MemberCounts } from "../../router/Queues.ts"
 import type { Subscriber } from "../../router/Route.ts"
@@ -13,6 +14,7 @@ export interface QueueStatus {
   readonly lines: { readonly size: number; readonly bytes: number; readonly all: ReadonlyArray<StoredQueue> }
   /** The members on all nodes. */
   readonly counts: MemberCounts
+  readonly payer: { readonly owner: Owner }
   /** Undefined while a member is connected. */
   readonly absentMillis: number | undefined
   /** The stored lines that may give way when the store is short of space. */

@@ -2,7 +2,8 @@
 // Each message is counted, except those under `$SYS`, which would report on themselves. While a socket is
 // full, the log gets one line. Each `qos` is the one at which the message was owed.
 import { notificationPublisher } from "../../config/sessionIds.ts"
-import type { Owner } from "../../ledger/Owner.ts"
+import { reportTenantQuota } from "../../ledger/limitAlertOf.ts"
+import { noOwner, type Owner, shownOwner } from "../../ledger/Owner.ts"
 import type { RecordedEvent } from "../../metrics/ClientEvents.ts"
 import { dropReasons } from "../../metrics/dropReasons.ts"
 import { nothingIsLost, raisedBeside } from "../../metrics/generalAlerts.ts"
@@ -62,12 +63,13 @@ export class DropLog {
   }
 
   /** `limit` is the setting whose limit was reached. */
-  queueFull(message: Message, qos: number, limit: string, owner?: Owner): void {
+  queueFull(message: Message, qos: number, limit: string, owner: Owner = noOwner): void {
     this.raise(message, { kind: queueFull, qos, reason: `${dropReasons.queue_full} (${limit})` })
     this.record(message, "the queue is full", limit)
     if (!message.topicName.isSystem) this.services.counters.deliveries_dropped_queue_full_total++
     countDrop(this.services.drops, "queue_full")
-    const fields = { client_id: this.clientId, topic: message.topic, limit, owner: owner || undefined }
+    const fields = { client_id: this.clientId, topic: message.topic, limit, owner: shownOwner(owner) || undefined }
+    reportTenantQuota(this.services.log.alerts, owner, limit, "message dropped")
     this.services.log.about(this.clientId, "warning", "queue full: message dropped", fields, raisedBeside)
   }
 

@@ -26,10 +26,10 @@ const hop: PublishHop = {
 }
 
 export class PacketWriter {
-  private readonly services: Pick<SessionServices, "counters" | "scheduler">
+  private readonly services: Pick<SessionServices, "counters" | "ledger" | "scheduler">
   private readonly drops: DropLog
 
-  constructor(services: Pick<SessionServices, "counters" | "scheduler">, drops: DropLog) {
+  constructor(services: Pick<SessionServices, "counters" | "ledger" | "scheduler">, drops: DropLog) {
     this.services = services
     this.drops = drops
   }
@@ -104,6 +104,9 @@ export class PacketWriter {
     writePublish(output, message, hop, scheduler.now)
     outlet.append(output.buffer, start, output.position)
     countSent(outlet, message, hop.qos)
+    // Each client of a tenant has a translation.
+    const tenant = translation === undefined ? undefined : connection.subject.tenant
+    if (tenant !== undefined && !hop.dup) this.services.ledger.traffic.sent(tenant, message.payloadLength)
     if (counters.follower !== null && !hop.dup) counters.follower.delivered(connection.sessionId, whole)
     return true
   }

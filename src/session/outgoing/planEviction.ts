@@ -1,6 +1,7 @@
 // Decides which stored queues lose how many messages when the store is short of space. Pure.
 // The technique is weighted water-filling: a queue is cut only when all queues with a larger product of size and
 // absence have been cut to its product. Short queues are protected, as far as they fit into a common allowance.
+// Tenants come first in this: only those with the most stored bytes lose any. The operator's queues count as one tenant.
 import { baseCapacity } from "../../config/sections/queue.ts"
 import { sumOf } from "../../std/collections.ts"
 import { levelOf } from "./FairShares.ts"
@@ -18,6 +19,7 @@ export interface QueueSize {
   readonly bytes: number
   /** Undefined while a client is connected. Such a queue comes last, and always keeps its base capacity. */
   readonly absentMillis: number | undefined
+  readonly tenant?: string | undefined
 }
 
 export interface EvictionLimits {
@@ -43,6 +45,27 @@ const baseBytesOf = ({ bytes, messages }: QueueSize): number => bytes * Math.min
 
 export const planEviction = <Queue extends QueueSize>(
   queues: ReadonlyArray<Queue>,
+  limits: EvictionLimits
+): EvictionPlan<Queue> => {
+  if (queues.every(({ tenant }) => tenant === undefined)) return planWithin(queues, limits)
+  const groups = [...Map.groupBy(queues, ({ tenant }) => tenant).values()]
+  const baseBytes = (own: ReadonlyArray<Queue>) =>
+    sumOf(own, (one) => one.absentMillis === undefined ? 0 : baseBytesOf(one))
+  const protectedBytes = levelOf(Float64Array.from(groups, baseBytes), limits.protectedBytes)
+  const planFor = (own: ReadonlyArray<Queue>, wantedBytes: number) =>
+    planWithin(own, { ...limits, protectedBytes, wantedBytes })
+  const claims = groups.map((own) => ({ own, bytes: planFor(own, 0).evictableBytes }))
+  const evictableBytes = sumOf(claims, ({ bytes }) => bytes)
+  const level = levelOf(
+    Float64Array.from(claims, ({ bytes }) => bytes),
+    Math.max(0, evictableBytes - limits.wantedBytes)
+  )
+  const counts = claims.flatMap(({ bytes, own }) => bytes > level ? [...planFor(own, bytes - level).counts] : [])
+  return { counts: new Map(counts), evictableBytes }
+}
+
+const planWithin = <Queue extends QueueSize>(
+  queues: ReadonlyArray<Queue>,
   { bytesOfOne, protectedBytes, wantedBytes }: EvictionLimits
 ): EvictionPlan<Queue> => {
   const absent = queues.filter(({ absentMillis }) => absentMillis !== undefined)
@@ -58,7 +81,7 @@ export const planEviction = <Queue extends QueueSize>(
     Math.max(0, queue.bytes - Math.max(floor, level / weight))
 
   let [low, high] = [0, claims.reduce((most, { queue, weight }) => Math.max(most, queue.bytes * weight), 0)]
-  for (let step = 0; step < searchSteps; step++) {
+  for (let step = 0; wantedBytes > 0 && step < searchSteps; step++) {
     const middle = (low + high) / 2
     if (sumOf(claims, lossAt(middle)) > wantedBytes) low = middle
     else high = middle

@@ -3,7 +3,7 @@
 // the session is durable.
 import type { Settings } from "../../config/Settings.ts"
 import { limitAlertOf } from "../../ledger/limitAlertOf.ts"
-import type { Owner } from "../../ledger/Owner.ts"
+import { type Owner, shownOwner } from "../../ledger/Owner.ts"
 import { clientLimit } from "../../metrics/generalAlerts.ts"
 import type { StreamRequest, Subscribe, SubscriptionRequest, Unsubscribe } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
@@ -302,8 +302,8 @@ const refuseAtLimit = (
   counters.quota_exceeded_total++
   log.warning(
     "subscription refused: too many",
-    { client_id: clientId, topic_filter: topic, limit, owner },
-    limitAlertOf(owner)
+    { client_id: clientId, topic_filter: topic, limit, owner: shownOwner(owner) },
+    limitAlertOf(owner, limit)
   )
   log.history.record(clientId, { event: "subscription_denied", topic, by: limit, reason: "too many subscriptions" })
   return ReasonCode.QuotaExceeded

@@ -7,6 +7,7 @@ import {
   curveKind,
   deviceRecordKind,
   notificationLogKind,
+  usageStoreKind,
   watchedTopicsKind,
   watchStateKind
 } from "../StoredState.ts"
@@ -18,6 +19,7 @@ const aboutTheNode = [
   watchStateKind,
   watchedTopicsKind,
   curveKind,
+  usageStoreKind,
   notificationLogKind,
   alertRecordKind,
   deviceRecordKind

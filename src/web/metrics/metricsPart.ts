@@ -5,6 +5,7 @@ import { Effect } from "effect"
 import type { HttpSettings, Settings } from "../../config/Settings.ts"
 import { comesFromElsewhere } from "../../http/forwardedClient.ts"
 import type { ProcessMetrics } from "../../manage/metrics/api.ts"
+import { closedToTenants } from "../../manage/Principal.ts"
 import { type ManagedNode, nodeName } from "../../manage/server/ManagedNode.ts"
 import { askMembers, askWorkers } from "../../manage/server/OtherNodes.ts"
 import { recordersOf } from "../../manage/server/recorders.ts"
@@ -85,6 +86,7 @@ const refusalOf = async (asked: SiteRequest, http: HttpSettings): Promise<Respon
   if (!asked.request.headers.has("authorization") && isOpenFor(asked, http)) return undefined
   const principal = await asked.principal()
   if (principal instanceof Response) return principal
+  if (principal.tenant !== undefined) return errorResponse(403, "Forbidden", closedToTenants)
   if (principal.role === "administrator" || principal.role === "viewer") return undefined
   return errorResponse(
     403,

@@ -12,8 +12,15 @@ import { addressLimit } from "../../../src/listener/alerts.ts"
 import { settingsWarning } from "../../../src/manage/config/alerts.ts"
 import { deviceListFull } from "../../../src/manage/devices/alerts.ts"
 import { telemetryFailing } from "../../../src/manage/node/alerts.ts"
-import { clientLimit, harmlessLimit, setupProblem, upkeepFailed } from "../../../src/metrics/generalAlerts.ts"
+import {
+  clientLimit,
+  harmlessLimit,
+  setupProblem,
+  tenantQuota,
+  upkeepFailed
+} from "../../../src/metrics/generalAlerts.ts"
 import { eventually } from "../../support/eventually.ts"
+import { addTenant, loginOf } from "../../tenants/support.ts"
 import type { Cause, Scene } from "../Cause.ts"
 import { addUser, behindProxy, connectFrom, leave, login, openFrom, refusedFrom, withUsers } from "../logins.ts"
 
@@ -144,6 +151,15 @@ export const causes: ReadonlyArray<Cause> = [{
 }, {
   kind: clientLimit,
   cause: atQuota(lan)
+}, {
+  kind: tenantQuota,
+  cause: async ({ start }) => {
+    const inner = await start(withUsers("tenant_quotas.connections = 1"))
+    await addTenant(inner, "acme", ["a"])
+    await connectFrom(inner, internet, { clientId: "one", ...loginOf("acme", "a") })
+    await refusedFrom(inner, internet, { clientId: "two", ...loginOf("acme", "a") })
+    return { subject: "tenant acme", message: /quota exceeded: quotas\.connections/, count: 1 }
+  }
 }, {
   kind: harmlessLimit,
   cause: atQuota(internet)

@@ -16,6 +16,7 @@ import type { HandOvers, StateKind } from "../../../store/StoredState.ts"
 import { commitLastBatches } from "../../Shutdown.ts"
 import { alertHandOver } from "./alertHandOver.ts"
 import { auditHandOver } from "./auditHandOver.ts"
+import { usageHandOver } from "./usageHandOver.ts"
 
 /** A move can bring new state, such as a will. So the kinds get further rounds. */
 const maxRounds = 10
@@ -36,6 +37,7 @@ export class Leaving {
   private readonly started: StartedBroker
   private readonly moveAuditLog: ReturnType<typeof auditHandOver>
   private readonly moveAlerts: ReturnType<typeof alertHandOver>
+  private readonly moveUsage: ReturnType<typeof usageHandOver>
 
   constructor(node: RestoredNode, services: Services, handOvers: HandOvers, started: StartedBroker) {
     this.node = node
@@ -44,6 +46,7 @@ export class Leaving {
     this.started = started
     this.moveAuditLog = auditHandOver(node, started)
     this.moveAlerts = alertHandOver(node, services)
+    this.moveUsage = usageHandOver(node, started)
   }
 
   /** Lists what this node holds. A kind has a reason if it is known that it cannot move. */
@@ -104,6 +107,7 @@ export class Leaving {
       for (let round = 1;; round++) {
         const stuck = yield* this.moveAll(options)
         yield* reconciler.backup.handOver(() => this.receivers(options))
+        yield* this.moveUsage(() => this.receivers(options))
         // The moves can lose messages too.
         yield* this.moveAlerts(() => this.receivers(options))
         if (yield* this.inTurn(() => this.conclude(options, (kind) => round === maxRounds || stuck.has(kind)))) break

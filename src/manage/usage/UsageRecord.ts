@@ -1,0 +1,87 @@
+// The usage of one tenant on one day, as one process has counted it, and the sum of such records. Pure.
+// Invariant: only one process ever changes a record, and its values are absolute. So a copy never counts twice.
+import type { TenantKey } from "../../config/tenantNames.ts"
+import { noTraffic, type Traffic } from "../../ledger/TenantTraffic.ts"
+import { getOrInsert, sumOf } from "../../std/collections.ts"
+import { tryOr } from "../../std/errors.ts"
+
+/** A date in UTC, as in "2026-03-31". */
+export type Day = string
+
+export interface UsageRecord extends Traffic {
+  /** "DAY TENANT-KEY RUN". The run is random. */
+  readonly key: string
+  /** The id of the store that the process used. It outlives restarts and changes of the node's name. */
+  readonly store: string
+  /** The last change, by the broker's clock. */
+  at: number
+  /** The last amounts that the process saw on that day. Each node has all retained messages, and its own of the rest. */
+  held_bytes: number
+  retained_bytes: number
+}
+
+export const dayMillis = 86_400_000
+
+export const dayOf = (systemTime: number): Day => new Date(systemTime).toISOString().slice(0, 10)
+
+export const isDay = (text: string): boolean =>
+  /^\d{4}-\d\d-\d\d$/.test(text) && !Number.isNaN(Date.parse(text)) && dayOf(Date.parse(text)) === text
+
+export const dayOfKey = (key: string): Day => key.slice(0, 10)
+
+const tenantOfKey = (key: string) => key.slice(11, key.lastIndexOf(" ")) as TenantKey
+
+export const trafficSums = ["messages_in", "messages_out", "bytes_in", "bytes_out", "connects"] as const
+
+export const addTraffic = (to: Traffic, more: Traffic): void => {
+  for (const name of trafficSums) to[name] += more[name]
+  to.peak_connections = Math.max(to.peak_connections, more.peak_connections)
+}
+
+/** The stored form is a JSON list of the store's id and these numbers. Later releases may append more. */
+const numbers = ["at", ...trafficSums, "peak_connections", "held_bytes", "retained_bytes"] as const
+
+export const emptyRecord = (key: string, store: string): UsageRecord => ({
+  key,
+  store,
+  at: 0,
+  ...noTraffic(),
+  held_bytes: 0,
+  retained_bytes: 0
+})
+
+export const encodeUsage = (record: UsageRecord): Uint8Array =>
+  Buffer.from(JSON.stringify([record.store, ...numbers.map((name) => record[name])]))
+
+export const decodeUsage = (key: string, value: Uint8Array): UsageRecord | undefined => {
+  const list: unknown = tryOr(() => JSON.parse(Buffer.from(value).toString()), undefined)
+  if (!Array.isArray(list) || typeof list[0] !== "string") return undefined
+  const record = emptyRecord(key, list[0])
+  for (const [index, name] of numbers.entries()) record[name] = list[index + 1]
+  return numbers.every((name) => Number.isFinite(record[name])) ? record : undefined
+}
+
+const latestOfEach = (records: ReadonlyArray<UsageRecord>, by: "key" | "store"): ReadonlyArray<UsageRecord> =>
+  Array.from(
+    Map.groupBy(records, (record) => record[by]).values(),
+    (same) => same.reduce((one, other) => other.at > one.at ? other : one)
+  )
+
+export interface DailyUsage extends Traffic {
+  readonly stored_bytes: number
+}
+
+/** Adds up the records of one day from all nodes. */
+export const sumsByTenant = (records: ReadonlyArray<UsageRecord>): ReadonlyMap<TenantKey, DailyUsage> => {
+  const byTenant = new Map<TenantKey, Array<UsageRecord>>()
+  for (const record of latestOfEach(records, "key")) {
+    getOrInsert(byTenant, tenantOfKey(record.key), () => []).push(record)
+  }
+  return new Map(Array.from(byTenant, ([tenant, own]) => {
+    const traffic = noTraffic()
+    for (const record of own) addTraffic(traffic, record)
+    const last = latestOfEach(own, "store")
+    const retained = Math.max(...last.map(({ retained_bytes }) => retained_bytes))
+    return [tenant, { ...traffic, stored_bytes: retained + sumOf(last, ({ held_bytes }) => held_bytes) }]
+  }))
+}
