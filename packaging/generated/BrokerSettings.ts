@@ -222,6 +222,8 @@ export interface BrokerSettings {
     readonly client_certificate?: "off" | "optional" | "required" | undefined
     /** Takes the user name or the client id from the certificate: "user_name_cn", "user_name_dn", "user_name_san", "client_id_cn", "client_id_dn" or "client_id_san". CN is the common name, and DN the whole subject. SAN is an alternative name with its kind, such as "DNS:pump-7.example.com". It takes precedence over the name in CONNECT. "none" = the name is not used. */
     readonly certificate_as?: "none" | "user_name_cn" | "user_name_dn" | "user_name_san" | "client_id_cn" | "client_id_dn" | "client_id_san" | undefined
+    /** Takes the client's tenant from the subject of its certificate: "o" (organization) or "ou" (organizational unit). A certificate with none or several of them is rejected. "none" = they are not used. */
+    readonly certificate_tenant?: "none" | "o" | "ou" | undefined
     /** The accepted TLS versions: "1.2" and "1.3". */
     readonly tls_versions?: ReadonlyArray<string> | undefined
     /** The ciphers of TLS 1.2, as a list for OpenSSL; "" = the runtime's default. */
@@ -666,6 +668,12 @@ export interface BrokerSettings {
     readonly claim_client_id?: string | undefined
     /** The claim with the user name. It replaces the name that the client sends. "" = the client has no user name, because nothing has checked the one that it sends. */
     readonly claim_user_name?: string | undefined
+    /** The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no tenant or with several is rejected. */
+    readonly claim_tenant?: string | undefined
+    /** The tenants that claim_tenant may name, or "*" for all. Empty = all, which is an error if several issuers name tenants. */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
+    /** The tenant of all clients of this issuer, in place of claim_tenant. "" = none. */
+    readonly tenant?: string | undefined
     /** The claim that is true for superusers. */
     readonly claim_superuser?: string | undefined
     /** The claim with access rules for this client. They are asked before all other rules (docs/reference/access-rules.md). If they are invalid, the token is rejected. A token without the claim raises an alert, unless "?" follows the name. */
@@ -717,6 +725,12 @@ export interface BrokerSettings {
     readonly claim_client_id?: string | undefined
     /** The claim with the user name. It replaces the name that the client sends. "" = the client has no user name, because nothing has checked the one that it sends. */
     readonly claim_user_name?: string | undefined
+    /** The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no tenant or with several is rejected. */
+    readonly claim_tenant?: string | undefined
+    /** The tenants that claim_tenant may name, or "*" for all. Empty = all, which is an error if several issuers name tenants. */
+    readonly allowed_tenants?: ReadonlyArray<string> | undefined
+    /** The tenant of all clients of this issuer, in place of claim_tenant. "" = none. */
+    readonly tenant?: string | undefined
     /** The claim that is true for superusers. */
     readonly claim_superuser?: string | undefined
     /** The claim with access rules for this client. They are asked before all other rules (docs/reference/access-rules.md). If they are invalid, the token is rejected. A token without the claim raises an alert, unless "?" follows the name. */
@@ -734,6 +748,8 @@ export interface BrokerSettings {
     readonly auth_req_method?: "post" | "get" | "json" | undefined
     /** The names and values of the parameters. */
     readonly auth_req_params?: string | undefined
+    /** The field of the JSON response with the client's tenant, such as "tenant"; "" = none. A client is rejected if the response names no tenant or several. */
+    readonly tenant_field?: string | undefined
     /** The URL that tells whether a client is a superuser. Sent after an "allow". 200 = the client is a superuser, 4xx = it is not. "" = no request. */
     readonly super_req?: string | undefined
     /** How the superuser request is sent: as in auth_req_method. */
@@ -835,6 +851,8 @@ export interface BrokerSettings {
     readonly auth_query?: string | undefined
     /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
     readonly password_hash?: string | undefined
+    /** The column of auth_query with the client's tenant; "" = none. A client is rejected if the column is missing or empty, or if the rows name several tenants. */
+    readonly tenant_column?: string | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
     /** The query for the access rules of a client. For { type = "postgres" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
@@ -876,6 +894,8 @@ export interface BrokerSettings {
     readonly auth_query?: string | undefined
     /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
     readonly password_hash?: string | undefined
+    /** The column of auth_query with the client's tenant; "" = none. A client is rejected if the column is missing or empty, or if the rows name several tenants. */
+    readonly tenant_column?: string | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
     /** The query for the access rules of a client. For { type = "mysql" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns allow (1, 0), ipaddr, username ("$all" means everyone), clientid, access (1 subscribe, 2 publish, 3 both) and topic ("eq a/#" means exactly this text). "" = this query: select allow, ipaddr, username, clientid, access, topic from mqtt_acl where ipaddr = '%a' or username = '%u' or username = '$all' or clientid = '%c' order by id The first matching row decides. */
@@ -917,6 +937,8 @@ export interface BrokerSettings {
     readonly auth_cmd?: string | undefined
     /** The format of the stored password: as in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt". */
     readonly password_hash?: string | undefined
+    /** The command for the client's tenant, such as "HGET mqtt_user:%u tenant"; "" = none. A client is rejected if the response names no tenant or several. */
+    readonly tenant_cmd?: string | undefined
     /** The command that tells whether a client is a superuser. Sent after the correct password. 1 = the client is a superuser. "" = no request. */
     readonly super_cmd?: string | undefined
     /** The command for the access rules of a client. For { type = "redis" } in authorization.sources. Sent once, when a client first publishes or subscribes. Returns a hash of topics, each with 1 (subscribe), 2 (publish) or 3 (both). */
@@ -964,6 +986,8 @@ export interface BrokerSettings {
     readonly bind_dn?: string | undefined
     /** The attribute of the found entry that becomes the user name. The directory may accept "BOB" for "bob", but access rules do not. "" = the attribute that search_filter compares with %u. */
     readonly user_name_attribute?: string | undefined
+    /** The attribute of the user's entry with its tenant, such as "o"; "" = none. A client is rejected if it has no value or several. Choose one that users cannot change. */
+    readonly tenant_attribute?: string | undefined
     /** The entry of a group (member, uniqueMember) whose members are superusers. "" = none. */
     readonly super_group?: string | undefined
   } | undefined
@@ -1305,6 +1329,8 @@ export interface BrokerSettings {
     readonly create_at_login?: boolean | undefined
     /** Logins create tenants only while there are fewer tenants than this, 0 to 1,000,000. Above it: CONNACK 0x97 (3.x: 3), and an alert. */
     readonly create_up_to?: number | undefined
+    /** The listeners on which onConnect of a plugin names the tenant of each client whose login has none. A client for which no plugin names one is refused. */
+    readonly from_plugins?: ReadonlyArray<string> | undefined
   } | undefined
   /** The daily usage of tenants, for billing: `emqttd ctl usage` (docs/reference/tenants.md). */
   readonly usage?: {

@@ -151,3 +151,23 @@ export const revokedOnPurpose: NoAlert = {
   because: "The operator has changed who may connect. A client that retries in vain raises an alert.",
   counters: ["connections_revoked_total"]
 }
+
+export const tenantsCreated: AlertKind = {
+  name: "tenants_created",
+  severity: "info",
+  title: "Logins have created tenants",
+  advice: "Check that they are your customers: emqttd ctl tenants list --sort created_at",
+  manual: "docs/reference/tenants.md#create-tenants-at-their-first-login",
+  ends: 86_400_000,
+  concern: "settings"
+}
+
+export const tenantNotCreated: AlertKind = {
+  name: "tenant_not_created",
+  severity: "warning",
+  title: "A login could not create its tenant",
+  advice: "Change the setting that the message names, or add the tenant with: emqttd ctl tenants add",
+  manual: "docs/reference/tenants.md#create-tenants-at-their-first-login",
+  ends: fiveMinutes,
+  concern: "limit"
+}

@@ -58,6 +58,9 @@ const errorsOfOne = (listener: ListenerSettings, settings: Settings): ReadonlyAr
       )
     }
   }
+  if (listener.certificateTenant !== "none" && listener.clientCertificate === "off") {
+    error("certificate_tenant", `needs client_certificate = "optional" or "required"`)
+  }
   if (listener.certificateAs !== "none" && listener.clientCertificate === "off") {
     error("certificate_as", `needs client_certificate = "optional" or "required"`)
   }

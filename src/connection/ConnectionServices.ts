@@ -75,9 +75,9 @@ export const outletFor = (
 export interface ClientHooks {
   /**
    * Calls `done` once, now or later. The returned function takes a client out of the queue, if it still waits there.
-   * Null: no plugin has this hook.
+   * `tenant` is the name that a plugin has returned. Null: no plugin has this hook.
    */
-  connecting: ((client: Subject, done: (refusal: Refusal | undefined) => void) => () => void) | null
+  connecting: ((client: Subject, done: (refusal: Refusal | undefined, tenant?: string) => void) => () => void) | null
   /** Null: no plugin has this hook. */
   subscribing: SubscribingHook | null
   /** The list of devices sets this at the start. */

@@ -243,9 +243,9 @@ const disconnected = (connection: Logged, { because, reason, reasonCode }: Endin
 }
 
 /** `wasIn`: the connection had a session. */
-const closed = ({ clientId, services: { bans, counters } }: Logged, wasIn: boolean): void => {
+const closed = ({ clientId, services: { bans, counters }, subject }: Logged, wasIn: boolean): void => {
   counters.connections_closed_total++
-  if (wasIn) bans.disconnected(clientId)
+  if (wasIn) bans.disconnected(clientId, subject.tenant)
 }
 
 /** When the broker stops, its own log line is enough. Lines for all clients would add nothing. */

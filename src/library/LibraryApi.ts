@@ -35,8 +35,15 @@ export interface Credentials {
   readonly certificateName: string | undefined
 }
 
-/** True lets the client in under the user name that it has given. A superuser skips `authorize` and all access rules. */
-export type Admission = boolean | undefined | { readonly userName: string; readonly superuser?: boolean }
+/**
+ * True lets the client in under the user name that it has given. A superuser skips `authorize` and all access rules.
+ * With `tenant`, the client belongs to that tenant.
+ */
+export type Admission = boolean | undefined | {
+  readonly userName: string
+  readonly superuser?: boolean
+  readonly tenant?: string
+}
 
 export interface AccessRequest extends Client {
   readonly action: "publish" | "subscribe"

@@ -11,6 +11,7 @@ import {
 } from "../access/authentication/Authenticator.ts"
 import { type AskedSource, awaited, type FetchedDecision, type RuleQuestion } from "../access/rules/AskedRules.ts"
 import type { Decision, Subject } from "../access/rules/Rule.ts"
+import { withTenant } from "../access/tenants/namedTenant.ts"
 import { ReasonCode } from "../mqtt/ReasonCode.ts"
 import { withOwnBytes } from "../plugin/batch.ts"
 import { type MessageInput, type Outcome, pass } from "../plugin/calls.ts"
@@ -63,9 +64,12 @@ const resultOf = (result: unknown, claims: Claims): AuthResult => {
     const reasonCode = claims.userName === undefined ? ReasonCode.NotAuthorized : ReasonCode.BadUserNameOrPassword
     return deny(reasonCode, "authenticate has returned false")
   }
-  const { superuser = false, userName, ...others } = Predicate.isObject(result) ? result : {}
+  const fields = Predicate.isObject(result) ? result : {}
+  const { superuser = false, tenant, userName, ...others } = fields
   if (typeof userName === "string" && typeof superuser === "boolean" && Object.keys(others).length === 0) {
-    return { ...allow, userName, superuser }
+    // A look-up that has found nothing must not make the client one of the operator.
+    if (!("tenant" in fields)) return { ...allow, userName, superuser }
+    return withTenant({ ...allow, userName, superuser }, [tenant], "authenticate", undefined)
   }
   throw new TypeError(`it has returned ${kindOf(result)} instead of true, false, undefined or { userName, superuser }`)
 }

@@ -395,7 +395,8 @@ const looseKeys: ReadonlySet<string> = new Set<keyof ListenerSettings>([
   "mountResponseTopic",
   "zone",
   "authentication",
-  "certificateAs"
+  "certificateAs",
+  "certificateTenant"
 ])
 
 const tied = (settings: ListenerSettings): string =>

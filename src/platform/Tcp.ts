@@ -17,6 +17,11 @@ export interface PeerNames {
   readonly distinguishedName: string | undefined
   /** One subject alternative name, such as "DNS:pump-7.example.com". Its prefix keeps it apart from common names. */
   readonly alternativeName?: string | undefined
+  /** The O and the OU of the subject. Null if it has several. */
+  readonly organization?: string | null
+  readonly unit?: string | null
+  /** Set if the broker has issued the certificate for the tenant that `organization` names. */
+  readonly tenantGeneration?: number
   /** Issuer and serial number, see revocation.ts. */
   readonly id: string
 }

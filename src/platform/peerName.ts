@@ -6,11 +6,16 @@ import { runtime } from "./runtimeName.ts"
 import type { PeerNames } from "./Tcp.ts"
 
 interface Attribute {
-  readonly isCommonName: boolean
+  /** The object identifier, in hexadecimal digits. */
+  readonly type: string
   readonly value: string
 }
 
-const commonNameType = Buffer.from("550403", "hex")
+const types = { commonName: "550403", organization: "55040a", unit: "55040b", qualifier: "55042e" }
+
+/** The dnQualifier in the certificate of a tenant's client. The generation of the tenant follows. */
+export const tenantQualifier = "emqttd tenant "
+
 const bmpString = 0x1e
 const t61String = 0x14
 
@@ -28,8 +33,7 @@ const attributesOf = (der: Uint8Array): ReadonlyArray<Attribute> => {
     [...elementsIn(der, set)].flatMap((pair) => {
       const [type, value] = elementsIn(der, pair)
       if (type === undefined || value === undefined) return []
-      const isCommonName = commonNameType.equals(der.subarray(type.content, type.end))
-      return [{ isCommonName, value: textOf(der, value) }]
+      return [{ type: Buffer.from(der.subarray(type.content, type.end)).toString("hex"), value: textOf(der, value) }]
     })
   )
 }
@@ -64,15 +68,29 @@ const alternativeNameOf = (der: Uint8Array): string | undefined => {
   return undefined
 }
 
+/** Only the fields that the subject has, because each connection keeps them. */
+const tenantNamesOf = (attributes: ReadonlyArray<Attribute>): Partial<PeerNames> => {
+  const valuesOf = (wanted: string) => attributes.flatMap(({ type, value }) => type === wanted ? [value] : [])
+  const [organization, ...organizations] = valuesOf(types.organization)
+  const [unit, ...units] = valuesOf(types.unit)
+  const qualifier = valuesOf(types.qualifier).find((value) => value.startsWith(tenantQualifier))
+  return {
+    ...organization !== undefined && { organization: organizations.length === 0 ? organization : null },
+    ...unit !== undefined && { unit: units.length === 0 ? unit : null },
+    ...qualifier !== undefined && { tenantGeneration: Number(qualifier.slice(tenantQualifier.length)) }
+  }
+}
+
 export const peerNameOf = ({ raw, subject }: X509Certificate): PeerNames | undefined => {
   try {
     const attributes = attributesOf(raw)
     return {
-      commonName: attributes.find(({ isCommonName }) => isCommonName)?.value,
+      commonName: attributes.find(({ type }) => type === types.commonName)?.value,
       // The runtime gives `undefined` for an empty subject.
       distinguishedName: distinguishedNameOf(subject ?? "", attributes),
       alternativeName: alternativeNameOf(raw),
-      id: certificateId(raw)
+      id: certificateId(raw),
+      ...tenantNamesOf(attributes)
     }
   } catch {
     return undefined

@@ -45,6 +45,7 @@ export type Verdict = Exclude<Outcome, { readonly _tag: "Failed" | "Late" }> & {
 
 const results: { readonly [Tag in Outcome["_tag"]]: PluginResult } = {
   Pass: "passed",
+  Tenant: "passed",
   Change: "changed",
   Drop: "dropped",
   Refuse: "refused",

@@ -170,6 +170,7 @@ export class MessagePipeline implements MessageHooks {
   private apply(plugin: HostedPlugin, message: Message, verdict: Verdict): HookResult {
     switch (verdict._tag) {
       case "Pass":
+      case "Tenant":
         return message
       case "Drop":
         if (verdict.isFailure === true) this.parts.lost(plugin.parts.name, message)

@@ -14,8 +14,11 @@ export interface Plugin {
   readonly hooks: {
     /** Called before anybody gets the message. Its publisher waits for the result. */
     readonly onMessage?: (message: Message, context: Context) => Result<MessageResult>
-    /** Called when the broker knows who the client is. The client waits for the result. */
-    readonly onConnect?: (client: Client, context: Context) => Result<Refusal | undefined | void>
+    /** Called when the broker knows who the client is. The client waits for the result, which may name its tenant. */
+    readonly onConnect?: (
+      client: Client,
+      context: Context
+    ) => Result<Refusal | { readonly tenant: string } | undefined | void>
     /** Called for each topic filter that the access rules allow. The client waits for the result. */
     readonly onSubscribe?: (subscription: Subscription, context: Context) => Result<Refusal | undefined | void>
   }

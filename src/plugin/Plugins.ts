@@ -256,14 +256,14 @@ export class Plugins implements Extension {
   private askInTurn(
     plugins: ReadonlyArray<HostedPlugin>,
     client: Subject,
-    done: (refusal: Refusal | undefined) => void
+    done: (refusal: Refusal | undefined, tenant?: string) => void
   ): () => void {
     return this.connects.enter({
       applicant: applicantOf(client, loginWaitMillis(this.settings.authentication.timeoutMillis)),
       begin: (finish) =>
-        askEach(plugins, client, { hook: "onConnect", input: clientOf(client) }, (refused, plugin) => {
+        askEach(plugins, client, { hook: "onConnect", input: clientOf(client) }, (refused, plugin, tenant) => {
           finish()
-          done(refused === undefined ? undefined : refusalOf(refused, plugin))
+          done(refused === undefined ? undefined : refusalOf(refused, plugin), tenant)
         }),
       refuse: () => done(tooBusy)
     })
@@ -316,18 +316,21 @@ const clientOf = ({ address = "", clientId, listener = "", tenant, userName }: S
   listener
 })
 
-/** `done` gets the refusal and the name of the plugin. */
+/** `done` gets the refusal and the name of the plugin. `tenant` is the one that an earlier plugin has named. */
 const askEach = (
   plugins: ReadonlyArray<HostedPlugin>,
   client: Subject,
   question: HookCall,
-  done: (refused: Refused | undefined, plugin: string) => void
+  done: (refused: Refused | undefined, plugin: string, tenant?: string) => void,
+  tenant?: string
 ): void => {
   const [plugin, ...others] = plugins
-  if (plugin === undefined) return done(undefined, "")
+  if (plugin === undefined) return done(undefined, "", tenant)
   plugin.ask(question, client, (verdict) => {
     if (verdict._tag === "Refuse") return done(verdict, plugin.parts.name)
-    askEach(others, client, question, done)
+    const named = verdict._tag === "Tenant" ? verdict.name : tenant
+    if (named === (tenant ?? named)) return askEach(others, client, question, done, named)
+    done({ _tag: "Refuse", reason: "the plugins name different tenants", reasonCode: undefined }, plugin.parts.name)
   })
 }
 

@@ -26,6 +26,8 @@ export interface Change extends MessageChange {
 export type Outcome =
   | { readonly _tag: "Pass" }
   | { readonly _tag: "Drop" }
+  /** `onConnect` lets the client in, and names its tenant. */
+  | { readonly _tag: "Tenant"; readonly name: string }
   | { readonly _tag: "Change"; readonly change: Change }
   | { readonly _tag: "Refuse"; readonly reason: string; readonly reasonCode: number | undefined }
   /** The plugin threw, ended, or returned an invalid result. */

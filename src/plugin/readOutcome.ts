@@ -55,9 +55,16 @@ export const readOutcome = (hook: Hook, result: unknown, message?: MessageInput)
   if (hook === "onMessage" && result === "drop") return { _tag: "Drop" }
   if (!isFields(result)) return failed(`${hook} has returned ${shown(result)}, which has no meaning`)
   if ("refuse" in result) return readRefusal(hook, result)
+  if (hook === "onConnect" && "tenant" in result) {
+    const { tenant: name } = result
+    // A failure could let the client in without a tenant.
+    return typeof name === "string" ? { _tag: "Tenant", name } : noTenant
+  }
   if (hook !== "onMessage") return failed(`${hook} has returned an object without "refuse"`)
   return readChange(result, message)
 }
+
+const noTenant: Outcome = { _tag: "Refuse", reason: "the login names no valid tenant", reasonCode: undefined }
 
 const readRefusal = (hook: Hook, { reasonCode, refuse }: Fields): Outcome => {
   const isCode = Number.isInteger(reasonCode) && Number(reasonCode) >= 0x80 && Number(reasonCode) <= 0xff

@@ -5,6 +5,7 @@
 import { Effect } from "effect"
 import { createHmac, randomBytes } from "node:crypto"
 import type { AuthenticationSettings } from "../../config/Settings.ts"
+import { shortUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { increment } from "../../std/collections.ts"
 import { authenticatorFailing, strangersRefused } from "../alerts.ts"
 import type { AuthUsersSettings } from "../authenticators/users/declaration.ts"
@@ -18,6 +19,7 @@ import { invariant } from "../../std/invariant.ts"
 import { TtlCache } from "../../std/TtlCache.ts"
 import type { Subject } from "../rules/Rule.ts"
 import type { Scram } from "../scram/Scram.ts"
+import { isNamedByAuthenticator, type TenantGate } from "../tenants/TenantGate.ts"
 import { applicantOf, CurrentApplicant, loginWaitMillis } from "../whenAdmitted.ts"
 import {
   type AdmittedClient,
@@ -163,9 +165,25 @@ export class Authentication {
    * one.
    */
   stillAllows(by: string, who: AdmittedClient): boolean {
+    const { tenant, userName } = who
+    // Only the store has qualified names.
+    const asKnown = tenant && userName && by !== "users" ? { ...who, userName: shortUserName(userName, tenant) } : who
+    const authenticator = this.successorOf(by)
+    return authenticator !== undefined && authenticator.stillAllows?.(asKnown) !== false
+  }
+
+  /** False if the authenticator of a connected client would now name another tenant, or find it in another way. */
+  keepsTenant(client: Subject): boolean {
+    const authenticator = this.successorOf(client.by ?? "")
+    if (authenticator === undefined) return true
+    const named = isNamedByAuthenticator(client) ? client : undefined
+    return authenticator.keepsTenant?.(named?.tenant && tenantNameOf(named.tenant), client) ??
+      authenticator.tenantSource === named?.tenantSource
+  }
+
+  private successorOf(by: string): Authenticator | undefined {
     const type = typeOf(by)
-    const authenticator = this.authenticators.find(({ name }) => typeOf(name) === type)
-    return authenticator !== undefined && authenticator.stillAllows?.(who) !== false
+    return this.authenticators.find(({ name }) => typeOf(name) === type)
   }
 
   get verifiesTokens(): boolean {
@@ -183,7 +201,7 @@ export class Authentication {
     const first = this.askFrom(0, credentials)
     if (first._tag === "Asked") return this.await(first, credentials, done)
     // A chain with a cacheable authenticator may have computed a cheap hash.
-    if (first._tag === "Deny" && (this.cacheable.size > 0 || first.isCostly === true)) {
+    if (first._tag === "Deny" && ((this.cacheable.size > 0 && first.by !== "anonymous") || first.isCostly === true)) {
       this.rememberRefusal(credentials, first)
     }
     return this.conclude(credentials, first)
@@ -277,7 +295,8 @@ export class Authentication {
     let ignored = earlier
     for (let i = index; i < this.authenticators.length; i++) {
       const authenticator = this.authenticators[i]
-      if (authenticator === undefined || this.maySkip(i, credentials)) continue
+      if (authenticator === undefined || authenticator.concerns?.(credentials) === false) continue
+      if (this.maySkip(i, credentials)) continue
       const result = this.check(authenticator, i, credentials)
       if (Effect.isEffect(result)) return { _tag: "Asked", index: i, result, ignored }
       if (result._tag !== "Ignore") return { ...result, by: authenticator.name }
@@ -452,7 +471,9 @@ export interface AuthenticationInForce {
   /** The chains of listeners that have authenticators of their own, by the listener's name. */
   byListener?: ReadonlyMap<string, Authentication>
   /** Refuses a disabled or bound user. It follows the chain, so it holds for each authenticator and cached result. */
-  refusalOfUser?: (client: Pick<Subject, "certificateName" | "clientId" | "userName">) => Refusal | undefined
+  refusalOfUser?: (client: Pick<Subject, "certificateName" | "clientId" | "tenant" | "userName">) => Refusal | undefined
+  /** Gives the clients of these chains their tenants. */
+  tenantGate?: TenantGate
 }
 
 export const chainFor = ({ byListener, chain }: AuthenticationInForce, listener: string): Authentication =>
@@ -484,11 +505,11 @@ export const credentialsKey = (credentials: Credentials): string => {
  */
 export const superuserCheck =
   (authentication: AuthenticationInForce, scram: Scram, userKey: () => AuthUsersSettings["key"]) =>
-  ({ address = "", by, certificateName, clientId, listener = "", superuser, userName }: Subject): boolean => {
+  ({ address = "", by, certificateName, clientId, listener = "", superuser, tenant, userName }: Subject): boolean => {
     if (!superuser) return false
     if (by === undefined) return true
     // SCRAM is not an authenticator of the chain. It uses the users of the authenticator "users".
     if (by.startsWith("SCRAM-")) return scram.isSuperuser((userKey() === "client_id" ? clientId : userName) ?? "")
-    const client = { address, certificateName, clientId, listener, superuser, userName }
+    const client = { address, certificateName, clientId, listener, superuser, tenant, userName }
     return chainFor(authentication, listener).stillAllows(by, client)
   }

@@ -4,7 +4,7 @@ import type { Effect } from "effect"
 import type { TenantKey } from "../../config/tenantNames.ts"
 import { ReasonCode, type RefusalCause } from "../../mqtt/ReasonCode.ts"
 import type { Applicant } from "../../otp/AdmissionQueue.ts"
-import type { RuleFile } from "../rules/Rule.ts"
+import type { RuleFile, Subject } from "../rules/Rule.ts"
 import type { Claims, Signer } from "../tokens/claims.ts"
 import type { PasswordHash } from "./passwords/PasswordHash.ts"
 
@@ -41,6 +41,8 @@ export interface Allow {
   readonly tenant?: string | undefined
   /** Set if the login is stored for one generation of that tenant. */
   readonly tenantKey?: TenantKey | undefined
+  /** That of the authenticator. */
+  readonly tenantSource?: string | undefined
   /** Replaces the client id. Undefined keeps the one that the client gave. */
   readonly clientId?: string | undefined
   /** Access rules for this client alone, from claims of a JWT. They are asked before all other sources. */
@@ -123,6 +125,7 @@ export type AdmittedClient = Pick<Credentials, "clientId" | "userName" | "addres
   readonly alternativeName?: string | undefined
   readonly superuser: boolean
   readonly signer?: Signer | undefined
+  readonly tenant?: TenantKey | undefined
 }
 
 export interface Authenticator {
@@ -132,6 +135,12 @@ export interface Authenticator {
   readonly cacheable: boolean
   /** True if its listeners offer the authentication method "JWT". */
   readonly verifiesTokens?: boolean
+  /** If it names tenants: the settings that decide how, as one text. Its clients are disconnected if the text changes. */
+  readonly tenantSource?: string | undefined
+  /** Replaces that comparison. `tenant` is the name that this authenticator gave to a connected client. */
+  readonly keepsTenant?: (tenant: string | undefined, client: Pick<Subject, "claims" | "signer">) => boolean
+  /** The chain skips the authenticator for a client if this returns false. */
+  readonly concerns?: (credentials: Credentials) => boolean
   /** Returns at once, or with an Effect if it takes time. Never throws. */
   check(credentials: Credentials): AuthResult | Effect.Effect<AuthResult, AuthenticatorFailure>
   /**

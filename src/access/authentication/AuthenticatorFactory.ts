@@ -9,8 +9,10 @@ import type { Authenticator } from "./Authenticator.ts"
 import type { PasswordChecks } from "./passwords/PasswordChecks.ts"
 
 export interface AuthenticatorParts extends BackendHost {
+  /** Returns the tenant that a user name such as "acme/dev1" claims, if there is such a tenant. */
+  readonly claimedTenant?: (userName: string | undefined) => string | undefined
   /** The users in the node's own store. */
-  readonly users: Pick<UserDatabase, "find">
+  readonly users: Pick<UserDatabase, "find"> & Partial<Pick<UserDatabase, "hasChosenPasswords">>
   /** All work on passwords that takes much CPU goes through this. */
   readonly passwords: PasswordChecks
   /** Undefined for a check of settings, which must not change the keys in force. */

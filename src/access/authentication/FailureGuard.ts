@@ -20,7 +20,7 @@ interface Failures {
   pausedUntil: number
 }
 
-type Guesser = Pick<Credentials, "address" | "clientId">
+type Guesser = Pick<Credentials, "address" | "clientId"> & Partial<Pick<Credentials, "userName">>
 
 type Named = "address" | "client_id"
 
@@ -64,9 +64,18 @@ export class FailureGuard {
   private readonly addresses = new FailureTable()
   private readonly clientIds = new FailureTable()
   private limits: FailureLimits
+  private readonly tenantOf: (userName: string | undefined) => string | undefined
 
-  constructor(limits: FailureLimits) {
+  /** `tenantOf` returns the tenant that a user name claims. Each tenant has its own client ids. */
+  constructor(limits: FailureLimits, tenantOf: FailureGuard["tenantOf"] = () => undefined) {
     this.limits = limits
+    this.tenantOf = tenantOf
+  }
+
+  /** No client id has U+0000. */
+  private keyOf({ clientId, userName }: Guesser): string {
+    const tenant = this.tenantOf(userName)
+    return tenant === undefined ? clientId : `${tenant}\0${clientId}`
   }
 
   change(limits: FailureLimits): void {
@@ -78,14 +87,18 @@ export class FailureGuard {
   }
 
   /** Returns whether the address or the client id of this client is paused. Undefined means neither. */
-  pauseOf({ address, clientId }: Guesser, now: number): Named | undefined {
+  pauseOf(guesser: Guesser, now: number): Named | undefined {
     if (this.size === 0) return undefined
+    const { address } = guesser
     if (this.limits.failuresPerAddress > 0 && this.addresses.isPaused(networkKey(address), now)) return "address"
-    return this.limits.failuresPerClientId > 0 && this.clientIds.isPaused(clientId, now) ? "client_id" : undefined
+    return this.limits.failuresPerClientId > 0 && this.clientIds.isPaused(this.keyOf(guesser), now)
+      ? "client_id"
+      : undefined
   }
 
   /** Records a failed guess (its `credentialsKey`) and returns the pauses that begin with it. */
-  failed({ address, clientId }: Guesser, guess: string, now: number): ReadonlyArray<Pause> {
+  failed(guesser: Guesser, guess: string, now: number): ReadonlyArray<Pause> {
+    const { address, clientId } = guesser
     const { limits } = this
     const pauses: Array<Pause> = []
     const short = guess.slice(0, guessLength)
@@ -94,7 +107,8 @@ export class FailureGuard {
       limits.failuresPerAddress > 0 && this.addresses.add(network, short, now, limits.failuresPerAddress, limits)
     ) pauses.push({ by: "address", key: network })
     if (
-      limits.failuresPerClientId > 0 && this.clientIds.add(clientId, short, now, limits.failuresPerClientId, limits)
+      limits.failuresPerClientId > 0 &&
+      this.clientIds.add(this.keyOf(guesser), short, now, limits.failuresPerClientId, limits)
     ) pauses.push({ by: "client_id", key: clientId })
     return pauses
   }
@@ -103,7 +117,7 @@ export class FailureGuard {
    * Forgets the failures for this client id. The failures of its address stay, because other clients may use the same
    * address.
    */
-  succeeded({ clientId }: Credentials): void {
-    if (this.clientIds.entries.size > 0) this.clientIds.entries.delete(clientId)
+  succeeded(credentials: Credentials): void {
+    if (this.clientIds.entries.size > 0) this.clientIds.entries.delete(this.keyOf(credentials))
   }
 }

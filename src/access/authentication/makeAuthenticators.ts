@@ -6,6 +6,7 @@ import { Counters } from "../../metrics/Counters.ts"
 import { EventLog } from "../../metrics/EventLog.ts"
 import { addressRefusal, anonymousAuthenticator } from "../authenticators/anonymousAuthenticator.ts"
 import { authenticatorModules } from "../authenticators/authenticatorModules.ts"
+import { tenantUsersAuthenticator } from "../authenticators/tenantUsersAuthenticator.ts"
 import type { Authenticator, Credentials } from "./Authenticator.ts"
 import type { AuthenticatorFactory, AuthenticatorParts } from "./AuthenticatorFactory.ts"
 import { PasswordChecks } from "./passwords/PasswordChecks.ts"
@@ -63,9 +64,10 @@ export const makeAllAuthenticators = Effect.fn("makeAllAuthenticators")(
         type === "anonymous" ? anonymous(types.length === 1 && first === undefined) : made.get(type) ?? []
       )
     ]
+    const isDefault = settings.authentication.links.every((type) => type === "anonymous") && first === undefined
     return {
       background: [...made.values()].flatMap(({ background }) => background ?? []),
-      common: chain(settings.authentication.links),
+      common: [...isDefault ? tenantUsersAuthenticator(settings, parts) : [], ...chain(settings.authentication.links)],
       byListener: new Map(own.map(({ authentication, name }) => [name, chain(authentication)]))
     }
   }

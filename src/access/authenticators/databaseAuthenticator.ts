@@ -33,6 +33,7 @@ import { type Names, passwordText } from "../backends/placeholders.ts"
 import { rulesOfRows } from "../backends/rulesOfRows.ts"
 import { FetchedSource } from "../rules/FetchedRules.ts"
 import type { Subject } from "../rules/Rule.ts"
+import { withTenant } from "../tenants/namedTenant.ts"
 
 export const namesOf = (credentials: Omit<Credentials, "protocolVersion" | "listener">): Names => ({
   clientId: credentials.clientId,
@@ -60,6 +61,7 @@ export const denyWhenBusy = (result: Effect.Effect<AuthResult, BackendFailure | 
   )
 
 export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, checks: PasswordChecks): Authenticator => {
+  const { tenants } = backend
   let decoy = decoyFor(hash, undefined)
   const verify = (
     form: Exclude<PasswordForm, { readonly _tag: "InQuery" }>,
@@ -73,6 +75,7 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
   return {
     name: backend.name,
     cacheable: true,
+    tenantSource: tenants?.source,
     check: (credentials) => {
       const { password, userName } = credentials
       // The original emqttd does not ask about a client that gives neither a user name nor a password.
@@ -105,7 +108,10 @@ export const databaseAuthenticator = (backend: Backend, hash: PasswordForm, chec
           ...names,
           userName: checkedUserName(credentials, { userName: checked })
         })
-        return { _tag: "Allow", superuser, userName: checked }
+        const allowed = { _tag: "Allow", superuser, userName: checked } as const
+        return tenants === undefined
+          ? allowed
+          : withTenant(allowed, user.tenants ?? [], tenants.setting, tenants.source)
       }))
     }
   }

@@ -18,6 +18,8 @@ export interface UserRow {
   readonly userName: string | null | undefined
   /** The database's spelling of the client id, if the query has found the user by client id. */
   readonly clientId?: string | undefined
+  /** The tenant in each row that was found. */
+  readonly tenants?: ReadonlyArray<unknown>
 }
 
 /**
@@ -66,6 +68,8 @@ export interface Backend {
   readonly checksPassword: boolean
   /** True if the query contains the user name, so it finds the user that the client names. */
   readonly checksUserName: boolean
+  /** Set if the back end names tenants: its setting, and the `tenantSource` of the authenticator. */
+  readonly tenants?: { readonly setting: string; readonly source: string } | undefined
   /** Gives undefined if the database has no such user. */
   findUser(names: Names): Effect.Effect<UserRow | undefined, BackendFailure>
   isSuperuser(names: Names): Effect.Effect<boolean, BackendFailure>

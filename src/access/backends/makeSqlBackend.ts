@@ -30,7 +30,12 @@ export interface SqlConnection<Parameter = string | null> extends DatabaseConnec
 /** A query that is missing is never sent. */
 export type SqlQueries = { readonly [Setting in "auth_query" | "super_query" | "acl_query"]?: SqlTemplate }
 
-const sqlBackend = (name: string, pool: BackendPool<SqlConnection>, queries: SqlQueries, maxRules: number): Backend => {
+const sqlBackend = (
+  name: string,
+  pool: BackendPool<SqlConnection>,
+  queries: SqlQueries,
+  { authQuery, maxRules, tenantColumn }: AuthSqlSettings
+): Backend => {
   const ask = (setting: keyof SqlQueries, names: Names): Effect.Effect<ReadonlyArray<SqlRow>, BackendFailure> => {
     const template = queries[setting]
     if (template === undefined) return Effect.succeed([])
@@ -53,7 +58,18 @@ const sqlBackend = (name: string, pool: BackendPool<SqlConnection>, queries: Sql
     name,
     checksPassword: queries.auth_query?.uses.has("%P") === true,
     checksUserName: queries.auth_query?.uses.has("%u") === true,
-    findUser: (names) => Effect.map(ask("auth_query", names), ([row]) => row && userOf(row)),
+    ...tenantColumn !== "" && {
+      tenants: { setting: `auth_${name}.tenant_column`, source: JSON.stringify([tenantColumn, authQuery]) }
+    },
+    findUser: (names) =>
+      Effect.map(ask("auth_query", names), (rows) => {
+        const user = rows[0] && userOf(rows[0])
+        if (user === undefined || tenantColumn === "") return user
+        return {
+          ...user,
+          tenants: rows.map((row) => Object.hasOwn(row, tenantColumn) ? textOrNull(row[tenantColumn]) : null)
+        }
+      }),
     isSuperuser: (names) => Effect.map(ask("super_query", names), ([row = {}]) => isTrue(Object.values(row)[0])),
     findRules: (names) =>
       Effect.filterOrFail(ask("acl_query", names), (rows) => rows.length <= maxRules, () => tooManyRules)
@@ -109,7 +125,7 @@ export const makeSqlBackend = (
     const open = Effect.flatMap(Effect.promise(load), (connect) => connect(dialect, reach))
     const pool = new BackendPool({ name: dialect, settings, open, host })
     yield* Effect.addFinalizer(() => pool.close)
-    return sqlBackend(dialect, pool, templates, settings.maxRules)
+    return sqlBackend(dialect, pool, templates, settings)
   })
 
 const userNameColumn = "emqttd_user_name"

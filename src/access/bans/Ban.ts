@@ -1,5 +1,7 @@
 // A ban, and its record in the store. Plain data. Every address has only one written form, so it can be banned only
 // once and its ban can be found again.
+import { sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
+import { isTenantKey, type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import { tryOr } from "../../std/errors.ts"
 import { latestTime } from "../latestTime.ts"
 import { AddressRange } from "../rules/AddressRange.ts"
@@ -19,6 +21,16 @@ export interface Ban {
   readonly since: number
   /** The end of the ban in ms since 1970. Infinity means that it never ends. */
   readonly until: number
+}
+
+/** The value of a ban of this client id. Each tenant has its own client ids. */
+export const bannedId = (clientId: string, tenant: TenantKey | undefined): string =>
+  tenant === undefined ? clientId : sessionIdOf(clientId, tenant)
+
+/** The value as operators see it, and the name of its tenant if it has one. */
+export const shownBan = ({ kind, value }: Pick<Ban, "kind" | "value">): { value: string; tenant?: string } => {
+  const tenant = kind === "client_id" ? tenantOfSession(value) : undefined
+  return isTenantKey(tenant) ? { value: shownId(value), tenant: tenantNameOf(tenant) } : { value }
 }
 
 /** Returns the key of the ban's record. No two bans have the same key. */

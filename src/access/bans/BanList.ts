@@ -1,14 +1,16 @@
 // Finds bans by client id, user name or address with a few map look-ups, however many there are. Bans.ts owns the list,
 // stores it and informs the operator.
 // Invariants: a ban that has ended has no effect, even before it is removed. There is at most one ban for each value.
+import type { TenantKey } from "../../config/tenantNames.ts"
 import { getOrInsert } from "../../std/collections.ts"
 import { addressBytes, AddressRange } from "../rules/AddressRange.ts"
-import { type Ban, banKey, type BanKind, maskedBytes } from "./Ban.ts"
+import { type Ban, banKey, type BanKind, bannedId, maskedBytes } from "./Ban.ts"
 
 /** The client to check. Undefined fields are skipped. */
 export interface Banned {
   readonly clientId: string | undefined
   readonly userName: string | undefined
+  readonly tenant?: TenantKey | undefined
   /** The address as the socket reports it. */
   readonly address: string | undefined
 }
@@ -63,9 +65,9 @@ export class BanList {
   }
 
   /** Returns the ban that refuses the client at `now`, or undefined. */
-  find({ address, clientId, userName }: Banned, now: number): Ban | undefined {
+  find({ address, clientId, tenant, userName }: Banned, now: number): Ban | undefined {
     if (this.bans.size === 0) return undefined
-    const byClientId = clientId === undefined ? undefined : this.get("client_id", clientId)
+    const byClientId = clientId === undefined ? undefined : this.get("client_id", bannedId(clientId, tenant))
     if (byClientId !== undefined && now < byClientId.until) return byClientId
     const byUserName = userName === undefined ? undefined : this.get("user_name", userName)
     if (byUserName !== undefined && now < byUserName.until) return byUserName

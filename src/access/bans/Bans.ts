@@ -2,6 +2,7 @@
 // of flapping change them, and the store keeps them. Invariants: each change of the active bans is also given to the
 // store. Their number is bounded. `onBanned` disconnects the clients that a new ban covers, and no others.
 import type { BansSettings } from "../../config/Settings.ts"
+import type { TenantKey } from "../../config/tenantNames.ts"
 import type { Counters } from "../../metrics/Counters.ts"
 import type { EventLog } from "../../metrics/EventLog.ts"
 import { clientLimit, harmlessLimit } from "../../metrics/generalAlerts.ts"
@@ -11,7 +12,7 @@ import { Signal } from "../../std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
-import { type Ban, banKey, type BanKind, banKinds, decodeBan, encodeBan } from "./Ban.ts"
+import { type Ban, banKey, type BanKind, banKinds, bannedId, decodeBan, encodeBan, shownBan } from "./Ban.ts"
 import { BanList, type Banned } from "./BanList.ts"
 
 export const banKind = {
@@ -39,6 +40,12 @@ export interface BansParts {
 /** The time between two removals of ended bans, in ms. A ban ends on time even if it is removed later. */
 const sweepMillis = 10_000
 
+/**
+ * The key of a record that exists while there are tenants, and bans nobody. 0.3.0 ignores the records of tenants, and
+ * would open their topics to everybody. But it cannot read this ban, so it locks itself after a downgrade.
+ */
+const tenantsGuard = "tenants"
+
 export class Bans extends ReplicatedRecords<Ban> {
   readonly list = new BanList()
   readonly onBanned = new Signal<[ban: Ban]>()
@@ -48,6 +55,7 @@ export class Bans extends ReplicatedRecords<Ban> {
   private readonly flapping: Flapping
   private readonly parts: BansParts
   private sweptAt = 0
+  private guardsTenants = false
 
   constructor(settings: BansSettings, parts: BansParts) {
     super(parts.journal, banKind, () => banKind.limit({ bans: this.settings }))
@@ -77,7 +85,7 @@ export class Bans extends ReplicatedRecords<Ban> {
     const ban = this.list.find(who, this.parts.now())
     if (ban === undefined) return undefined
     this.parts.counters.connections_banned_total++
-    return { reasonCode: ReasonCode.Banned, reason: `banned: ${ban.kind} ${ban.value}` }
+    return { reasonCode: ReasonCode.Banned, reason: `banned: ${ban.kind} ${shownBan(ban).value}` }
   }
 
   /** Returns false if there is no room for another ban. The log names `author`. */
@@ -93,21 +101,22 @@ export class Bans extends ReplicatedRecords<Ban> {
     const ban = this.list.delete(kind, value)
     if (ban === undefined) return false
     this.changedIn = this.erase(banKey(ban))
-    this.parts.log.always("info", "ban removed", { kind, value, by })
+    this.parts.log.always("info", "ban removed", { kind, ...shownBan(ban), by })
     return ban.until > this.parts.now()
   }
 
   /** Called when an accepted client has disconnected, for any reason. */
-  disconnected(clientId: string): void {
+  disconnected(clientId: string, tenant?: TenantKey): void {
     if (this.settings.flappingDisconnects === 0) return
     const { counters, log, now } = this.parts
     const at = now()
-    if (!this.flapping.disconnected(clientId, at)) return
+    const value = bannedId(clientId, tenant)
+    if (!this.flapping.disconnected(value, at)) return
     counters.flapping_detected_total++
     const { flappingBanMillis, flappingDisconnects, flappingWindowMillis } = this.settings
     const reason = `${flappingDisconnects} disconnects within ${flappingWindowMillis / 1000} s`
-    const known = this.list.get("client_id", clientId)
-    if (!this.makeRoomFor(banKey({ kind: "client_id", value: clientId }))) {
+    const known = this.list.get("client_id", value)
+    if (!this.makeRoomFor(banKey({ kind: "client_id", value }))) {
       log.warning(
         "flapping client not banned: bans.max_bans is reached",
         { client_id: clientId, reason },
@@ -119,7 +128,7 @@ export class Bans extends ReplicatedRecords<Ban> {
     if (known !== undefined && known.until >= at + flappingBanMillis) return
     this.put({
       kind: "client_id",
-      value: clientId,
+      value,
       reason,
       by: "flapping",
       since: at,
@@ -132,6 +141,25 @@ export class Bans extends ReplicatedRecords<Ban> {
     if (now - this.sweptAt < sweepMillis && now >= this.sweptAt) return
     this.sweptAt = now
     if (this.list.size > 0) this.sweep()
+  }
+
+  /** Writes or deletes the record `tenantsGuard`. */
+  guardTenants(hasTenants: boolean): void {
+    if (this.guardsTenants === hasTenants) return
+    this.guardsTenants = hasTenants
+    const { journal } = this.parts
+    if (hasTenants) journal.putRecord(banKind.name, tenantsGuard, Buffer.from(`{"needs":"0.4.0"}`))
+    else journal.deleteRecord(banKind.name, tenantsGuard)
+  }
+
+  override load(key: string, value: Uint8Array): boolean {
+    return key === tenantsGuard ? this.guardsTenants = true : super.load(key, value)
+  }
+
+  override take(key: string, value: Uint8Array | null): boolean {
+    if (key !== tenantsGuard) return super.take(key, value)
+    this.guardTenants(value !== null)
+    return true
   }
 
   protected override restore(_key: string, ban: Ban): void {
@@ -157,8 +185,8 @@ export class Bans extends ReplicatedRecords<Ban> {
   private put(ban: Ban, by = ban.by): void {
     this.list.put(ban)
     this.changedIn = this.write(banKey(ban), ban)
-    const { kind, reason, until, value } = ban
-    const fields = { kind, value, reason: reason === "" ? undefined : reason, by, until: timeText(until) }
+    const { kind, reason, until } = ban
+    const fields = { kind, ...shownBan(ban), reason: reason === "" ? undefined : reason, by, until: timeText(until) }
     // Clients can cause any number of bans for flapping. So a ban gets its own log line only if an administrator made
     // it.
     if (by === "flapping") this.parts.log.warning("banned", fields, clientLimit)
@@ -168,7 +196,7 @@ export class Bans extends ReplicatedRecords<Ban> {
   private sweep(): void {
     for (const ban of this.list.expire(this.parts.now())) {
       this.changedIn = this.erase(banKey(ban))
-      this.parts.log.info("ban ended", { kind: ban.kind, value: ban.value, by: ban.by })
+      this.parts.log.info("ban ended", { kind: ban.kind, ...shownBan(ban), by: ban.by })
     }
   }
 }

@@ -6,6 +6,7 @@ import { certificateId } from "../../platform/revocation.ts"
 import { Signal } from "../../std/hooks.ts"
 import { jsonCodec, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
+import { StoredTenantKey } from "../tenants/Tenant.ts"
 import { CertificateUses } from "./CertificateUses.ts"
 import type { Rotation } from "./rotations.ts"
 
@@ -18,7 +19,9 @@ const Stored = Schema.Struct({
   serial: Schema.String,
   /** The same as `id` of a `PeerCertificate`. */
   id: Schema.String,
+  /** The common name. For a tenant it is qualified, as in "acme/dev1". */
   name: Schema.String,
+  tenant: Schema.optional(StoredTenantKey),
   key_type: Schema.String,
   issued_at: Schema.Finite,
   expires_at: Schema.Finite,

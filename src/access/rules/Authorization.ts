@@ -83,6 +83,8 @@ export interface InForce {
   authorization: Authorization
   /** Denies the stored wills while the store lacks security records. All other publishers are refused or wait. */
   lock?: Decision | undefined
+  /** True once there has been a tenant (tenants/fence.ts). `authorization` is replaced when this changes. */
+  hasFence?: boolean
 }
 
 export const superuser: Decision = { allowed: true, file: undefined, line: 0, by: "superuser" }

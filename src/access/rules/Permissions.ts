@@ -3,6 +3,7 @@
 // force. The number of remembered results is bounded.
 import { hasWildcard, parseSharedFilter } from "../../mqtt/Topic.ts"
 import { RoleRules } from "../dynamicSecurity/RoleRules.ts"
+import { crossesFence, fenced, hasLoggedIn, isBehindFence } from "../tenants/fence.ts"
 import { type Authorization, type InForce, type RulesInForce, superuser } from "./Authorization.ts"
 import type { Decision, Subject } from "./Rule.ts"
 
@@ -20,6 +21,7 @@ export class Permissions {
   private authorization: Authorization | undefined = undefined
   private rules = noRules
   private conditional = false
+  private isFenced = false
   private cache: Map<string, Decision> | undefined = undefined
   private lastTopic = ""
   private lastDecision: Decision | undefined = undefined
@@ -60,6 +62,18 @@ export class Permissions {
   subscribe(topicFilter: string, qos: number): Decision {
     const { authorization } = this.inForce
     if (this.authorization !== authorization) this.renew(authorization)
+    if (!this.isFenced) return this.decideFilter(authorization, topicFilter, qos)
+    const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
+    if (!crossesFence(filter)) return this.decideFilter(authorization, topicFilter, qos)
+    // As a member of a shared group, it would take messages from the others.
+    if (isBehindFence(filter) || filter !== topicFilter || !authorization.checksMessages) return fenced
+    const decision = this.decideFilter(authorization, topicFilter, qos)
+    if (!decision.allowed) return decision
+    this.checksMessages = true
+    return { ...decision, filtered: true }
+  }
+
+  private decideFilter(authorization: Authorization, topicFilter: string, qos: number): Decision {
     if (this.subject.superuser) return superuser
     const filter = parseSharedFilter(topicFilter)?.filter ?? topicFilter
     for (const rules of this.rules) {
@@ -82,7 +96,10 @@ export class Permissions {
    * first counts as a refusal.
    */
   delivers(topicFilter: string, topic: string, qos: number): boolean {
-    const { allowed, file, filtered } = this.subscribe(topicFilter, qos)
+    const { authorization } = this.inForce
+    if (this.authorization !== authorization) this.renew(authorization)
+    if (this.isFenced && isBehindFence(topic)) return false
+    const { allowed, file, filtered } = this.decideFilter(authorization, topicFilter, qos)
     if (filtered !== true) return allowed
     return this.rules.some((rules) => rules instanceof RoleRules && rules.file === file && rules.receivesAll(topic))
   }
@@ -126,6 +143,7 @@ export class Permissions {
   }
 
   private decide(authorization: Authorization, topic: string, qos: number, retain: boolean): Decision {
+    if (this.isFenced && isBehindFence(topic)) return fenced
     if (this.subject.superuser) return superuser
     for (const rules of this.rules) {
       const decision = rules.publish(topic, qos, retain)
@@ -146,6 +164,7 @@ export class Permissions {
     this.authorization = authorization
     this.rules = this.subject.superuser ? noRules : authorization.rulesFor(this.subject)
     this.conditional = this.rules.some(({ conditional }) => conditional)
+    this.isFenced = this.inForce.hasFence === true && !hasLoggedIn(this.subject)
     this.cache = undefined
     this.lastDecision = undefined
     this.checksMessages = false

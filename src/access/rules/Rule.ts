@@ -1,6 +1,6 @@
 // An access rule as plain data, the same for all file formats. The parsers make rules, RuleSet.ts evaluates them.
 // Every rule has the file and the line that it comes from, so a decision can be traced to it.
-import type { TenantKey } from "../../config/tenantNames.ts"
+import { type TenantKey, tenantNameOf } from "../../config/tenantNames.ts"
 import type { Signer } from "../tokens/claims.ts"
 import type { AddressRange } from "./AddressRange.ts"
 import { claimValues } from "./clientClaims.ts"
@@ -19,6 +19,8 @@ export type Who =
   | { readonly _tag: "Address"; readonly range: AddressRange }
   | { readonly _tag: "Listener"; readonly name: string }
   | { readonly _tag: "CertificateName"; readonly commonName: string }
+  /** The name "*" stands for every tenant. */
+  | { readonly _tag: "Tenant"; readonly name: string }
   /** The claim of the client's token has one of these values. */
   | { readonly _tag: "Claim"; readonly name: string; readonly values: ReadonlySet<string> }
   /** A client without a user name. */
@@ -97,6 +99,8 @@ export interface Subject {
   readonly userName: string | undefined
   /** From the verified login. Undefined for the clients of the operator. */
   readonly tenant?: TenantKey | undefined
+  /** The settings by which it has got its tenant. It is disconnected if they change. */
+  readonly tenantSource?: string | undefined
   /** The address as the socket gives it. */
   readonly address: string | undefined
   readonly listener: string | undefined
@@ -171,6 +175,8 @@ export const concerns = (who: Who, subject: Subject, ifUnknown: boolean): boolea
       return subject.listener === who.name
     case "CertificateName":
       return subject.certificateName === who.commonName
+    case "Tenant":
+      return subject.tenant !== undefined && (who.name === "*" || tenantNameOf(subject.tenant) === who.name)
     case "Claim": {
       const { isUnknown, texts } = claimValues(subject.claims, who.name)
       return texts.some((text) => who.values.has(text)) || (isUnknown && ifUnknown)

@@ -2,6 +2,7 @@
 // certificate are in a table for this kind of name. All other rules are in a common table. So a new client costs a few
 // look-ups for any number of rules. An Authorization owns the set, and only RuleDatabase changes it. A name replaces %u
 // or %c only if it is one level without a wildcard. Such a name never grants access to a topic that begins with "$".
+import { tenantNameOf } from "../../config/tenantNames.ts"
 import { atOnce, type Steps } from "../../otp/inSlices.ts"
 import { addressBytes } from "./AddressRange.ts"
 import { ClientMatcher } from "./ClientMatcher.ts"
@@ -222,6 +223,8 @@ const users: Kind = { id: "user", keyOf: ({ userName }) => userName }
 const clients: Kind = { id: "client", keyOf: ({ clientId }) => clientId }
 const listeners: Kind = { id: "listener", keyOf: ({ listener }) => listener }
 const certificates: Kind = { id: "certificate", keyOf: ({ certificateName }) => certificateName }
+const tenants: Kind = { id: "tenant", keyOf: ({ tenant }) => tenant && tenantNameOf(tenant) }
+const anyTenant: Kind = { id: "any tenant", keyOf: ({ tenant }) => tenant && "*" }
 
 const ranges = (length: number, bits: number): Kind => ({
   id: `${length}/${bits}`,
@@ -291,6 +294,8 @@ const tableNamesOf = (who: Who): ReadonlyArray<TableName> | undefined => {
       return [{ kind: listeners, key: who.name }]
     case "CertificateName":
       return [{ kind: certificates, key: who.commonName }]
+    case "Tenant":
+      return [{ kind: who.name === "*" ? anyTenant : tenants, key: who.name }]
     case "And":
       return who.all.map(tableNamesOf).find((found) => found !== undefined)
     case "Or": {

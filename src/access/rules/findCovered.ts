@@ -93,6 +93,7 @@ const includesOne = (wide: Who, narrow: Who): boolean => {
   switch (wide._tag) {
     case "User":
     case "Listener":
+    case "Tenant":
       return narrow._tag === wide._tag && narrow.name === wide.name
     case "Client":
       return narrow._tag === "Client" && narrow.clientId === wide.clientId

@@ -5,6 +5,7 @@ import { Result } from "effect"
 import { parseToml } from "../../config/parseToml.ts"
 import { isTree } from "../../config/SettingsSource.ts"
 import { nearest } from "../../config/suggest.ts"
+import { isTenantName } from "../../config/tenantNames.ts"
 import { validateTopicFilter } from "../../mqtt/Topic.ts"
 import type { Steps } from "../../otp/inSlices.ts"
 import { InputError } from "../../std/InputError.ts"
@@ -116,7 +117,13 @@ const textConditions: ReadonlyArray<readonly [key: string, expected: string, who
       return range === undefined ? new InputError("neither an address nor a range") : { _tag: "Address", range }
     }],
     ["listener", "a listener's name", (name) => ({ _tag: "Listener", name })],
-    ["certificate_cn", "a common name", (commonName) => ({ _tag: "CertificateName", commonName })]
+    ["certificate_cn", "a common name", (commonName) => ({ _tag: "CertificateName", commonName })],
+    [
+      "tenant",
+      `the name of a tenant or "*"`,
+      (name) =>
+        name === "*" || isTenantName(name) ? { _tag: "Tenant", name } : new InputError("no tenant has such a name")
+    ]
   ]
 
 const patternOf = (_tag: "UserPattern" | "ClientPattern", text: string): Who | InputError => {

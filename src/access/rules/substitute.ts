@@ -1,6 +1,7 @@
 // Replaces %u and %c in an access rule's topic with the names of a client. A name becomes one level without a wildcard,
 // and never grants access to a topic that begins with "$". If that is impossible, the rule has no such topic for the
-// client.
+// client. For a client of a tenant, %u is its name within that tenant.
+import { shortUserName } from "../../config/tenantNames.ts"
 import type { Subject, TopicSpec } from "./Rule.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 
@@ -35,18 +36,18 @@ export const substitute = ({ filter, placeholders }: TopicSpec, subject: Subject
  * Says whether both names fit into one level. If not, a denial with `placeholders: "anywhere"` may have a different
  * number of levels once the names are inserted.
  */
-export const hasPlainNames = ({ clientId, userName }: Subject): boolean =>
-  isPlainLevel(clientId) && (userName === undefined || isPlainLevel(userName))
+export const hasPlainNames = ({ clientId, tenant, userName }: Subject): boolean =>
+  isPlainLevel(clientId) && (userName === undefined || isPlainLevel(shortUserName(userName, tenant)))
 
 const putLevels = (filter: string, subject: Subject): string | null => {
   const levels = filter.split("/").map((level) => isPersonalLevel(level, "levels") ? putLevel(level, subject) : level)
   return levels.includes(null) ? null : levels.join("/")
 }
 
-const putNames = (text: string, { clientId, userName }: Subject, plain: boolean): string | null => {
+const putNames = (text: string, { clientId, tenant, userName }: Subject, plain: boolean): string | null => {
   let missing = false
   const put = text.replace(/%[uc]/g, (placeholder) => {
-    const value = placeholder === "%u" ? userName : clientId
+    const value = placeholder === "%u" ? userName && shortUserName(userName, tenant) : clientId
     if (value === undefined || (plain && !isPlainLevel(value))) missing = true
     return value ?? ""
   })

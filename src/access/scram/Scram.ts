@@ -4,7 +4,7 @@
 import type { Settings } from "../../config/Settings.ts"
 import { mergeByKey, type RecordKind } from "../../store/RecordKind.ts"
 import { type RecordJournal, ReplicatedRecords } from "../../store/ReplicatedRecords.ts"
-import type { User } from "../users/User.ts"
+import { loginOf, type User } from "../users/User.ts"
 import { ScramExchange } from "./ScramExchange.ts"
 import { keysOfNobody, newNonce, type ScramMechanism } from "./ScramKeys.ts"
 
@@ -72,6 +72,12 @@ export class Scram extends ReplicatedRecords<Uint8Array> {
   change(settings: ScramSettings): void {
     this.settings = settings
     if (this.size === 0 && settings.mechanisms.length > 0) this.write("salts", this.secret)
+  }
+
+  /** `key` is `auth_users.key`. Returns undefined if there is no such user. */
+  loginOf(name: string, key: string): ReturnType<typeof loginOf> | undefined {
+    const user = this.find(name)
+    return user && loginOf(user, key)
   }
 
   isSuperuser(name: string): boolean {

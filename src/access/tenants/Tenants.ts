@@ -12,6 +12,9 @@ export interface TenantChange {
   readonly after: Tenant | undefined
 }
 
+const rankOf = ({ generation, isAutomatic, isRemoved }: Tenant): number =>
+  3 * generation + (isRemoved === true ? 0 : isAutomatic === true ? 1 : 2)
+
 export class Tenants extends ReplicatedRecords<Tenant> {
   /** Called after each change, wherever it came from. The records that the start reads are no change. */
   readonly changed = new Signal<[TenantChange]>()
@@ -48,6 +51,12 @@ export class Tenants extends ReplicatedRecords<Tenant> {
   /** False if the tenant was removed, also if there is a later one of that name. */
   isCurrent(key: TenantKey): boolean {
     return this.keyOf(tenantNameOf(key)) === key
+  }
+
+  /** The tenant whose user a client claims to be, by a name such as "acme/dev1". */
+  claimedBy(userName: string | undefined): string | undefined {
+    const end = this.present.size === 0 || userName === undefined ? -1 : userName.indexOf("/")
+    return end < 0 ? undefined : this.find(userName?.slice(0, end) ?? "")?.name
   }
 
   /** In no particular order. */
@@ -87,6 +96,21 @@ export class Tenants extends ReplicatedRecords<Tenant> {
   protected override restore(name: string, tenant: Tenant): void {
     super.restore(name, tenant)
     this.index(name, tenant)
+  }
+
+  /**
+   * A node that was away may have created the tenant again at a login, or changed a removed one. Its record is the later
+   * one, but it must undo no removal, suspension or quota. So this node writes its own record again.
+   */
+  protected override accept(name: string, tenant: Tenant, value: Uint8Array): boolean {
+    const own = this.entries.get(name)
+    if (own === undefined || rankOf(tenant) >= rankOf(own)) return super.accept(name, tenant, value)
+    // The replica ignores the writes within this call.
+    queueMicrotask(() => {
+      const latest = this.entries.get(name)
+      if (latest !== undefined) super.write(name, latest)
+    })
+    return true
   }
 
   protected override write(name: string, tenant: Tenant): number {

@@ -1,12 +1,33 @@
 // Declares tenants as a feature that older nodes would ignore (cluster/membership/Restrictions.ts).
 import type { Settings } from "../../config/Settings.ts"
 import type { NodeRecords } from "../../store/ReplicatedRecords.ts"
+import { RuleDatabase } from "../rules/RuleDatabase.ts"
 import { Tenants } from "./Tenants.ts"
+
+/** True if the settings have a source of tenants, or let logins create them. */
+export const namesTenants = (settings: Settings): boolean => {
+  const { auth_http, auth_jwt, auth_ldap, auth_mysql, auth_postgres, auth_redis, jwt_issuers, tenants } = settings
+  return tenants.createsAtLogin || tenants.fromPlugins.length > 0 ||
+    settings.listeners.some(({ certificateTenant }) => certificateTenant !== "none") ||
+    [
+      ...[auth_jwt, ...jwt_issuers].flatMap(({ claimTenant, tenant }) => [claimTenant, tenant]),
+      auth_http.tenantField,
+      auth_ldap.tenantAttribute,
+      auth_mysql.tenantColumn,
+      auth_postgres.tenantColumn,
+      auth_redis.tenantCmd
+    ].some((source) => source !== "")
+}
 
 export const usedTenants = {
   name: "tenants",
   title: "tenants",
   since: "0.4.0",
-  isOn: (_settings: Settings, { all }: NodeRecords): boolean =>
-    all.some((records) => records instanceof Tenants && records.size > 0)
+  isOn: (settings: Settings, { all }: NodeRecords): boolean =>
+    namesTenants(settings) ||
+    all.some((records) =>
+      records instanceof Tenants
+        ? records.size > 0
+        : records instanceof RuleDatabase && records.list.some(({ table }) => "tenant" in table)
+    )
 }

@@ -1,5 +1,6 @@
 // The users that the node keeps itself. All are in memory, and each is a record in the store. They are read at the
 // start, and the management API changes them.
+import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
 import { Signal } from "../../std/hooks.ts"
 import type { Journal } from "../../store/Journal.ts"
@@ -38,10 +39,18 @@ export class UserDatabase extends NamedRecords<User> {
    * Refuses the client of a disabled user, and one with another client id than its user is bound to. The caller has
    * checked the names, by any authenticator. `key` is `auth_users.key`.
    */
-  refusalOf(client: Pick<Subject, "certificateName" | "clientId" | "userName">, key: string): Refusal | undefined {
+  refusalOf(
+    client: Pick<Subject, "certificateName" | "clientId" | "tenant" | "userName">,
+    key: string
+  ): Refusal | undefined {
     if (this.restricted === 0) return undefined
-    const name = key === "client_id" ? client.clientId : client.userName ?? client.certificateName
+    const { certificateName, clientId, tenant, userName } = client
+    const certified = tenant && certificateName
+      ? qualifiedUserName(tenantNameOf(tenant), certificateName)
+      : certificateName
+    const name = key === "client_id" ? clientId : userName ?? certified
     const user = name === undefined ? undefined : this.entries.get(name)
+    if (user?.tenant !== tenant) return undefined
     if (user?.isDisabled === true) {
       return { reasonCode: ReasonCode.NotAuthorized, reason: "the user is disabled", blame: "nobody" }
     }

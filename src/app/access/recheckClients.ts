@@ -1,5 +1,5 @@
 // Checks connected clients again after a reload, a change of access rules, when a user is disabled or bound, when the keys
-// for tokens change, and when a certificate expires or loses its trust.
+// for tokens change, and when a certificate expires or loses its trust, and when a tenant is suspended or removed.
 // Each session checks its own subscriptions in its own turn. Clients that are
 // still allowed notice nothing. The clients are checked in batches, with a pause after each, so a large broker keeps
 // serving.
@@ -8,6 +8,8 @@ import { clientsDistrusted, clientsRevoked, revokedOnPurpose } from "../../acces
 import { type AuthenticationInForce, chainFor } from "../../access/authentication/Authentication.ts"
 import { distrustOf } from "../../access/certificates/distrustOf.ts"
 import { offersScram } from "../../access/scram/Scram.ts"
+import { isMisplaced, misplaced } from "../../access/tenants/isMisplaced.ts"
+import { suspended } from "../../access/tenants/TenantGate.ts"
 import type { ListenerSettings, Settings } from "../../config/Settings.ts"
 import { isTlsType } from "../../config/listenerTypes.ts"
 import type { Connection } from "../../connection/Connection.ts"
@@ -15,7 +17,7 @@ import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import { readCertificates } from "../../listener/certificateFiles.ts"
 import type { Listener } from "../../listener/Listener.ts"
 import type { ManagedNode } from "../../manage/server/ManagedNode.ts"
-import { ReasonCode } from "../../mqtt/ReasonCode.ts"
+import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
 import type { ChildSpec } from "../../otp/Supervisor.ts"
 import { revoked } from "../../platform/ClientTrust.ts"
 import { admitsBy } from "../../platform/network.ts"
@@ -37,7 +39,8 @@ const reasonToDisconnect = (
   listener: Pick<Listener, "admits">,
   { socket, subject }: Connection
 ): string | undefined => {
-  const { address = "", by, certificateName, clientId, listener: name = "", signer, superuser, userName } = subject
+  const { address = "", by, certificateName, clientId, listener: name = "", signer, superuser, tenant, userName } =
+    subject
   if (!listener.admits(address)) return "its listener does not allow its address any more"
   const refusal = builtIn.users.refusalOf(subject, settings.auth_users.key)
   if (refusal !== undefined) return refusal.reason
@@ -59,13 +62,25 @@ const reasonToDisconnect = (
     alternativeName,
     listener: name,
     signer,
-    superuser
+    superuser,
+    tenant
   }
   if (by === undefined || chainFor(services.authentication, name).stillAllows(by, who)) return undefined
   return `${by} does not allow it any more`
 }
 
-/** A check of certificates alone asks no authenticator and no source of access rules, so it may run often. */
+/** Such a client is in the wrong namespace or must not be served, so `authentication.when_revoked` does not keep it. */
+const tenantObjection = (
+  authentication: AuthenticationInForce,
+  settings: Settings,
+  { mountpoint, socket, subject }: Connection
+): Refusal | undefined =>
+  authentication.tenantGate?.refusalAt(subject, mountpoint) ??
+    (isMisplaced(authentication, subject, socket.peerCertificate, settings)
+      ? { reasonCode: ReasonCode.NotAuthorized, reason: misplaced }
+      : undefined)
+
+/** A check of certificates and tenants alone asks no authenticator and no source of access rules, so it may run often. */
 type Extent = "all" | "certificates"
 
 export const recheckClients = Effect.fn("recheckClients")(function* (
@@ -76,7 +91,10 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
   const { authentication } = settings
   const { builtIn, services, sessions } = broker
   const objectionTo = (listener: Listener, connection: Connection) => {
-    if (authentication.whenRevoked === "keep" || connection.hasEnded) return undefined
+    if (connection.hasEnded) return undefined
+    const refusal = tenantObjection(services.authentication, settings, connection)
+    if (refusal !== undefined) return { reason: refusal.reason, alert: revokedOnPurpose }
+    if (authentication.whenRevoked === "keep") return undefined
     const distrust = distrustOf(connection.socket.peerCertificate, listener.trust, builtIn.clientCertificates, true)
     if (distrust !== undefined) {
       return { reason: distrust.reason, alert: distrust === revoked ? clientsRevoked : clientsDistrusted }
@@ -99,6 +117,9 @@ export const recheckClients = Effect.fn("recheckClients")(function* (
         reason,
         listener: listener.settings.name
       }, alert)
+      if (reason === suspended.reason) {
+        return connection.post({ _tag: "Close", reasonCode: ReasonCode.AdministrativeAction, reason })
+      }
       const summary = "not allowed any more"
       const detail = `${summary}: ${reason}`
       return connection.post({ _tag: "Close", reasonCode: ReasonCode.NotAuthorized, reason: summary, detail })
@@ -128,11 +149,13 @@ const trustAfter = (listener: Listener, next: ListenerSettings, settings: Settin
 
 /** Counts the clients that other settings and their chains would disconnect, on the listeners that stay open. */
 export const countRevoked = Effect.fnUntraced(function* (
-  { builtIn, listeners }: CheckedBroker,
+  { builtIn, listeners, services }: CheckedBroker,
   settings: Settings,
   authentication: AuthenticationInForce
 ): Effect.fn.Return<number> {
-  if (settings.authentication.whenRevoked === "keep") return 0
+  const { tenantGate } = services.authentication
+  const withGate = { ...authentication, ...tenantGate && { tenantGate } }
+  const revokes = settings.authentication.whenRevoked !== "keep"
   const inForce = { builtIn, services: { authentication } }
   let count = 0
   for (const listener of listeners.open) {
@@ -141,8 +164,9 @@ export const countRevoked = Effect.fnUntraced(function* (
     const admits = admitsBy(next)
     const trust = yield* trustAfter(listener, next, settings)
     const isRevoked = (one: Connection) =>
-      one.connected && (distrustOf(one.socket.peerCertificate, trust, builtIn.clientCertificates, true) ??
-        reasonToDisconnect(inForce, settings, { admits }, one))
+      one.connected && (isMisplaced(withGate, one.subject, one.socket.peerCertificate, settings) ||
+        (revokes && (distrustOf(one.socket.peerCertificate, trust, builtIn.clientCertificates, true) ??
+          reasonToDisconnect(inForce, settings, { admits }, one))))
     const connections = [...listener.connections]
     for (let at = 0; at < connections.length; at += atATime) {
       count += connections.slice(at, at + atATime).filter(isRevoked).length
@@ -173,6 +197,15 @@ export const clientRecheck = (broker: CheckedBroker, live: LiveSettings): ChildS
   broker.builtIn.users.onRestricted.listen(changed("all"))
   broker.builtIn.tokenKeys.onWithdrawn.listen(changed("all"))
   broker.builtIn.clientCertificates.onRevoked.listen(changed("certificates"))
+  const { tenants } = broker.builtIn
+  tenants.changed.listen(({ after, before }) => {
+    // The first tenant puts up the fence for clients without a login.
+    if (before === undefined && tenants.size <= 1) return changed("all")()
+    const concernsClients = before === undefined
+      ? live.current.listeners.some(({ mountpoint }) => mountpoint !== "")
+      : after?.generation !== before.generation || after.isSuspended
+    if (concernsClients) changed("certificates")()
+  })
   broker.listeners.onTrustChanged.listen(changed("certificates"))
   return {
     id: "rejudging",

@@ -16,6 +16,7 @@ import { makeRulesReader } from "../../access/rules/makeRulesReader.ts"
 import { RuleDatabase, ruleKind } from "../../access/rules/RuleDatabase.ts"
 import { Scram } from "../../access/scram/Scram.ts"
 import { tenantKind } from "../../access/tenants/Tenant.ts"
+import { TenantGate } from "../../access/tenants/TenantGate.ts"
 import { Tenants } from "../../access/tenants/Tenants.ts"
 import { KeptKeys } from "../../access/tokens/KeptKeys.ts"
 import { Uploads } from "../../access/uploads/Uploads.ts"
@@ -62,9 +63,21 @@ export const startAccess = Effect.fn("startAccess")(function* (
     rules.inForce.lock = { allowed: false, file: undefined, line: 0, by: lockReason }
     losses.whenUnlocked(() => rules.inForce.lock = undefined)
   }
-  const { tokenKeys, users } = builtIn
+  const { tenants, tokenKeys, users } = builtIn
   yield* Effect.addFinalizer(() => Effect.sync(() => tokenKeys.save()))
-  const authentication = yield* startAuthentication(settings, { log, counters, now, onOverload, tokenKeys, users })
+  // If users are found by their client id, the user name is any text, and must not give a guesser further attempts.
+  const claimedTenant = (userName: string | undefined) =>
+    tenants.size === 0 || builtIn.settings().auth_users.key === "client_id" ? undefined : tenants.claimedBy(userName)
+  const parts = { log, counters, now, onOverload, tokenKeys, users, claimedTenant }
+  const authentication = yield* startAuthentication(settings, parts)
+  authentication.inForce.tenantGate = new TenantGate({ tenants, users, settings: builtIn.settings, log })
+  rules.inForce.hasFence = tenants.wereUsed
+  tenants.changed.listen(({ after, before }) => {
+    if (tenants.size === 0 || (before === undefined && after !== undefined)) bans.guardTenants(tenants.size > 0)
+    if (rules.inForce.hasFence === true) return
+    rules.inForce.hasFence = true
+    rules.inForce.authorization = rules.inForce.authorization.replacing(builtIn.rules.set)
+  })
   builtIn.users.onChange.listen(authentication.forget)
   authentication.inForce.refusalOfUser = (client) => builtIn.users.refusalOf(client, builtIn.settings().auth_users.key)
   /** Reads the access rules again. They hold from the next packet on. If a file is invalid, the former ones stay. */

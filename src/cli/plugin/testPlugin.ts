@@ -79,6 +79,7 @@ export const testPlugin = Effect.fnUntraced(function* ({ settings }: LoadedSetti
   )
   switch (outcome._tag) {
     case "Pass":
+    case "Tenant":
       return yield* Console.log("unchanged: the message goes on as it is")
     case "Drop":
       return yield* Console.log("dropped: nobody gets the message, but its publisher gets an acknowledgement")

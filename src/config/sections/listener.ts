@@ -219,6 +219,9 @@ const fields = {
     "client_id_cn", "client_id_dn" or "client_id_san". CN is the common name, and DN the whole subject. SAN is an
     alternative name with its kind, such as "DNS:pump-7.example.com". It takes precedence over the name in CONNECT.
     "none" = the name is not used.`,
+  certificateTenant: setting("certificate_tenant", "Tenant from the certificate", choice(["none", "o", "ou"]), "none")`
+    Takes the client's tenant from the subject of its certificate: "o" (organization) or "ou" (organizational unit). A
+    certificate with none or several of them is rejected. "none" = they are not used.`,
   tlsVersions: setting("tls_versions", "TLS versions", tlsVersions, ["1.2", "1.3"])`
     The accepted TLS versions: "1.2" and "1.3".`,
   ciphers: setting("ciphers", "Ciphers", anyText, "")`

@@ -11,8 +11,9 @@ import {
 import { checkedUserName, type Credentials } from "../../access/authentication/Authenticator.ts"
 import { withToken } from "../../access/rules/clientClaims.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
+import type { Identity } from "../../access/tenants/TenantGate.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
-import type { TenantKey } from "../../config/tenantNames.ts"
+import { qualifiedUserName, type TenantKey } from "../../config/tenantNames.ts"
 import type { Auth, Connect } from "../../mqtt/Packet.ts"
 import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
 import type { ClientTrust } from "../../platform/ClientTrust.ts"
@@ -43,6 +44,7 @@ interface AskedPlugins {
   waits: boolean
   hasResult: boolean
   refusal: Refusal | undefined
+  tenant?: string | undefined
   cancel?: () => void
 }
 
@@ -63,6 +65,7 @@ export class ConnectAttempt {
   userName: string | undefined = undefined
   /** Undefined until authentication has named one, and for the clients of the operator. */
   tenant: TenantKey | undefined = undefined
+  private tenantSource: string | undefined = undefined
   /** The user name in `connect` is from a certificate that the listener has verified. */
   isNameCertified = false
   /**
@@ -105,14 +108,31 @@ export class ConnectAttempt {
     if (this.asked === undefined) {
       if (clientHooks.connecting === null) return undefined
       const asked: AskedPlugins = this.asked = { waits: false, hasResult: false, refusal: undefined }
-      asked.cancel = clientHooks.connecting(this.subject, (refusal) => {
+      asked.cancel = clientHooks.connecting(this.subject, (refusal, tenant) => {
         asked.refusal = refusal
+        asked.tenant = tenant
         asked.hasResult = true
         if (asked.waits) this.connection.wake()
       })
     }
     this.asked.waits = !this.asked.hasResult
     return this.asked.waits ? { _tag: "Awaited", cancel: () => {} } : this.asked.refusal
+  }
+
+  /** Takes the result of the `TenantGate`. */
+  identify(identity: Identity | Refusal): Refusal | undefined {
+    if ("reasonCode" in identity) return identity
+    this.userName = identity.userName
+    this.tenant = identity.tenant
+    this.tenantSource = identity.tenantSource
+    return undefined
+  }
+
+  takePluginsTenant(): Refusal | undefined {
+    const { tenantGate } = this.connection.services.authentication
+    const named = this.asked?.tenant
+    if (tenantGate === undefined || (named === undefined && !tenantGate.isInUse)) return undefined
+    return this.identify(tenantGate.afterPlugins(this.subject, named))
   }
 
   /** A key, a user or an authenticator may have gone while the client waited for a plugin or for keys. */
@@ -173,7 +193,7 @@ export class ConnectAttempt {
       isBridge: connect.bridge,
       rules: allowed?.rules,
       by: allowed?.by,
-      ...this.tenant && { tenant: this.tenant }
+      ...this.tenant && { tenant: this.tenant, tenantSource: this.tenantSource }
     }
     if (allowed?.claims !== undefined) return withToken(subject, allowed)
     return this.isNameCertified && subject.by === "anonymous" ? { ...subject, owner: `user ${userName}` } : subject
@@ -232,7 +252,8 @@ export class ConnectAttempt {
     const { connection: { services, socket }, credentials, listener } = this
     const { by, signer, superuser } = result
     const clientId = result.clientId ?? credentials.clientId
-    const userName = checkedUserName(credentials, result)
+    const checked = checkedUserName(credentials, result)
+    const userName = checked && by === "users" && result.tenant ? qualifiedUserName(result.tenant, checked) : checked
     const alternativeName = socket.peerCertificate?.alternativeName
     const who = { ...credentials, alternativeName, clientId, userName, signer, superuser }
     if (chainFor(services.authentication, listener.name).stillAllows(by, who)) return undefined

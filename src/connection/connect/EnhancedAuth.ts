@@ -101,15 +101,16 @@ export class EnhancedAuth {
     if (step._tag === "Failure") return this.fail(step.userName, step.reason, step.cause)
     const error = this.errorOf(step.userName)
     if (error !== undefined) return this.fail(step.userName, error)
-    const { counters, scram } = this.services
+    const { counters, scram, settings } = this.services
     counters.authentications_allowed_total++
     if (this.name !== undefined) return this.send(ReasonCode.Success, step.data)
     this.name = step.userName
     this.lastData = step.data
     this.claims = withoutContent(this.claims)
-    const userName = this.isByClientId ? undefined : step.userName
+    const login = scram.loginOf(step.userName, settings.auth_users.key)
+    if (login === undefined) return failed
     const superuser = scram.isSuperuser(step.userName)
-    return { _tag: "Allow", superuser, userName, by: this.method }
+    return { _tag: "Allow", superuser, ...login, by: this.method }
   }
 
   private get isByClientId(): boolean {

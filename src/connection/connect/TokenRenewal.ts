@@ -13,6 +13,8 @@ import {
 import { type Allow, checkedUserName, type Credentials } from "../../access/authentication/Authenticator.ts"
 import { parseClaims, withToken } from "../../access/rules/clientClaims.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
+import { isNamedByAuthenticator } from "../../access/tenants/TenantGate.ts"
+import { shortUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { encodeAuth } from "../../mqtt/encodeControl.ts"
 import type { Auth } from "../../mqtt/Packet.ts"
 import { ReasonCode, reasonName } from "../../mqtt/ReasonCode.ts"
@@ -165,7 +167,10 @@ export class TokenRenewal {
   /** Returns why the client may not go on with this valid token. */
   private errorOf(subject: Subject, allow: Verdict & Allow): string | undefined {
     const { authentication, bans } = this.connection.services
-    const { address = "", claims = "{}", clientId, userName } = subject
+    const { address = "", claims = "{}", clientId, tenant } = subject
+    const userName = subject.userName && shortUserName(subject.userName, tenant)
+    const named = tenant && isNamedByAuthenticator(subject) ? tenantNameOf(tenant) : undefined
+    if (allow.tenant !== named) return "the token is for another tenant"
     if (checkedUserName(this.credentials, allow) !== userName) return "the token is for another user"
     if ((allow.clientId ?? clientId) !== clientId) return "the token is for another client id"
     // Two issuers may give out the same name, and a name may pass to another subject.
@@ -177,7 +182,7 @@ export class TokenRenewal {
     if (!this.chain.stillAllows(by, { ...this.credentials, clientId, userName, signer, superuser })) {
       return `${by} does not allow it any more`
     }
-    return (bans.refusal({ address, clientId, userName }) ?? authentication.refusalOfUser?.(subject))?.reason
+    return (bans.refusal({ ...subject, address }) ?? authentication.refusalOfUser?.(subject))?.reason
   }
 
   /** [MQTT5-4.12.1-2] */

@@ -7,7 +7,7 @@ import type { Awaited } from "../../access/authentication/Authentication.ts"
 import { checkedUserName } from "../../access/authentication/Authenticator.ts"
 import { distrustOf } from "../../access/certificates/distrustOf.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
-import { identityOf } from "../../access/tenants/identityOf.ts"
+import { isMisplaced, misplaced } from "../../access/tenants/isMisplaced.ts"
 import { isReservedClientId, sessionIdOf } from "../../config/sessionIds.ts"
 import { ownBridgeAdvice } from "../../config/settingsWarnings.ts"
 import { markName } from "../../mqtt/bridgeMark.ts"
@@ -65,6 +65,7 @@ export const connectChecks: ReadonlyArray<Check> = [
   checkStillAllowed,
   checkTrust, // again, after the last check that waits. From here on app/access/recheckClients.ts finds the client
   chooseMountpoint,
+  checkTenant,
   checkWillDestination,
   mountWill,
   limitSessionExpiry,
@@ -195,8 +196,13 @@ function checkControlCharacters({ clientId, connect: { will }, connection }: Con
     : undefined
 }
 
-function checkBans({ clientId, connection: { services, socket }, userName }: ConnectAttempt): CheckResult {
-  return services.bans.refusal({ clientId, userName, address: socket.remoteAddress })
+/** Before the login, nobody knows whose client id it is if there are tenants. */
+function checkBans(
+  { allowed, clientId, connection: { services, socket }, tenant, userName }: ConnectAttempt
+): CheckResult {
+  const isKnown = allowed !== undefined || services.authentication.tenantGate?.isInUse !== true
+  const address = socket.remoteAddress
+  return services.bans.refusal({ clientId: isKnown ? clientId : undefined, userName, tenant, address })
 }
 
 /** [MQTT-3.1.4-2] [MQTT5-3.1.4-2] The client gets only the reason code and its name. The log has the details. */
@@ -210,24 +216,24 @@ function authenticate(attempt: ConnectAttempt): CheckResult {
     { userName: attempt.connect.username, isNameCertified: attempt.isNameCertified },
     result
   )
-  const identity = identityOf(attempt.connection.services, userName, result)
-  if ("reasonCode" in identity) return identity
-  attempt.userName = identity.userName
-  attempt.tenant = identity.tenant
-  const { onlyTenant = identity.tenant } = attempt.connection.socket
-  return onlyTenant === identity.tenant
-    ? undefined
+  const { connection: { services, socket: { peerCertificate: certificate } }, listener: { name: listener } } = attempt
+  const { by, tenant, tenantKey, tenantSource } = result
+  const login = { by, userName, tenant, tenantKey, tenantSource, listener, certificate }
+  const refusal = attempt.identify(services.authentication.tenantGate?.identify(login) ?? { userName })
+  const { onlyTenant = attempt.tenant } = attempt.connection.socket
+  return onlyTenant === attempt.tenant
+    ? refusal
     : refuse(ReasonCode.BadUserNameOrPassword, "the test client of a tenant needs a login of that tenant")
 }
 
-function checkUser({ clientId, connection: { services, socket }, userName }: ConnectAttempt): CheckResult {
+function checkUser({ clientId, connection: { services, socket }, tenant, userName }: ConnectAttempt): CheckResult {
   const certificateName = socket.peerCertificate?.commonName
-  return services.authentication.refusalOfUser?.({ clientId, userName, certificateName })
+  return services.authentication.refusalOfUser?.({ clientId, userName, tenant, certificateName })
 }
 
-/** `onConnect` of the plugins. */
+/** `onConnect` of the plugins. It may name the tenant, whose bans hold then. */
 function askPlugins(attempt: ConnectAttempt): CheckResult {
-  return attempt.askPlugins()
+  return attempt.askPlugins() ?? attempt.takePluginsTenant() ?? (attempt.tenant && checkBans(attempt))
 }
 
 function checkStillAllowed(attempt: ConnectAttempt): CheckResult {
@@ -272,6 +278,18 @@ function chooseMountpoint(attempt: ConnectAttempt): CheckResult {
     ReasonCode.BadUserNameOrPassword,
     userName === undefined ? `no checked user name for ${setting}` : `no name for ${setting}: ${badName}`
   )
+}
+
+/** The tenant or the settings that name it may have changed while the client waited. */
+function checkTenant(attempt: ConnectAttempt): CheckResult {
+  const { connection: { services: { authentication }, socket }, mount: { mountpoint } } = attempt
+  const { tenantGate } = authentication
+  if (tenantGate?.isInUse !== true) return undefined
+  const { subject } = attempt
+  return tenantGate.refusalAt(subject, mountpoint) ??
+    (isMisplaced(authentication, subject, socket.peerCertificate)
+      ? refuse(ReasonCode.ServerBusy, misplaced)
+      : undefined)
 }
 
 const badName = "empty, with /, + or #, or with $ in front"

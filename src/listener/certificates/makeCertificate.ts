@@ -18,6 +18,7 @@ import { caTitles, type Side } from "../../access/certificates/rotations.ts"
 import type { KeyType } from "../../config/sections/acme.ts"
 import { buildDate } from "../../otp/SteadyClock.ts"
 import { extensionOf, partsOf, signedFields } from "../../platform/der.ts"
+import { tenantQualifier } from "../../platform/peerName.ts"
 import { derOf, pemBlocks } from "../../platform/pem.ts"
 import { newSerial } from "./newSerial.ts"
 import * as der from "./writeDer.ts"
@@ -37,6 +38,8 @@ const serverDays = 820
 
 const identifiers = {
   commonName: "2.5.4.3",
+  organization: "2.5.4.10",
+  qualifier: "2.5.4.46",
   subjectKey: "2.5.29.14",
   keyUsage: "2.5.29.15",
   alternativeNames: "2.5.29.17",
@@ -72,8 +75,19 @@ export const newKey = (type: KeyType): Effect.Effect<string> =>
 
 export const keyTypeOf = (key: string): KeyType => createPrivateKey(key).asymmetricKeyType === "rsa" ? "rsa" : "ecdsa"
 
-const newParty = (commonName: string, key: string): Party => ({
-  name: der.sequence(der.setOf(der.sequence(identifier("commonName"), der.utf8String(commonName)))),
+const attribute = (type: keyof typeof identifiers, value: Buffer): Buffer =>
+  der.setOf(der.sequence(identifier(type), value))
+
+const printableString = 0x13
+
+/** The certificate itself names the tenant, so also a node that lacks its record cannot take it for the operator's. */
+const tenantAttributes = ({ generation, name }: NonNullable<ClientRequest["tenant"]>): ReadonlyArray<Buffer> => [
+  attribute("organization", der.utf8String(name)),
+  attribute("qualifier", der.element(printableString, Buffer.from(`${tenantQualifier}${generation}`)))
+]
+
+const newParty = (commonName: string, key: string, before: ReadonlyArray<Buffer> = []): Party => ({
+  name: der.sequence(...before, attribute("commonName", der.utf8String(commonName))),
   publicKey: createPublicKey(createPrivateKey(key)).export({ type: "spki", format: "der" })
 })
 
@@ -270,11 +284,15 @@ export interface ClientRequest {
   readonly days: number
   readonly now: number
   readonly serial?: string | undefined
+  readonly tenant?: { readonly name: string; readonly generation: number } | undefined
 }
 
 /** The certificate ends with its CA at the latest. */
-export const makeClientCertificate = (ca: CertifiedKey, { days, key, name, now, serial }: ClientRequest): string => {
-  const subject = newParty(name, key)
+export const makeClientCertificate = (
+  ca: CertifiedKey,
+  { days, key, name, now, serial, tenant }: ClientRequest
+): string => {
+  const subject = newParty(name, key, tenant && tenantAttributes(tenant))
   return certify({
     subject,
     issuer: partyOf(ca.certificate),

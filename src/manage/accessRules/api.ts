@@ -39,6 +39,8 @@ export const AccessQuestion = Schema.Struct({
   topic: Schema.String,
   user_name: Schema.optional(Schema.String),
   client_id: Schema.optional(Schema.String),
+  /** With a tenant, `user_name` and `topic` are those within it. */
+  tenant: Schema.optional(Schema.String),
   address: Schema.optional(Schema.String),
   listener: Schema.optional(Schema.String),
   /** The claims of the client's token, as a JSON object. */

@@ -97,6 +97,7 @@ const add = Command.make("add", {
     "Apply the rule only to clients from this address or network, as in 10.0.0.0/8"
   ),
   listener: textFlag("listener", "NAME", "Apply the rule only to clients of this listener"),
+  tenant: textFlag("tenant", "TENANT", `Apply the rule only to clients of this tenant; "*" means every tenant`),
   claim: claimFlag("Apply the rule only to tokens with this claim. Repeat it for further claims, or for other values"),
   before: numberFlag("before", "NUMBER", "Insert the rule before the rule with this number (default: at the end)"),
   enable: enableFlag
@@ -145,6 +146,7 @@ const edit = Command.make("edit", {
   client: textFlag("client", "ID", `Apply the rule only to this client id; "" removes the condition`),
   address: textFlag("address", "NETWORK", `Apply the rule only to this address or network; "" removes the condition`),
   listener: textFlag("listener", "NAME", `Apply the rule only to this listener; "" removes the condition`),
+  tenant: textFlag("tenant", "TENANT", `Apply the rule only to this tenant; "" removes the condition`),
   claim: claimFlag(`Apply the rule only to tokens with these claims, in place of its former ones; "" removes them`)
 }, ({ claim, everyTopic, number, topics, ...fields }) =>
   Effect.gen(function* () {

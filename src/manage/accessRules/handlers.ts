@@ -10,6 +10,8 @@ import { readRuleTable } from "../../access/rules/parseTomlRules.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import { usesClaims } from "../../access/rules/Rule.ts"
 import { builtIn, type RuleTable } from "../../access/rules/RuleDatabase.ts"
+import { usedTenants } from "../../access/tenants/usedTenants.ts"
+import { qualifiedUserName } from "../../config/tenantNames.ts"
 import type { LogFields } from "../../metrics/EventLog.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../../mqtt/Topic.ts"
 import { inTimeSlices } from "../../otp/inSlices.ts"
@@ -61,9 +63,8 @@ export const obstacleToRule = ({ clusteredNode }: ManagedNode, table: RuleTable)
   const restrictions = clusteredNode?.guard?.restrictions
   if (restrictions === undefined) return undefined
   const { claims, topics } = table
-  const obstacle = usesClaims(readRuleTable({ claims, topics }, 0).rule)
-    ? restrictions.obstacleTo(claimRules)
-    : undefined
+  const obstacle = ("tenant" in table ? restrictions.obstacleTo(usedTenants) : undefined) ??
+    (usesClaims(readRuleTable({ claims, topics }, 0).rule) ? restrictions.obstacleTo(claimRules) : undefined)
   return obstacle === undefined ? undefined : new InputError(obstacle)
 }
 
@@ -156,7 +157,11 @@ export const changeRules = Effect.fnUntraced(
 
 /** Asks the access rules in force what they would say to a client. Nothing is published or subscribed. */
 const testAccess = Effect.fnUntraced(function* (node: ManagedNode, question: AccessQuestion) {
-  const { action, address = "127.0.0.1", client_id: clientId = "client", topic, user_name: userName } = question
+  const { action, address = "127.0.0.1", client_id: clientId = "client", topic } = question
+  const { tenant: tenantName, user_name: given } = question
+  const tenant = tenantName === undefined ? undefined : node.builtIn.tenants.keyOf(tenantName)
+  if (tenantName !== undefined && tenant === undefined) return yield* new Invalid({ message: "tenant: there is none" })
+  const userName = given && tenantName !== undefined ? qualifiedUserName(tenantName, given) : given
   const { listener = "tcp", qos = "0", retain } = question
   if (isIP(address) === 0) return yield* new Invalid({ message: "address: expected an IP address" })
   if (action === "publish" && !validateTopicName(topic)) {
@@ -173,7 +178,7 @@ const testAccess = Effect.fnUntraced(function* (node: ManagedNode, question: Acc
   const own = listeners.find(({ name }) => name === listener)?.authentication ?? []
   const superuser = (own.length > 0 ? own : authentication.links).includes("users") &&
     node.builtIn.users.find(auth_users.key === "client_id" ? clientId : userName ?? "")?.superuser === true
-  const subject = { clientId, userName, address, listener, certificateName: undefined, superuser }
+  const subject = { clientId, userName, tenant, address, listener, certificateName: undefined, superuser }
   const permissions = new Permissions(node.services.rules, withClaims(subject, claims), 0)
   const decision = yield* decideAccess(permissions, { action, qos: Number(qos), retain: retain === "true", topic })
   const text = node.builtIn.rules.texts.explain(decision.by)

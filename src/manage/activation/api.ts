@@ -8,6 +8,8 @@ import { declared, group } from "../endpoint.ts"
 export const Activation = Schema.Struct({
   /** True if the broker uses them already. Then there is nothing to change. */
   active: Schema.Boolean,
+  /** True if the users of tenants can log in, although the others cannot. */
+  active_for_tenants: Schema.optional(Schema.Boolean),
   /** The body for PATCH /api/v1/config. */
   change: Schema.Struct({ revision: Schema.Int, set: Schema.Record(Schema.String, Schema.Json) }),
   /** The same change for a settings file. */

@@ -62,13 +62,14 @@ const activate = Effect.fnUntraced(function* (activation: Activation) {
 export const enableFlag = switchFlag("enable", "Also change the settings so that it takes effect, without a question")
 
 /** Runs after a user or an access rule was added. `isConfirmed` is the value of `enableFlag`. */
-export const offerActivation = Effect.fnUntraced(function* (subject: Subject, isConfirmed: boolean) {
+export const offerActivation = Effect.fnUntraced(function* (subject: Subject, isConfirmed: boolean, tenant?: string) {
   const { active, command, inactive } = words[subject]
   // A node of an earlier release does not know the request. That matters only if the operator wants the change.
   const activation = yield* ask((api) =>
     Effect.catch(api.activation[subject](), (error) => isConfirmed ? Effect.fail(error) : Effect.undefined)
   )
   if (activation === undefined || activation.active) return
+  if (tenant !== undefined && activation.active_for_tenants === true && !isConfirmed) return
   const mayAsk = activation.obstacle === undefined && (yield* canAsk)
   const answer = Effect.map(
     Effect.timeoutOption(confirm(subject, activation), timeout),

@@ -12,7 +12,13 @@ export const handlers: Handlers<typeof ActivationApi> = (node) => ({
   users: () => {
     const { users } = node.builtIn
     const names = users.page("", namesShown).map(({ name }) => name)
-    return Effect.succeed(activationOf(node, planForUsers(node.currentSettings, { total: users.size, names })))
+    const { authentication: { links }, listeners } = node.currentSettings
+    const isActiveForTenants = node.builtIn.tenants.size > 0 && links.every((type) => type === "anonymous") &&
+      listeners.some(({ authentication, enabled }) => enabled && authentication.length === 0)
+    return Effect.succeed({
+      ...activationOf(node, planForUsers(node.currentSettings, { total: users.size, names })),
+      ...isActiveForTenants && { active_for_tenants: true }
+    })
   },
   rules: () => {
     const { base, revision } = node.nodeSettings.inForce

@@ -9,6 +9,8 @@ import { pageFields, pageQuery, paging } from "../pages.ts"
 export const Ban = Schema.Struct({
   kind: Schema.Literals(["client_id", "user_name", "address"]),
   value: Schema.String,
+  /** Only the ban of a tenant's client id has this field. A user name has its tenant in front. */
+  tenant: Schema.optional(Schema.String),
   reason: Schema.String,
   /** The source of the ban: "ctl", "flapping", or a principal of the HTTP API such as "key ops". */
   by: Schema.String,
@@ -24,6 +26,8 @@ export const BansPage = Schema.Struct({ ...pageFields, bans: Schema.Array(Ban) }
 export const NewBan = Schema.Struct({
   kind: Ban.fields.kind,
   value: Schema.String,
+  /** The client id or the user name is that within this tenant. */
+  tenant: Ban.fields.tenant,
   reason: Schema.String,
   /** Null for a ban without end. */
   milliseconds: Schema.NullOr(Schema.Finite)
@@ -49,10 +53,13 @@ export const BansApi = group("bans", {
       "Disconnects the clients that the ban concerns. A ban of the same value is replaced. milliseconds is null for a ban without end.",
     combining: alone
   })),
-  HttpApiEndpoint.delete("remove", "/", { query: { kind: Ban.fields.kind, value: Schema.String }, ...changeOfOne })
+  HttpApiEndpoint.delete("remove", "/", {
+    query: { kind: Ban.fields.kind, value: Schema.String, tenant: Ban.fields.tenant },
+    ...changeOfOne
+  })
     .pipe(declared({
       summary: "Remove a ban",
-      description: "kind and value name the ban, as in the list.",
+      description: "kind, value and tenant name the ban, as in the list.",
       combining: alone
     }))
 ])

@@ -15,6 +15,15 @@ const word = Argument.Literals("kind", Object.values(wordOf)).pipe(
 )
 const value = namedArgument("value", "The client id, the user name, the IP address, or a network as in 10.0.0.0/8")
 
+const tenant = textFlag("tenant", "TENANT", "The client id or the user name is that within this tenant")
+
+const valueText = ({ tenant, value }: Pick<Ban, "tenant" | "value">): string =>
+  plain(tenant === undefined ? value : `${value} (tenant ${tenant})`)
+
+/** A node of an earlier release would ignore the tenant, and take the value for the operator's. */
+const requireTenant = (name: string | undefined) =>
+  name === undefined ? Effect.void : Effect.asVoid(ask((api) => api.tenants.show({ params: { name } })))
+
 const untilText = ({ until }: Ban): string => until === null ? "for ever" : `until ${new Date(until).toISOString()}`
 
 const list = Command.make(
@@ -24,7 +33,7 @@ const list = Command.make(
     askForPage((api) => api.bans.list({ query }), {
       field: "bans",
       headings: ["KIND", "VALUE", "ENDS", "BY", "REASON"],
-      cells: (ban) => [wordOf[ban.kind], plain(ban.value), untilText(ban), ban.by, plain(ban.reason)]
+      cells: (ban) => [wordOf[ban.kind], valueText(ban), untilText(ban), ban.by, plain(ban.reason)]
     })
 ).pipe(Command.withDescription("List the bans with their end, origin and reason"))
 
@@ -33,6 +42,7 @@ const durations = '"30m", "12h" or "7d"'
 const add = Command.make("add", {
   word,
   value,
+  tenant,
   lifetime: textFlag(
     "for",
     "DURATION",
@@ -43,11 +53,18 @@ const add = Command.make("add", {
     Flag.withDescription("Note the reason. `bans list` shows it; clients do not get it."),
     Flag.withDefault("")
   )
-}, ({ lifetime, reason, value, word }) =>
+}, ({ lifetime, reason, tenant, value, word }) =>
   Effect.gen(function* () {
-    const payload = { kind: kindOf[word], value, reason, milliseconds: yield* readLifetime(lifetime, durations) }
+    yield* requireTenant(tenant)
+    const payload = {
+      kind: kindOf[word],
+      value,
+      tenant,
+      reason,
+      milliseconds: yield* readLifetime(lifetime, durations)
+    }
     const ban = yield* ask((api) => api.bans.add({ payload }))
-    yield* print(ban, () => [`banned: ${word} ${plain(ban.value)}, ${untilText(ban)}`])
+    yield* print(ban, () => [`banned: ${word} ${valueText(ban)}, ${untilText(ban)}`])
   })).pipe(
     Command.withDescription(
       "Ban clients. The broker disconnects them (see bans.drop_connected) and refuses their next CONNECT with 0x8A."
@@ -59,11 +76,12 @@ const add = Command.make("add", {
     ])
   )
 
-const remove = Command.make("remove", { word, value }, ({ value, word }) =>
+const remove = Command.make("remove", { word, value, tenant }, ({ tenant, value, word }) =>
   Effect.gen(function* () {
-    const query = { kind: kindOf[word], value }
+    yield* requireTenant(tenant)
+    const query = { kind: kindOf[word], value, tenant }
     yield* ask((api) => api.bans.remove({ query }))
-    yield* print({ removed: query }, () => [`ban removed: ${word} ${plain(value)}`])
+    yield* print({ removed: query }, () => [`ban removed: ${word} ${valueText(query)}`])
   })).pipe(Command.withDescription("Remove a ban"))
 
 export const bansCommand = Command.make("bans").pipe(

@@ -1,12 +1,14 @@
 // Lists, adds and removes bans.
 import { Effect } from "effect"
-import { type Ban, banKey, banValue } from "../../access/bans/Ban.ts"
+import { type Ban, banKey, bannedId, banValue, shownBan } from "../../access/bans/Ban.ts"
 import { latestTime } from "../../access/latestTime.ts"
+import { qualifiedUserName } from "../../config/tenantNames.ts"
 import { refuse } from "../errors.ts"
 import { Author } from "../Principal.ts"
 import { auditChange, awaitDisk, changedOrNotFound, type Handlers, requireWritable } from "../server/Handlers.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
+import { noTenant } from "../tenants/handlers.ts"
 import type { Ban as ListedBan, BansApi, NewBan } from "./api.ts"
 
 export const handlers: Handlers<typeof BansApi> = (node) => ({
@@ -15,14 +17,15 @@ export const handlers: Handlers<typeof BansApi> = (node) => ({
     return pageResponse(node, "bans", query, () => ({
       entries: atMost(list.size, list.values()),
       nameOf: banKey,
-      searchedOf: ({ value }) => value,
+      searchedOf: (ban) => shownBan(ban).value,
       keyOf: (ban) => query.sort === "value" ? ban.value : ban.since,
       matches: isInForce,
       rowOf: asListed
     }))
   },
   add: ({ payload }) => addBan(node, payload),
-  remove: ({ query: { kind, value } }) => changedOrNotFound(removeBan(node, kind, value), `no ban of ${kind} ${value}`)
+  remove: ({ query: { kind, tenant, value } }) =>
+    changedOrNotFound(removeBan(node, kind, value, tenant), `no ban of ${kind} ${value}`)
 })
 
 const isInForce = ({ until }: Ban): boolean => Date.now() < until
@@ -44,10 +47,12 @@ interface DatedBan extends Omit<NewBan, "milliseconds"> {
 export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: NewBan | DatedBan) {
   yield* requireWritable(node)
   const { bans } = node.services
-  const { kind, reason, value: text } = wanted
+  const { kind, reason, tenant, value: text } = wanted
   const author = yield* Author
   // No client has a name with half of a surrogate pair, and the store would change it.
-  const value = text.isWellFormed() ? banValue(kind, text) : undefined
+  const value = text.isWellFormed() && text !== ""
+    ? banValue(kind, yield* inTenant(node, kind, text, tenant))
+    : undefined
   if (value === undefined) return yield* refuse(`${JSON.stringify(text.slice(0, 100))} is no ${kindNames[kind]}`)
   const present = Date.now()
   const { by = author, since = present, until } = "until" in wanted
@@ -60,24 +65,40 @@ export const addBan = Effect.fnUntraced(function* (node: ManagedNode, wanted: Ne
   }
   const ban: Ban = { kind, value, reason, by, since, until }
   if (!bans.add(ban, author)) return yield* refuse("there are as many bans as bans.max_bans allows")
-  yield* auditChange(node, "ban added", { kind, value, reason: reason || undefined })
+  yield* auditChange(node, "ban added", { kind, ...shownBan(ban), reason: reason || undefined })
   yield* awaitDisk(node, bans.changedIn)
   return asListed(ban)
 })
 
 /** Returns false if the ban does not exist. */
-export const removeBan = Effect.fnUntraced(function* (node: ManagedNode, kind: Ban["kind"], text: string) {
-  yield* requireWritable(node)
-  const { bans } = node.services
-  const value = banValue(kind, text)
-  if (value === undefined || !bans.remove(kind, value, yield* Author)) return false
-  yield* auditChange(node, "ban removed", { kind, value })
-  yield* awaitDisk(node, bans.changedIn)
-  return true
-})
+export const removeBan = Effect.fnUntraced(
+  function* (node: ManagedNode, kind: Ban["kind"], text: string, tenant?: string) {
+    yield* requireWritable(node)
+    const { bans } = node.services
+    const value = banValue(kind, yield* inTenant(node, kind, text, tenant))
+    if (value === undefined || !bans.remove(kind, value, yield* Author)) return false
+    yield* auditChange(node, "ban removed", { kind, ...shownBan({ kind, value }) })
+    yield* awaitDisk(node, bans.changedIn)
+    return true
+  }
+)
+
+const inTenant = Effect.fnUntraced(
+  function* ({ builtIn }: ManagedNode, kind: Ban["kind"], text: string, name?: string) {
+    if (name === undefined) return text
+    if (kind === "address") return yield* refuse("the ban of an address holds for all tenants")
+    const tenant = builtIn.tenants.keyOf(name)
+    if (tenant === undefined) return yield* refuse(noTenant(name))
+    return kind === "client_id" ? bannedId(text, tenant) : qualifiedUserName(name, text)
+  }
+)
 
 const longestReason = 10_000
 
 const kindNames = { client_id: "client id", user_name: "user name", address: "address or network" } as const
 
-const asListed = (ban: Ban): ListedBan => ({ ...ban, until: ban.until === Infinity ? null : ban.until })
+const asListed = (ban: Ban): ListedBan => ({
+  ...ban,
+  ...shownBan(ban),
+  until: ban.until === Infinity ? null : ban.until
+})

@@ -51,8 +51,9 @@ export const CertificateMade = Schema.Struct({
 })
 
 const ListedClientCertificate = Schema.Struct({
-  /** The common name. Several certificates may have the same. */
+  /** The common name. Several certificates may have the same. For a tenant it is TENANT/NAME. */
   name: Schema.String,
+  tenant: Schema.optional(Schema.String),
   serial: Schema.String,
   key_type: Schema.String,
   issued_at: Schema.Finite,
@@ -147,6 +148,7 @@ export const CertificatesApi = group("certificates", {
       name: Schema.String,
       key_type: Schema.optional(KeyType),
       days: Schema.optional(Schema.Int),
+      tenant: Schema.optional(Schema.String),
       serial: Schema.optional(Schema.String.annotate({ examples: ["01C0FFEE00112233445566778899AABBCC"] }))
     }),
     success: ClientCertificateIssued,
@@ -154,7 +156,7 @@ export const CertificatesApi = group("certificates", {
   }).pipe(declared({
     summary: "Issue a client certificate",
     description:
-      "name becomes the common name. days is 1,825 by default. Only this response has the private key. To revoke the certificate if the response is lost, choose its serial: 01 and 32 random hexadecimal digits in upper case. The request changes no setting.",
+      "name becomes the common name. With tenant, the client belongs to that tenant on every listener. days is 1,825 by default. Only this response has the private key. To revoke the certificate if the response is lost, choose its serial: 01 and 32 random hexadecimal digits in upper case. The request changes no setting.",
     combining: alone
   })),
   HttpApiEndpoint.post("revokeClients", "/clients/revoke", {

@@ -2,7 +2,9 @@
 import { Clock, Effect, Struct } from "effect"
 import { X509Certificate } from "node:crypto"
 import { type ClientCertificate, maxClientCertificates } from "../../access/certificates/ClientCertificates.ts"
+import { keyOfTenant } from "../../access/tenants/Tenant.ts"
 import { keyTypes } from "../../config/sections/acme.ts"
+import { qualifiedUserName, tenantNameOf } from "../../config/tenantNames.ts"
 import { findCa, issueClientCertificate } from "../../listener/certificates/issueCertificate.ts"
 import { listCas } from "../../listener/certificates/listCas.ts"
 import { newKey } from "../../listener/certificates/makeCertificate.ts"
@@ -16,6 +18,7 @@ import { commitChange, type Handlers, requireWritable } from "../server/Handlers
 import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
 import { jsonOf, requestOf, whyRefused } from "../server/OtherNodes.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
+import { noTenant } from "../tenants/handlers.ts"
 import type { CertificatesApi, ClientCertificatesPage, ClientSelection, ListedClientCertificate } from "./api.ts"
 import { isOld, issuersAmong, needsSuccessor } from "./caUse.ts"
 import { certificatesInUse, storeUploads } from "./inUse.ts"
@@ -32,7 +35,10 @@ const maxDays = 20 * 365
 export const isClientName = (name: string): boolean => /^\w[\w.@:-]{0,63}$/.test(name)
 export const clientNameRule = "1 to 64 letters, digits and the signs _ . @ : -, with a letter or digit first"
 
-const listed = (one: ClientCertificate): ListedClientCertificate => Struct.omit(one, ["id"])
+const listed = (one: ClientCertificate): ListedClientCertificate => ({
+  ...Struct.omit(one, ["id", "tenant"]),
+  ...one.tenant && { tenant: tenantNameOf(one.tenant) }
+})
 
 /** Other tools write a serial number in lower case, or with colons. */
 const selectedBy = ({ name, serial }: ClientSelection) => {
@@ -87,25 +93,29 @@ export const clientHandlers = (node: ManagedNode): ClientHandlers => {
         return yield* refuse(`the broker has issued ${maxClientCertificates} client certificates. Use a CA of your own`)
       }
       if (records.find(serial) !== undefined) return yield* refuse(`there is a certificate ${serial} already`)
-      const issued = issueClientCertificate(uploads.all(), { name, key, caKeys, days, now, serial })
+      const tenant = payload.tenant === undefined ? undefined : node.builtIn.tenants.find(payload.tenant)
+      if (payload.tenant !== undefined && tenant === undefined) return yield* refuse(noTenant(payload.tenant))
+      const issued = issueClientCertificate(uploads.all(), { name, key, caKeys, days, now, serial, tenant })
       if (issued === undefined) return yield* refuse("the CA for clients was deleted just now. Try again")
       const error = storeUploads(node, issued.uploads)
       if (error !== undefined) return yield* refuse(error)
       const { certificate, trusted } = issued
       const { validTo } = new X509Certificate(certificate)
       const times = { issued_at: now, expires_at: Date.parse(validTo), revoked_at: null }
-      const record = { serial, id: certificateId(derOf(certificate)), name, key_type, ...times }
+      const names = tenant ? { name: qualifiedUserName(tenant.name, name), tenant: keyOfTenant(tenant) } : { name }
+      const record = { serial, id: certificateId(derOf(certificate)), ...names, key_type, ...times }
       records.put(record)
       // Without its record on disk, nobody could revoke the certificate after a crash. Then the key stays here.
-      const commands = yield* commitChange(node, "client certificate issued", { name, serial, key_type }).pipe(
-        Effect.mapError(() =>
-          refuse("the store cannot write now, so the certificate is not handed out. `emqttd ctl attention` says why")
-        ),
-        Effect.andThen(Effect.promise(() => awaitReplicas(node.clusteredNode))),
-        Effect.andThen(commandsFor(node, name, trusted)),
-        // Nobody gets the key, also if the client has hung up.
-        Effect.onError(() => Effect.sync(() => records.put({ ...record, revoked_at: now })))
-      )
+      const commands = yield* commitChange(node, "client certificate issued", { name: record.name, serial, key_type })
+        .pipe(
+          Effect.mapError(() =>
+            refuse("the store cannot write now, so the certificate is not handed out. `emqttd ctl attention` says why")
+          ),
+          Effect.andThen(Effect.promise(() => awaitReplicas(node.clusteredNode))),
+          Effect.andThen(commandsFor(node, name, trusted)),
+          // Nobody gets the key, also if the client has hung up.
+          Effect.onError(() => Effect.sync(() => records.put({ ...record, revoked_at: now })))
+        )
       return { ...listed(record), certificate, key, ca_file: trusted, ...commands }
     }),
 

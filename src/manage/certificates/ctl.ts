@@ -75,16 +75,19 @@ const authority = Command.make("authority", {
 const client = Command.make("client", {
   name: namedArgument("name", "The common name in the certificate, such as the name of the device"),
   keyType: keyTypeFlag("ecdsa"),
-  days: numberFlag("days", "N", "Let the certificate expire after this many days (default: 1825)")
-}, ({ days, keyType, name }) =>
+  days: numberFlag("days", "N", "Let the certificate expire after this many days (default: 1825)"),
+  tenant: textFlag("tenant", "TENANT", "Issue it for a client of this tenant. Its name in lists is TENANT/NAME")
+}, ({ days, keyType, name, tenant }) =>
   Effect.gen(function* () {
     const { saveClientFiles } = yield* Effect.promise(() => import("./ctlClientFiles.ts"))
     // A node that is down has issued nothing, so its error needs no warning about a lost key.
     yield* ask((api) => api.certificates.listClients({ query: { limit: 0 } }))
-    const issued = yield* saveClientFiles({ name, days, key_type: keyType })
+    // A node of an earlier release would ignore the tenant.
+    if (tenant !== undefined) yield* ask((api) => api.tenants.show({ params: { name: tenant } }))
+    const issued = yield* saveClientFiles({ name, days, key_type: keyType, tenant })
     yield* print(issued, () =>
       [
-        `issued: ${name}, serial number ${issued.serial}, valid until ${timeText(issued.expires_at)}`,
+        `issued: ${issued.name}, serial number ${issued.serial}, valid until ${timeText(issued.expires_at)}`,
         `Give ${issued.certificate_file} and ${issued.key_file} to the client. The broker does not keep the key.`,
         ...issued.listener === null ? ["There is no TLS listener yet. First run: emqttd ctl certificates create"] : [],
         "To let only clients with such a certificate use the listener, without a password, run once:",

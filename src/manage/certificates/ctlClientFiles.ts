@@ -75,6 +75,7 @@ interface Wanted {
   readonly name: string
   readonly days?: number | undefined
   readonly key_type?: KeyType | undefined
+  readonly tenant?: string | undefined
 }
 
 /** The broker hands a key out only once, so both files are created before the request. */

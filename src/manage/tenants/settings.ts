@@ -1,5 +1,5 @@
 // `[tenants]`: how many tenants there may be, and whether a login creates one.
-import { integer, trueOrFalse } from "../../config/settingCodecs.ts"
+import { integer, trueOrFalse, wordList } from "../../config/settingCodecs.ts"
 import { inCategory, section, setting } from "../../config/table.ts"
 
 const tenants = section({
@@ -22,7 +22,10 @@ const tenants = section({
       "uniform"
     )`
       Logins create tenants only while there are fewer tenants than this, {range}. Above it: CONNACK 0x97 (3.x: 3), and
-      an alert.`
+      an alert.`,
+    fromPlugins: setting("from_plugins", "Listeners whose tenants plugins name", wordList("names of listeners"), [])`
+      The listeners on which onConnect of a plugin names the tenant of each client whose login has none. A client for
+      which no plugin names one is refused.`
   }
 })
 

@@ -13,6 +13,7 @@ import { concerns, type Rule, type Subject } from "../../access/rules/Rule.ts"
 import { builtIn } from "../../access/rules/RuleDatabase.ts"
 import { kindOf, readToken } from "../../access/tokens/Token.ts"
 import type { Settings } from "../../config/Settings.ts"
+import { qualifiedUserName, tenantKey } from "../../config/tenantNames.ts"
 import { Counters } from "../../metrics/Counters.ts"
 import { EventLog } from "../../metrics/EventLog.ts"
 import { ReasonCode } from "../../mqtt/ReasonCode.ts"
@@ -57,7 +58,13 @@ export const tryToken = Effect.fnUntraced(
     const refused = (reason: string): TokenDryRun => ({ ok: false, reason, warnings, ...content })
     if (result._tag === "Ignore") return refused(result.hint ?? "This is no JWT. It may be an opaque token")
     if (result._tag === "Deny") return refused(result.reason.replace(/^jwt: /, ""))
-    const subject = subjectOf(credentials, result)
+    const { tenants } = node.builtIn
+    const tenant = result.tenant === undefined ? undefined : tenants.keyOf(result.tenant) ?? tenantKey(result.tenant, 1)
+    const isNew = result.tenant !== undefined && tenants.recordOf(result.tenant) === undefined
+    const ofTenant = node.services.authentication.tenantGate?.refusalOf(tenant)?.reason
+    if (isNew && !settings.tenants.createsAtLogin) return refused(`there is no tenant ${result.tenant}`)
+    if (!isNew && ofTenant !== undefined) return refused(ofTenant)
+    const subject = { ...subjectOf(credentials, result), tenant }
     const refusal = node.builtIn.users.refusalOf(subject, settings.auth_users.key)
     if (refusal !== undefined) return refused(refusal.reason)
     return {
@@ -81,7 +88,7 @@ export const tryToken = Effect.fnUntraced(
 const subjectOf = ({ address, clientId, listener }: Credentials, allow: Allow): Subject =>
   withToken({
     clientId: allow.clientId ?? clientId,
-    userName: allow.userName,
+    userName: allow.userName && allow.tenant ? qualifiedUserName(allow.tenant, allow.userName) : allow.userName,
     address,
     listener,
     certificateName: undefined,

@@ -94,7 +94,7 @@ const add = Command.make("add", {
       const names = yield* Effect.andThen(nodeClient, readNames(name, nameError))
       if (ownTopics) yield* offerActivation("rules", enable)
       yield* addGenerated({ names, superuser, own_topics: ownTopics, tenant })
-      return yield* offerActivation("users", enable)
+      return yield* offerActivation("users", enable, tenant)
     }
     const password = yield* askSecret(name)
     if (ownTopics) yield* offerActivation("rules", enable)
@@ -102,7 +102,7 @@ const add = Command.make("add", {
     if (ownTopics && tenant === undefined) yield* confirmOwnTopics(name)
     const added = tenant === undefined ? name : qualifiedUserName(tenant, name)
     yield* print({ added }, () => [`added: ${plain(added)}`])
-    yield* offerActivation("users", enable)
+    yield* offerActivation("users", enable, tenant)
   })).pipe(
     Command.withDescription(
       `Add a user. --generate prints NAME:PASSWORD, and with the name "-" it adds a user for each line of standard input. ${passwordSource}.`

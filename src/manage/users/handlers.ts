@@ -119,7 +119,7 @@ const generateUsers = Effect.fnUntraced(function* (node: ManagedNode, wanted: Us
 
 /** Adds all users, or none. */
 const storeNewUsers = Effect.fnUntraced(function* (node: ManagedNode, made: ReadonlyArray<User>, ownTopics: boolean) {
-  const { users } = node.builtIn
+  const { tenants, users } = node.builtIn
   const limited = ownTopics ? made[0] : undefined
   if (limited?.superuser) return yield* refuse("a superuser cannot be limited to its own topics")
   if (ownTopics && made.length > 1) {
@@ -129,10 +129,14 @@ const storeNewUsers = Effect.fnUntraced(function* (node: ManagedNode, made: Read
   if (taken !== undefined) {
     return yield* new Refused({ message: `there is a user ${taken.name} already`, code: "already_exists" })
   }
+  const foreign = made.find(({ name, tenant }) => tenant === undefined && tenants.claimedBy(name) !== undefined)
+  if (foreign !== undefined) {
+    return yield* refuse(`the name ${foreign.name} belongs to a tenant. Give the tenant and the name separately`)
+  }
   if (users.isFull) return yield* refuse("there are auth_users.max_users users already")
   if (!users.hasRoomForMore(made.length)) return yield* refuse("there would be more users than auth_users.max_users")
   // The access rules come first, so the user never exists without them.
-  const rules = limited === undefined ? [] : limitToOwnTopics(node, limited.name)
+  const rules = limited === undefined ? [] : limitToOwnTopics(node, limited.name, limited.tenant)
   if (rules instanceof InputError) return yield* refuse(rules.reason)
   const batch = made.map((user) => users.put(user).batch).at(-1)
   for (const number of rules) yield* logRule(node, "added", number)

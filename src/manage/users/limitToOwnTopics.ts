@@ -1,6 +1,7 @@
 // Limits users to some topics, such as those below their name, with ordinary access rules that concern nobody else.
 // These outlast a user, because its clients may still be connected, and its wills may still be published.
 import type { KeptRule, RuleTable } from "../../access/rules/RuleDatabase.ts"
+import { shortUserName, type TenantKey } from "../../config/tenantNames.ts"
 import { isPlainLevel } from "../../mqtt/topicRelations.ts"
 import { InputError } from "../../std/InputError.ts"
 import { obstacleToRule } from "../accessRules/handlers.ts"
@@ -22,8 +23,12 @@ export const asksStoreFirst = ({ builtIn }: ManagedNode): boolean =>
   builtIn.settings().authorization.sources.find(({ type }) => type !== "jwt")?.type === "built_in"
 
 /** Returns the numbers of the new access rules. After an error nothing has changed. */
-export const limitToOwnTopics = (node: ManagedNode, name: string): ReadonlyArray<number> | InputError => {
-  if (!fitsPlaceholder(name)) {
+export const limitToOwnTopics = (
+  node: ManagedNode,
+  name: string,
+  tenant?: TenantKey
+): ReadonlyArray<number> | InputError => {
+  if (!fitsPlaceholder(ruleWords(node).key === "user" ? shortUserName(name, tenant) : name)) {
     return new InputError(`a user with own topics needs a name without "/", "+" and "#", and without "$" at its start`)
   }
   if (!asksStoreFirst(node)) {

@@ -2,11 +2,12 @@
 // then. If a result takes time, only the messages of that publisher wait.
 // The messages of a publisher go in the order of their times. A record is deleted in the batch that stores
 // the deliveries of its message, so a crash neither loses the message nor stores it twice.
+import { shownBan } from "../../access/bans/Ban.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
-import { shownId } from "../../config/sessionIds.ts"
+import { shownId, tenantOfSession } from "../../config/sessionIds.ts"
 import { lostByFailure, operatorForbids, raisedBeside } from "../../metrics/generalAlerts.ts"
 import { Message } from "../../mqtt/Message.ts"
 import { reasonName } from "../../mqtt/ReasonCode.ts"
@@ -202,10 +203,10 @@ export class DelayedPublisher extends Actor implements Timed {
     const { origin } = message
     // Only MQTT and HTTP clients have an address. No ban concerns bridges, rules, plugins and `emqttd ctl`.
     const ban = typeof origin === "string" || origin.address === undefined ? undefined : bans.list.find(
-      { ...origin, clientId: shownId(origin.clientId) },
+      { ...origin, clientId: shownId(origin.clientId), tenant: tenantOfSession(origin.clientId) },
       this.scheduler.clock.toSystemTime(this.scheduler.now)
     )
-    if (ban !== undefined) return this.drop(delayed, `banned: ${ban.kind} ${ban.value}`)
+    if (ban !== undefined) return this.drop(delayed, `banned: ${ban.kind} ${shownBan(ban).value}`)
     if (message.qos > 0 && router.remote.cannotKeep(message)) {
       return this.postpone(delayed, "the store of another node fails")
     }

@@ -18,13 +18,20 @@ import {
 import type { AuthenticatorFactory } from "../../authentication/AuthenticatorFactory.ts"
 import { headersOf, type HttpBackend, makeHttpBackend } from "../../http/HttpBackend.ts"
 import { rulesFromJson } from "../../rules/rulesFromJson.ts"
+import { withTenant } from "../../tenants/namedTenant.ts"
 import { type HttpVerdict, verdictOf } from "./httpResponse.ts"
 import { placeholdersOfConnect, type RequestSettings, RequestTemplate, type RequestValues } from "./RequestTemplate.ts"
 
 export { makeRules } from "./makeRules.ts"
 
 /** Without `superRequest`, only the response to auth_req can make a client a superuser. */
-const httpAuthenticator = (backend: HttpBackend, authRequest: RequestTemplate, superRequest?: RequestTemplate) => {
+const httpAuthenticator = (
+  backend: HttpBackend,
+  tenantField: string,
+  authRequest: RequestTemplate,
+  superRequest?: RequestTemplate
+) => {
+  const tenantSource = tenantField === "" ? undefined : JSON.stringify(tenantField)
   /** True if the request contains the user name, so the response is about that user. */
   const asksName = authRequest.uses("userName")
   const wantsNames = asksName || authRequest.uses("password")
@@ -36,7 +43,7 @@ const httpAuthenticator = (backend: HttpBackend, authRequest: RequestTemplate, s
     const request = template.fill(values)
     if (request === undefined) return Effect.succeed(denied("a name that cannot be in the path"))
     return Effect.flatMap(backend.send(request), (response) => {
-      const verdict = verdictOf(response)
+      const verdict = verdictOf(response, tenantField)
       return verdict instanceof InputError
         ? Effect.fail(authenticatorFailure(`auth_http: ${verdict.reason}`))
         : Effect.succeed(verdict)
@@ -67,11 +74,15 @@ const httpAuthenticator = (backend: HttpBackend, authRequest: RequestTemplate, s
         superuser
           ? Effect.succeed(true)
           : askSuperuser({ ...values, userName: checkedUserName(credentials, { userName: checked }) }),
-        (isSuperuser): AuthResult => ({ _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt })
+        (isSuperuser): AuthResult => {
+          const allowed = { _tag: "Allow", superuser: isSuperuser, userName: checked, rules, expiresAt } as const
+          if (tenantSource === undefined) return allowed
+          return withTenant(allowed, [verdict.tenant].flat(), "auth_http.tenant_field", tenantSource)
+        }
       )
     })
   }
-  return { name: "http", cacheable: true, check }
+  return { name: "http", cacheable: true, tenantSource, check }
 }
 
 const denied = (reason: string): Deny => deny(ReasonCode.BadUserNameOrPassword, `http: ${reason}`)
@@ -90,5 +101,5 @@ export const makeAuthenticator: AuthenticatorFactory = Effect.fnUntraced(functio
   const superuser = template("super_req", { url: superReq, method: superReqMethod, params: superReqParams })
   const backend = yield* Effect.mapError(makeHttpBackend(settings, parts), (error) => [...errors, error])
   if (auth === undefined || errors.length > 0) return yield* Effect.fail(errors)
-  return httpAuthenticator(backend, auth, superuser)
+  return httpAuthenticator(backend, settings.tenantField, auth, superuser)
 })

@@ -10,6 +10,7 @@ import {
   pemFile,
   secretHeaders,
   size,
+  text,
   trueOrFalse
 } from "../../../config/settingCodecs.ts"
 import { shownParameter } from "../../../config/shownAddress.ts"
@@ -40,6 +41,9 @@ export const declaration = authenticatorType({
       How the login request is sent: "post" (as a form), "get" (in the URL) or "json" (as a JSON body).`,
     authReqParams: setting("auth_req_params", "Login parameters", params, "clientid=%c,username=%u,password=%P")`
       The names and values of the parameters.`,
+    tenantField: setting("tenant_field", "Field with the tenant", text("the name of a field"), "")`
+      The field of the JSON response with the client's tenant, such as "tenant"; "" = none. A client is rejected if the
+      response names no tenant or several.`,
     superReq: setting("super_req", "Superuser URL", url, "")`
       The URL that tells whether a client is a superuser. Sent after an "allow". 200 = the client is a superuser, 4xx
       = it is not. "" = no request.`,

@@ -15,6 +15,8 @@ export interface HttpVerdict {
   readonly acl: unknown
   /** In ms since 1970. Undefined means never. */
   readonly expiresAt: number | undefined
+  /** The value of `auth_http.tenant_field`, as it came. */
+  readonly tenant?: unknown
 }
 
 const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
@@ -26,7 +28,10 @@ const plain = (result: HttpVerdict["result"]): HttpVerdict => ({
 })
 
 /** HttpBackend has handled the statuses that mean a failure. */
-export const verdictOf = ({ body: given, isJson, status }: HttpResponse): HttpVerdict | InputError => {
+export const verdictOf = (
+  { body: given, isJson, status }: HttpResponse,
+  tenantField = ""
+): HttpVerdict | InputError => {
   if (status >= 400) return plain("deny")
   // This also removes a byte-order mark.
   const body = given.trim()
@@ -38,7 +43,7 @@ export const verdictOf = ({ body: given, isJson, status }: HttpResponse): HttpVe
       return /^[{["]/.test(body) ? new InputError("the response is no JSON") : plain(wordOf(body))
     }
     if (Predicate.isObject(json) && modernKeys.some((key) => Object.hasOwn(json, key))) {
-      return ofJson(json)
+      return ofJson(json, tenantField)
     }
     return plain(wordOf(typeof json === "string" ? json : ""))
   }
@@ -67,7 +72,7 @@ const results = new Map<unknown, HttpVerdict["result"]>([
   ["ignore", "ignore"]
 ])
 
-const ofJson = (json: object): HttpVerdict | InputError => {
+const ofJson = (json: object, tenantField: string): HttpVerdict | InputError => {
   const field = (name: string): unknown => Object.entries(json).find(([key]) => key === name)?.[1]
   // "error" does not say that the password is wrong. As a failure, it lets the client try again.
   if (field("result") === "error") return new InputError(`the service responds with the "result" error`)
@@ -88,6 +93,7 @@ const ofJson = (json: object): HttpVerdict | InputError => {
     superuser,
     userName,
     acl: field("acl") ?? undefined,
-    expiresAt: typeof expireAt === "number" ? expireAt * 1000 : undefined
+    expiresAt: typeof expireAt === "number" ? expireAt * 1000 : undefined,
+    ...tenantField !== "" && { tenant: field(tenantField) }
   }
 }

@@ -1,7 +1,7 @@
 // Lets in clients with a token (JWT) of a trusted issuer. The token is in the password or in the user name. Its claims
 // give the names, the superuser flag, access rules and the end of the connection. Before a token is verified, only its
 // issuer is used, to choose the keys.
-import { Effect } from "effect"
+import { Effect, Predicate } from "effect"
 import type { Settings } from "../../../config/Settings.ts"
 import type { EventLog } from "../../../metrics/EventLog.ts"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
@@ -18,7 +18,10 @@ import {
   type Ignore,
   ignore
 } from "../../authentication/Authenticator.ts"
+import { parseClaims } from "../../rules/clientClaims.ts"
+import type { Subject } from "../../rules/Rule.ts"
 import { rulesFromJson } from "../../rules/rulesFromJson.ts"
+import { onlyTenant } from "../../tenants/namedTenant.ts"
 import { claimAt, type Claims } from "../../tokens/claims.ts"
 import type { KeysHost } from "../../tokens/RemoteKeys.ts"
 import { quoted, readToken, type TokenRefusal, tokenRefusal, whyNoToken } from "../../tokens/Token.ts"
@@ -77,6 +80,16 @@ export class JwtAuthenticator implements Authenticator {
     return verifier !== undefined && !verifier.hasWithdrawn(signer.key)
   }
 
+  readonly keepsTenant = (
+    tenant: string | undefined,
+    { claims = "{}", signer }: Pick<Subject, "claims" | "signer">
+  ) => {
+    const issuer = this.issuerOf(signer?.issuer)
+    if (issuer === undefined) return true
+    const named = tenantOf(issuer, () => parseClaims(claims))
+    return named === undefined ? tenant === undefined : "name" in named && named.name === tenant
+  }
+
   issuerOf(iss: unknown): Issuer | undefined {
     return this.options.issuers.find(({ verifier: { options: { issuers } } }) =>
       issuers.length === 0 || issuers.some((one) => one === iss)
@@ -122,6 +135,8 @@ export class JwtAuthenticator implements Authenticator {
     if (ownId !== undefined && assigned !== true && ownId !== clientId) {
       return deny(ReasonCode.ClientIdentifierNotValid, `jwt: the token is for the client id ${quoted(ownId)}`)
     }
+    const tenant = tenantOf(issuer, () => claims)
+    if (tenant !== undefined && "error" in tenant) return lacks("claim_tenant", tenant.error)
     const acl = claimAt(claims, claimAcl)
     if (acl === undefined && requireAcl) return lacks("claim_acl", claimError(claims, claimAcl, "access rules"))
     if (acl === undefined && claimAcl !== "" && !isAclOptional) {
@@ -138,12 +153,26 @@ export class JwtAuthenticator implements Authenticator {
       superuser: superuser === true,
       userName: isName(ownName) ? ownName : undefined,
       clientId: isName(ownId) ? ownId : undefined,
+      ...tenant && { tenant: tenant.name },
       rules,
       claims,
       signer: { issuer: typeof iss === "string" ? iss : undefined, key },
       expiresAt
     }
   }
+}
+
+/** Returns undefined if the issuer names no tenants. Keycloak lists organizations as the keys of an object. */
+const tenantOf = ({ settings }: Issuer, claims: () => Claims): ReturnType<typeof onlyTenant> | undefined => {
+  const { allowedTenants: allowed, claimTenant, tenant } = settings
+  if (claimTenant === "") return tenant === "" ? undefined : { name: tenant }
+  const value = claimAt(claims(), claimTenant)
+  if (value === undefined) return { error: claimError(claims(), claimTenant, "a tenant") }
+  const found = onlyTenant(Array.isArray(value) ? value : Predicate.isObject(value) ? Object.keys(value) : [value])
+  if ("error" in found) return { error: `claim ${claimTenant} ${found.error}` }
+  return allowed.length === 0 || allowed.includes("*") || allowed.includes(found.name)
+    ? found
+    : { error: `claim ${claimTenant} names a tenant that allowed_tenants lacks` }
 }
 
 const fieldNames = { password: "password", user_name: "user name" }

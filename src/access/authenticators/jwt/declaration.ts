@@ -15,6 +15,7 @@ import {
   wordList
 } from "../../../config/settingCodecs.ts"
 import { defaultsOf, type Named, namedSection, setting, tableSchema, type ValuesOf } from "../../../config/table.ts"
+import { isTenantName } from "../../../config/tenantNames.ts"
 import { isLoopback } from "../../../platform/addresses.ts"
 import type { Dialling } from "../../../platform/outbound/addressGuard.ts"
 
@@ -38,6 +39,7 @@ const jwtAlgorithms: ReadonlyArray<string> = [...secretAlgorithms, ...keyAlgorit
 const file = filePath("a file")
 const claim = text("the name of a claim, or a path such as a.b")
 const url = addressText("an http:// or https:// address", (value) => value === "" || /^https?:\/\/\S+$/.test(value))
+const isTenant = (value: string): boolean => value === "" || isTenantName(value)
 const isAlgorithm = (value: string): boolean => jwtAlgorithms.includes(value)
 
 /** The settings that each issuer has for itself. */
@@ -63,6 +65,14 @@ const issuerFields = {
   claimUserName: setting("claim_user_name", "Claim with the user name", claim, "sub")`
     The claim with the user name. It replaces the name that the client sends. "" = the client has no user name,
     because nothing has checked the one that it sends.`,
+  claimTenant: setting("claim_tenant", "Claim with the tenant", claim, "")`
+    The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no
+    tenant or with several is rejected.`,
+  allowedTenants: setting("allowed_tenants", "Tenants that the claim may name", textList("names of tenants"), [])`
+    The tenants that claim_tenant may name, or "*" for all. Empty = all, which is an error if several issuers name
+    tenants.`,
+  tenant: setting("tenant", "Tenant of all tokens", text("the name of a tenant", isTenant), "")`
+    The tenant of all clients of this issuer, in place of claim_tenant. "" = none.`,
   claimSuperuser: setting("claim_superuser", "Claim for superusers", claim, "")`
     The claim that is true for superusers.`,
   claimAcl: setting("claim_acl", "Claim with access rules", claim, "acl?")`

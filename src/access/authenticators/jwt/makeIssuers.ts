@@ -4,6 +4,7 @@ import { Clock, Effect, Redacted } from "effect"
 import { dialLimitsOf } from "../../../config/guard/dialLimitsOf.ts"
 import { readSecret, spaceAround } from "../../../config/Secret.ts"
 import type { Settings } from "../../../config/Settings.ts"
+import { isTenantName } from "../../../config/tenantNames.ts"
 import type { Made } from "../../backends/Backend.ts"
 import { readPem, readText } from "../../readText.ts"
 import { keySetOfPem, parseKeySet, secretKey, type SigningKey } from "../../tokens/KeySet.ts"
@@ -41,11 +42,28 @@ export const makeIssuers = (settings: Settings, host: KeysHost): Made<ReadonlyAr
     for (const [issuer, [first, second]] of Map.groupBy(tables.flatMap(namesOf), ({ issuer }) => issuer)) {
       if (second !== undefined) errors.push(`${second.table}.issuer: ${first?.table} has ${quoted(issuer)} too`)
     }
+    errors.push(...tenantErrors(tables))
     return errors.length > 0 ? yield* Effect.fail(errors) : issuers
   })
 
 interface Table extends Omit<Issuer, "verifier"> {
   readonly secret?: SigningKey | undefined
+}
+
+/** Otherwise whoever runs one identity provider could name the tenants of another. */
+const tenantErrors = (tables: ReadonlyArray<Table>): ReadonlyArray<string> => {
+  const naming = tables.filter(({ settings }) => settings.claimTenant !== "" || settings.tenant !== "")
+  const areSeveral = naming.length > 1 || naming.some(({ settings }) => new Set(settings.issuer).size > 1)
+  return tables.flatMap(({ settings: { allowedTenants, claimTenant, tenant }, table }) =>
+    [
+      claimTenant !== "" && tenant !== "" && `${table}: give one of tenant and claim_tenant`,
+      claimTenant === "" && allowedTenants.length > 0 && `${table}.claim_tenant: needed with allowed_tenants`,
+      claimTenant !== "" && allowedTenants.length === 0 && areSeveral &&
+      `${table}.allowed_tenants: needed, because several issuers name tenants. List them, or write ["*"] for all`,
+      allowedTenants.some((name) => name !== "*" && !isTenantName(name)) &&
+      `${table}.allowed_tenants: expected names of tenants, or "*"`
+    ].filter((error) => error !== false)
+  )
 }
 
 const namesOf = ({ settings, table }: Table) => [...new Set(settings.issuer)].map((issuer) => ({ issuer, table }))

@@ -5,6 +5,7 @@
 import { Effect } from "effect"
 import { ReasonCode } from "../../../mqtt/ReasonCode.ts"
 import {
+  type Allow,
   type Authenticator,
   type AuthResult,
   type Credentials,
@@ -18,6 +19,7 @@ import { type BackendFailure, backendFailure } from "../../backends/Backend.ts"
 import { BackendPool } from "../../backends/ConnectionPool.ts"
 import { cutTemplate, fill, type Names, type Template, valueOf } from "../../backends/placeholders.ts"
 import { readReachSettings } from "../../backends/transport.ts"
+import { withTenant } from "../../tenants/namedTenant.ts"
 import { denyWhenBusy, namesOf } from "../databaseAuthenticator.ts"
 import type { AuthLdapSettings } from "./declaration.ts"
 import type { LdapConnection, LdapEntry } from "./openLdap.ts"
@@ -37,6 +39,7 @@ type Spelled = ReadonlyArray<readonly [attribute: string, value: string]>
 class LdapAuthenticator implements Authenticator {
   readonly name = "ldap"
   readonly cacheable = true
+  readonly tenantSource: string | undefined
   private readonly settings: AuthLdapSettings
   private readonly bindPassword: string
   private readonly pool: BackendPool<LdapConnection>
@@ -47,6 +50,7 @@ class LdapAuthenticator implements Authenticator {
     this.settings = settings
     this.bindPassword = bindPassword
     this.pool = pool
+    this.tenantSource = settings.tenantAttribute === "" ? undefined : JSON.stringify(settings.tenantAttribute)
     this.template = cutTemplate(settings.dn || settings.searchFilter)
   }
 
@@ -104,13 +108,27 @@ class LdapAuthenticator implements Authenticator {
       const spelled = found ?? (yield* this.boundAs(connection, dn))
       if (this.spelling(spelled, "%c", clientId) !== clientId) return otherClientId
       const named = found === undefined ? undefined : valueIn(found, this.settings.userNameAttribute)
-      return {
+      const allowed: Allow = {
         _tag: "Allow",
         superuser: yield* this.isSuperuser(connection, dn),
         userName: named ??
           (userName === undefined || !this.asks("%u") ? undefined : this.spelling(spelled, "%u", userName))
       }
+      if (this.tenantSource === undefined) return allowed
+      return withTenant(allowed, yield* this.tenantsOf(connection, dn), "auth_ldap.tenant_attribute", this.tenantSource)
     })
+  }
+
+  /** Without a service account the client itself reads its entry. The server may return another name of the attribute. */
+  private tenantsOf(connection: LdapConnection, dn: string): Asked<ReadonlyArray<string>> {
+    const { bindDn, tenantAttribute } = this.settings
+    return Effect.andThen(
+      bindDn === "" ? Effect.void : this.asService(connection),
+      Effect.map(
+        connection.search({ base: dn, filter: "(objectClass=*)", scope: "base", attributes: [tenantAttribute] }),
+        (entries) => entries.flatMap(valuesOfEntry).map(([, value]) => value)
+      )
+    )
   }
 
   /**

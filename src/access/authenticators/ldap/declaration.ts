@@ -39,6 +39,9 @@ export const declaration = authenticatorType({
     userNameAttribute: setting("user_name_attribute", "Attribute with the user name", attribute, "uid")`
       The attribute of the found entry that becomes the user name. The directory may accept "BOB" for "bob", but access
       rules do not. "" = the attribute that search_filter compares with %u.`,
+    tenantAttribute: setting("tenant_attribute", "Attribute with the tenant", attribute, "")`
+      The attribute of the user's entry with its tenant, such as "o"; "" = none. A client is rejected if it has no value
+      or several. Choose one that users cannot change.`,
     superGroup: setting("super_group", "Group of superusers", entryName, "")`
       The entry of a group (member, uniqueMember) whose members are superusers. "" = none.`
   }

@@ -76,8 +76,12 @@ const rowsOf = (reply: unknown, maxRules: number): Effect.Effect<ReadonlyArray<A
 }
 
 export const makeBackend: MakeBackend<AuthRedisSettings> = Effect.fnUntraced(function* (settings, host) {
-  const { aclCmd: acl_cmd, authCmd: auth_cmd, superCmd: super_cmd } = settings
-  const templates = yield* parseTemplates("auth_redis", { auth_cmd, super_cmd, acl_cmd }, parseCommandTemplate)
+  const { aclCmd: acl_cmd, authCmd: auth_cmd, superCmd: super_cmd, tenantCmd: tenant_cmd } = settings
+  const templates = yield* parseTemplates(
+    "auth_redis",
+    { auth_cmd, super_cmd, acl_cmd, tenant_cmd },
+    parseCommandTemplate
+  )
   const reach = yield* readReachSettings("auth_redis", settings)
   const open = Effect.flatMap(
     Effect.promise(() => import("../../backends/openRedis.ts")),
@@ -96,7 +100,13 @@ export const makeBackend: MakeBackend<AuthRedisSettings> = Effect.fnUntraced(fun
     name: "redis",
     checksPassword: false,
     checksUserName: templates.auth_cmd?.uses.has("%u") === true,
-    findUser: (names) => Effect.flatMap(ask("auth_cmd", names), userOf),
+    ...tenant_cmd !== "" && { tenants: { setting: "auth_redis.tenant_cmd", source: JSON.stringify(tenant_cmd) } },
+    findUser: Effect.fnUntraced(function* (names) {
+      const user = yield* userOf(yield* ask("auth_cmd", names))
+      return user === undefined || tenant_cmd === ""
+        ? user
+        : { ...user, tenants: [yield* ask("tenant_cmd", names)].flat() }
+    }),
     isSuperuser: (names) => Effect.map(ask("super_cmd", names), isTrue),
     findRules: (names) => Effect.flatMap(ask("acl_cmd", names), (reply) => rowsOf(reply, settings.maxRules))
   } satisfies Backend

@@ -1,0 +1,45 @@
+// Finds the mount points of listeners that lead to the topics of a tenant, such as "tenants/%u/".
+// Invariant: a client without a tenant is never mounted inside one.
+import type { ListenerSettings, Settings } from "../../config/Settings.ts"
+import { tenantMountpoint, tenantOfTopic, tenantsRoot } from "../../config/tenantNames.ts"
+import { TopicTemplate } from "../../config/TopicTemplate.ts"
+import { ReasonCode, type Refusal } from "../../mqtt/ReasonCode.ts"
+import type { Subject } from "../rules/Rule.ts"
+import { hasLoggedIn } from "./fence.ts"
+import type { Tenants } from "./Tenants.ts"
+
+export const hasPlaceholder = (mountpoint: string): boolean =>
+  new TopicTemplate(mountpoint, "anywhere").parts.length > 1
+
+/** The listeners that may mount a client inside this tenant. */
+export const listenersAmongTenants = ({ listeners }: Settings, name: string): ReadonlyArray<ListenerSettings> =>
+  listeners.filter(({ enabled, mountpoint }) => {
+    const [fixed = ""] = new TopicTemplate(mountpoint, "anywhere").parts
+    const own = tenantMountpoint(name)
+    return enabled && fixed.startsWith(tenantsRoot) &&
+      (fixed.startsWith(own) || (fixed !== mountpoint && own.startsWith(fixed)))
+  })
+
+/** `mountpoint` is that of a client without a tenant. */
+export const mountRefusal = (
+  tenants: Tenants,
+  { listeners }: Settings,
+  subject: Subject,
+  mountpoint: string
+): Refusal | undefined => {
+  if (!tenants.wereUsed || !(mountpoint.startsWith(tenantsRoot) || tenantsRoot.startsWith(mountpoint))) return undefined
+  const name = tenantOfTopic(mountpoint)
+  const template = listeners.find((one) => one.name === subject.listener)?.mountpoint ?? ""
+  // A fixed "tenants/" is meant for the operator's services. With "%c/", a client could choose it.
+  const isShared = name === undefined
+    ? !hasLoggedIn(subject) || hasPlaceholder(template)
+    : tenants.find(name) !== undefined
+  if (!isShared) return undefined
+  return {
+    reasonCode: ReasonCode.NotAuthorized,
+    reason: `it has no tenant, but listeners.${subject.listener}.mountpoint leads it to the topics of ${
+      name === undefined ? "tenants" : `the tenant ${name}`
+    }`,
+    reasonForClient: "Not authorized"
+  }
+}
