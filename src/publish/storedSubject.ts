@@ -4,7 +4,9 @@
 import { RuleSet } from "../access/rules/RuleSet.ts"
 import { anyQoS, nobodyKnown, type RuleFile, type Subject } from "../access/rules/Rule.ts"
 import { unmountedTopic } from "../access/rules/Rule.ts"
+import { hasLoggedIn } from "../access/tenants/fence.ts"
 import { shownId, tenantOfSession } from "../config/sessionIds.ts"
+import { tenantsRoot } from "../config/tenantNames.ts"
 import { ownerOf } from "../ledger/Owner.ts"
 import type { Will } from "../mqtt/Packet.ts"
 import { tryOr } from "../std/errors.ts"
@@ -29,7 +31,9 @@ export const subjectText = (subject: Subject | undefined, mountpoint: string, me
   const own = subject === undefined ? undefined : ownDecision(subject, mountpoint, message)
   if (own !== undefined) fields.push(own)
   // When the message is published, the broker asks again whether the client is still a superuser.
-  if (superuser && subject?.by !== undefined) fields.push(...own === undefined ? [null] : [], subject.by)
+  // A client without a login must not reach a tenant that is added meanwhile.
+  const isFenced = subject !== undefined && !hasLoggedIn(subject) && message.topic.includes(tenantsRoot)
+  if ((superuser || isFenced) && subject?.by !== undefined) fields.push(...own === undefined ? [null] : [], subject.by)
   // The other fields show neither an API key nor that a user name is unverified.
   if (subject?.owner !== undefined || (subject?.by === "anonymous" && userName !== undefined)) {
     fields[ownerField] = ownerOf(subject)

@@ -11,20 +11,22 @@ import {
   chainFor,
   credentialsKey
 } from "../access/authentication/Authentication.ts"
-import { withClaims } from "../access/rules/clientClaims.ts"
-import { checkedUserName, type Credentials, type Verdict } from "../access/authentication/Authenticator.ts"
+import { withToken } from "../access/rules/clientClaims.ts"
+import { type Allow, checkedUserName, type Credentials, type Verdict } from "../access/authentication/Authenticator.ts"
 import type { Bans } from "../access/bans/Bans.ts"
 import type { ApiKey } from "../access/keys/ApiKey.ts"
-import { nobodyKnown, type RuleFile } from "../access/rules/Rule.ts"
+import { nobodyKnown, type RuleFile, type Subject } from "../access/rules/Rule.ts"
+import { isMisplaced } from "../access/tenants/isMisplaced.ts"
 import type { Tenants } from "../access/tenants/Tenants.ts"
 import type { Settings } from "../config/Settings.ts"
+import type { ClientHooks } from "../connection/ConnectionServices.ts"
 import type { HttpRemote } from "../http/HttpServer.ts"
 import { proxyPrincipalName } from "../http/proxyLogin.ts"
 import { inTenant, type Principal, refusalOfTenant } from "../manage/Principal.ts"
 import type { Counters } from "../metrics/Counters.ts"
 import type { EventLog } from "../metrics/EventLog.ts"
 import { callerIsTold, setupProblem } from "../metrics/generalAlerts.ts"
-import { ReasonCode } from "../mqtt/ReasonCode.ts"
+import { ReasonCode, type Refusal } from "../mqtt/ReasonCode.ts"
 import { mountpointFor } from "../session/mountpoint.ts"
 import { getOrInsert } from "../std/collections.ts"
 import type { CheckAccessToken } from "./makeAccessTokens.ts"
@@ -43,6 +45,7 @@ export interface IdentifyParts extends KnownPrincipalsParts {
   readonly counters: Counters
   readonly log: EventLog
   readonly tenants: Tenants
+  readonly clientHooks: ClientHooks
 }
 
 /** The check of a request whose response is still streamed. */
@@ -81,7 +84,7 @@ const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
   const checks = new Map<string, ReturnType<typeof principalWithPassword>>()
   const check = (chain: Authentication, credentials: Credentials) => {
     const same = credentialsKey(credentials)
-    const begin = () => principalWithPassword(chain, credentials, settings()).finally(() => checks.delete(same))
+    const begin = () => principalWithPassword(parts, chain, credentials).finally(() => checks.delete(same))
     return getOrInsert(checks, same, begin)
   }
   return async (request, remote, recheck) => {
@@ -105,9 +108,12 @@ const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
     if (basic === undefined) return unauthorized("The Authorization header has no Basic credentials.")
     const { name, secret } = basic
     const { address } = remote
-    if (bans.refusal({ clientId: httpClientId(name), userName: name, address }) !== undefined) {
-      return banned()
-    }
+    // With tenants, only the login shows whose name it is.
+    const isNameKnown = authentication.tenantGate?.isInUse !== true || keys.find(name) !== undefined
+    const names = isNameKnown
+      ? { clientId: httpClientId(name), userName: name }
+      : { clientId: undefined, userName: undefined }
+    if (bans.refusal({ ...names, address }) !== undefined) return banned()
     const now = Date.now()
     const key = keys.check(name, secret, now)
     // Wrong guesses by others at this address do not lock out a known principal.
@@ -133,6 +139,11 @@ const checkCredentials = (parts: IdentifyParts): IdentifyPrincipal => {
     const user = keys.find(name) === undefined ? await check(chain, credentials) : undefined
     if (user === "busy") {
       return errorResponse(503, "Busy", "The source of users does not respond at the moment.", { "retry-after": "1" })
+    }
+    if (user !== undefined && "reasonCode" in user) {
+      const { reason, reasonForClient = reason } = user
+      parts.log.about(address, "warning", "HTTP login refused", { reason, peer: address }, callerIsTold)
+      return errorResponse(403, "Forbidden", `The credentials are right, but ${reasonForClient}.`)
     }
     if (user !== undefined) known.remember(basic, address, user)
     else if (isKnown) known.forget(basic, address)
@@ -312,10 +323,11 @@ const onlyTopics = (name: string, topics: ReadonlyArray<string>): RuleFile => {
 
 /** An MQTT user has the same rights as on the listener `http.users_of`. */
 const principalWithPassword = async (
+  { authentication, clientHooks, settings }: IdentifyParts,
   chain: Authentication,
-  credentials: Credentials,
-  { listeners }: Settings
-): Promise<Principal | "busy" | undefined> => {
+  credentials: Credentials
+): Promise<Principal | Refusal | "busy" | undefined> => {
+  const { listeners } = settings()
   const { address, listener: name, userName: givenName = "" } = credentials
   const listener = listeners.find((one) => one.name === name)
   if (listener === undefined) return undefined
@@ -325,11 +337,37 @@ const principalWithPassword = async (
   // A client that may connect without a password has no rights here. Otherwise a deleted key would still be let in.
   if (userName === undefined || verdict.by === "anonymous") return undefined
   const clientId = verdict.clientId ?? httpClientId(givenName)
-  const mountpoint = mountpointFor(listener.mountpoint, clientId, userName)
-  if (mountpoint === undefined) return undefined
   const { by, rules, superuser } = verdict
   const subject = { clientId, userName, address, listener: name, certificateName: undefined, superuser, rules, by }
-  return { name: `user ${userName}`, role: "user", subject: withClaims(subject, verdict.claims), mountpoint }
+  const placed = await withTenant(authentication, clientHooks, withToken(subject, verdict), verdict)
+  if ("reasonCode" in placed) return isTemporary(placed.reasonCode) ? "busy" : placed
+  const { tenant } = placed
+  const mountpoint = tenant === undefined ? mountpointFor(listener.mountpoint, clientId, userName) : ""
+  if (mountpoint === undefined) return undefined
+  // The settings may have changed while the request waited.
+  if (isMisplaced(authentication, placed, undefined)) return "busy"
+  return authentication.tenantGate?.refusalAt(placed, mountpoint) ??
+    inTenant({ name: `user ${placed.userName}`, role: "user", subject: placed, mountpoint }, tenant)
+}
+
+/** Plugins are asked about a request only if they have to name its tenant. */
+const withTenant = async (
+  { tenantGate }: AuthenticationInForce,
+  { connecting }: ClientHooks,
+  given: Subject,
+  verdict: Verdict & Allow
+): Promise<Subject | Refusal> => {
+  if (tenantGate === undefined) return given
+  const { listener = "", userName } = given
+  const identity = tenantGate.identify({ ...verdict, userName, listener, certificate: undefined })
+  if ("reasonCode" in identity) return identity
+  const subject = { ...given, ...identity }
+  if (!tenantGate.needsPlugin(subject)) return subject
+  const named = await new Promise<Refusal | string | undefined>((resolve) =>
+    connecting === null ? resolve(undefined) : connecting(subject, (refusal, tenant) => resolve(refusal ?? tenant))
+  )
+  const result = typeof named === "object" ? named : tenantGate.afterPlugins(subject, named)
+  return "reasonCode" in result ? result : { ...subject, ...result }
 }
 
 const isTemporary = (reasonCode: number): boolean =>

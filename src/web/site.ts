@@ -25,8 +25,9 @@ import type { SitePart, SiteRequest, SiteServices } from "./SiteRequest.ts"
 import { recheckLogins } from "./sso/recheckLogins.ts"
 import { whileAllowed } from "./whileAllowed.ts"
 
-export const site = (parts: IdentifyParts & Omit<SiteServices, "api">): HttpHandler => {
-  const [recheck, identifyAtOnce] = [recheckLogins(parts), identifyPrincipal(parts)]
+export const site = (parts: Omit<IdentifyParts, "clientHooks"> & Omit<SiteServices, "api">): HttpHandler => {
+  const { clientHooks } = parts.node.services
+  const [recheck, identifyAtOnce] = [recheckLogins(parts), identifyPrincipal({ ...parts, clientHooks })]
   const identify: IdentifyPrincipal = async (request, ...rest) => {
     await recheck(request)
     return identifyAtOnce(request, ...rest)

@@ -8,8 +8,7 @@ import type { Subject } from "../rules/Rule.ts"
 import { hasLoggedIn } from "./fence.ts"
 import type { Tenants } from "./Tenants.ts"
 
-export const hasPlaceholder = (mountpoint: string): boolean =>
-  new TopicTemplate(mountpoint, "anywhere").parts.length > 1
+const hasPlaceholder = (mountpoint: string): boolean => new TopicTemplate(mountpoint, "anywhere").parts.length > 1
 
 /** The listeners that may mount a client inside this tenant. */
 export const listenersAmongTenants = ({ listeners }: Settings, name: string): ReadonlyArray<ListenerSettings> =>

@@ -9,6 +9,7 @@ import type { ManagedNode } from "../server/ManagedNode.ts"
 import { atMost, pageResponse } from "../server/pageResponse.ts"
 import type { ListedTenant, QuotaChanges, TenantsApi } from "./api.ts"
 import { isTenantQuota, unknownQuota } from "./quotaUnits.ts"
+import { sharingError, sharingWarnings } from "./sharing.ts"
 
 export const handlers: Handlers<typeof TenantsApi> = (node) => ({
   list: ({ query }) => {
@@ -62,12 +63,14 @@ const addTenant = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
   if (tenants.find(name) !== undefined) {
     return yield* new Refused({ message: `there is a tenant ${name} already`, code: "already_exists" })
   }
-  const error = tenantNameError(name) ?? node.clusteredNode?.guard?.restrictions.obstacleTo(usedTenants)
+  const error = tenantNameError(name) ?? sharingError(node, name) ??
+    node.clusteredNode?.guard?.restrictions.obstacleTo(usedTenants)
   if (error !== undefined) return yield* refuse(error)
   if (!tenants.hasRoomFor(name)) return yield* refuse("there are tenants.max_tenants tenants already")
+  const warnings = sharingWarnings(node, name)
   const { batch, tenant } = tenants.add(name, Date.now(), quotas)
   yield* commitChange(node, "tenant added", { tenant: name, quotas: quotasInLog(changes) }, batch)
-  return { ...asListed(tenant), warnings: [] }
+  return { ...asListed(tenant), warnings }
 })
 
 const changeTenant = Effect.fnUntraced(
