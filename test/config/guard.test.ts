@@ -28,6 +28,7 @@ const errorsOf = (stored: Values, fixed: Values = {}): Readonly<Record<string, s
 describe("each setting that can be stored and takes a free text", () => {
   /** The broker opens no file, runs no program and connects to no host because of these. */
   const proxyLogin = " login_header login_groups_header login_proxies login_administrators login_viewers"
+  const issuerTenants = " claim_tenant allowed_tenants tenant"
   const onlyText: Readonly<Record<string, string>> = {
     http: "path allow deny tls_versions ciphers origins hosts users_of frame_ancestors" + proxyLogin,
     http_listeners: "path allow deny tls_versions ciphers" + proxyLogin,
@@ -51,15 +52,17 @@ describe("each setting that can be stored and takes a free text", () => {
     "quotas.users":
       "name connections sessions subscriptions queued_bytes retained_messages retained_bytes delayed_messages message_rate",
     access: "refused_subscriptions",
-    auth_jwt: "secret algorithms issuer audience claim_client_id claim_user_name claim_superuser claim_acl",
+    auth_jwt: "secret algorithms issuer audience claim_client_id claim_user_name claim_superuser claim_acl" +
+      issuerTenants,
     // Discovery has the limits of [outbound], wherever the issuer is set.
-    jwt_issuers: "issuer audience claim_client_id claim_user_name claim_superuser claim_acl",
-    auth_http: "auth_req_params super_req_params acl_req_params headers",
+    jwt_issuers: "issuer audience claim_client_id claim_user_name claim_superuser claim_acl" + issuerTenants,
+    auth_http: "auth_req_params super_req_params acl_req_params headers tenant_field",
+    tenants: "from_plugins",
     auth_certificate: "listeners common_name_regex",
-    auth_postgres: "password auth_query password_hash super_query acl_query",
-    auth_mysql: "password auth_query password_hash super_query acl_query",
-    auth_redis: "password auth_cmd password_hash super_cmd acl_cmd",
-    auth_ldap: "password dn search_base search_filter bind_dn user_name_attribute super_group",
+    auth_postgres: "password auth_query password_hash super_query acl_query tenant_column",
+    auth_mysql: "password auth_query password_hash super_query acl_query tenant_column",
+    auth_redis: "password auth_cmd password_hash super_cmd acl_cmd tenant_cmd",
+    auth_ldap: "password dn search_base search_filter bind_dn user_name_attribute super_group tenant_attribute",
     sso:
       "client_id client_secret administrators viewers claim_roles claim_name scopes audience ctl_client_id api_clients",
     connection: "server_reference response_information"

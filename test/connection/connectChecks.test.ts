@@ -8,6 +8,7 @@ import { FailureGuard } from "../../src/access/authentication/FailureGuard.ts"
 import { Bans } from "../../src/access/bans/Bans.ts"
 import { Scram } from "../../src/access/scram/Scram.ts"
 import { defaultListener, defaultSettings, type ListenerSettings, type Settings } from "../../src/config/Settings.ts"
+import { suspended } from "../../src/access/tenants/TenantGate.ts"
 import { checkConnect, connectChecks } from "../../src/connection/connect/checks.ts"
 import { ConnectAttempt, type Connecting } from "../../src/connection/connect/ConnectAttempt.ts"
 import { Ledger } from "../../src/ledger/Ledger.ts"
@@ -64,6 +65,7 @@ interface Scene {
   readonly banned: ReadonlyArray<readonly ["client_id" | "user_name" | "address", string]>
   readonly revoked: ReadonlySet<string>
   readonly isDisabled?: () => boolean
+  readonly isSuspended?: true
   readonly isWithdrawn?: () => boolean
   readonly result: ReturnType<Authenticator["check"]>
   readonly hook: Connecting["services"]["clientHooks"]["connecting"]
@@ -129,6 +131,9 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
   const services = {
     authentication: {
       chain,
+      // With tenants, the ban of a client id waits for the login.
+      tenantGate: scene.isSuspended &&
+        { isInUse: scene.banned.length === 0, identify: (login) => login, afterPlugins: (subject) => subject, refusalAt: () => suspended },
       refusalOfUser: () => scene.isDisabled?.() ? { reasonCode: 0x87, reason: "disabled" } : undefined
     },
     bans,
@@ -323,6 +328,7 @@ const violations: ReadonlyArray<Violation> = [
     reasonCode: 0x86,
     reason: /^no name for listeners\.\w+\.mountpoint: empty, with/
   },
+  { check: "checkTenant", put: (scene) => ({ ...scene, isSuspended: true }), reasonCode: 0x8a, reason: /suspended/ },
   {
     check: "checkWillDestination",
     put: (scene) => ({ ...scene, will: { ...scene.will, topic: "$delayed/soon" } }),
@@ -419,7 +425,7 @@ describe("a CONNECT that passes all checks", () => {
       onListener({ certificateAs: "user_name_cn", mountpoint: "%u/" }),
       returning({ _tag: "Allow", superuser: true, clientId: "d" })
     )(good)
-    const { connect: { username, will }, mountpoint, subject } = passed(scene)
+    const { connect: { username, will }, mount: { mountpoint }, subject } = passed(scene)
     assert.deepInclude(subject, { clientId: "d", userName: "device", superuser: true, by: "test" })
     assert.deepStrictEqual([username, mountpoint, will?.topic], ["device", "device/", "device/will"])
   })
