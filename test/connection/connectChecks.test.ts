@@ -133,7 +133,12 @@ const attemptIn = (scene: Scene, wake = () => {}): ConnectAttempt => {
       chain,
       // With tenants, the ban of a client id waits for the login.
       tenantGate: scene.isSuspended &&
-        { isInUse: scene.banned.length === 0, identify: (login) => login, afterPlugins: (subject) => subject, refusalAt: () => suspended },
+        {
+          isInUse: scene.banned.length === 0,
+          identify: (login) => login,
+          afterPlugins: (subject) => subject,
+          refusalAt: () => suspended
+        },
       refusalOfUser: () => scene.isDisabled?.() ? { reasonCode: 0x87, reason: "disabled" } : undefined
     },
     bans,

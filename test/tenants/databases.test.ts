@@ -3,7 +3,7 @@ import { assert, it, onTestFinished } from "@effect/vitest"
 import { mariaDb, MysqlServer } from "../support/MysqlServer.ts"
 import { missingPostgres, PostgresServer } from "../support/PostgresServer.ts"
 import { missingRedis, RedisServer } from "../support/RedisServer.ts"
-import { missingSlapd, SlapdServer, suffix } from "../support/SlapdServer.ts"
+import { adminName, adminPassword, missingSlapd, SlapdServer, suffix } from "../support/SlapdServer.ts"
 import { as, placeOf, placeOverHttp, startWith } from "./loginSupport.ts"
 
 const users = { "ann": ["acme"], "beta/ann": ["beta"], "none": [], "two": ["acme", "beta"], "unknown": ["other"] }
@@ -57,7 +57,8 @@ it.skipIf(missingSlapd !== undefined)("LDAP names the tenant in an attribute", a
   )
   const server = await SlapdServer.start(entries.join("\n"))
   onTestFinished(() => server.stop())
+  const service = `bind_dn = "${adminName}"\npassword = "${adminPassword}"`
   for (const finding of [`dn = "uid=%u,${suffix}"`, `search_base = "${suffix}"`]) {
-    await check("ldap", `url = "${server.url}"\n${finding}\ntenant_attribute = "o"`)
+    await check("ldap", `url = "${server.url}"\n${finding}\n${service}\ntenant_attribute = "o"`)
   }
 })

@@ -197,7 +197,9 @@ it("the library's authenticate names the tenant, and a look-up without a result 
   })
   const service = await connect(broker.url, { username: "ops" })
   await service.subscribeAsync("#")
-  for (const username of ["ann", "bob"]) await (await connect(broker.url, { username })).publishAsync("t", "x", { qos: 1 })
+  for (const username of ["ann", "bob"]) {
+    await (await connect(broker.url, { username })).publishAsync("t", "x", { qos: 1 })
+  }
   assert.deepStrictEqual(await service.received.first(2), ["tenants/acme/t x", "tenants/beta/t x"])
   assert.strictEqual(await refusalOf(connect(broker.url, { username: "eve" })), 0x87)
 })
