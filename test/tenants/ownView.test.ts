@@ -1,14 +1,17 @@
 // The keys, accounts and people of a tenant: their names, limits and ends. walk.test.ts shows the isolation.
 import { assert, describe, it } from "@effect/vitest"
-import { Result, Schema } from "effect"
+import { Effect, Result, Schema } from "effect"
 import { SignJWT } from "jose"
 import { generate, parser } from "mqtt-packet"
+import { once } from "node:events"
 import { text } from "node:stream/consumers"
 import { expect, onTestFinished } from "vitest"
 import { rightsOf } from "../../src/access/accounts/personOf.ts"
 import { keyOf, storedKey } from "../../src/access/keys/ApiKey.ts"
 import { sso } from "../../src/config/sections/sso.ts"
+import { ctlPrincipal, CurrentPrincipal, inTenant } from "../../src/manage/Principal.ts"
 import { maxAuditEntries } from "../../src/manage/support/api.ts"
+import { auditLogOf } from "../../src/manage/support/AuditLog.ts"
 import { runInProcess } from "../cli/runInProcess.ts"
 import { begin, logIn, send, tryLogin } from "../support/browserLogin.ts"
 import { eventually } from "../support/eventually.ts"
@@ -36,7 +39,12 @@ const start = async (toml = "") => {
       return ask(site, as, { method, path, body: body && JSON.stringify(body) })
     },
     ctl: async (...args: ReadonlyArray<string>) => {
-      const { stderr, stdout } = await runInProcess(["ctl", ...args, "--data", broker.broker.services.settings.node.dataDir])
+      const { stderr, stdout } = await runInProcess([
+        "ctl",
+        ...args,
+        "--data",
+        broker.broker.services.settings.node.dataDir
+      ])
       return stdout + stderr
     }
   }
@@ -105,7 +113,9 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
     expect(await call(viewer, "DELETE /api/v1/keys/v")).toMatchObject({ status: 403 })
     const publisher = await addKey(site, { name: "p", role: "publisher", topics: ["in/#"] }, acme)
     for (const [topic, status] of [["in/a", 200], ["out/a", 403]] as const) {
-      expect(await call(publisher, "POST /api/v1/publish", { topic, payload: "", retain: true })).toMatchObject({ status })
+      expect(await call(publisher, "POST /api/v1/publish", { topic, payload: "", retain: true })).toMatchObject({
+        status
+      })
     }
 
     await Promise.all(Array.from({ length: 3 }, async (_, line) => {
@@ -120,9 +130,16 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
   })
 
   it("cannot displace the operator's entries of the audit log", async () => {
-    const { asAcme, asOperator } = await start()
+    const { asAcme, asOperator, broker } = await start()
     const before = (await asOperator("GET /log/audit")).entries
-    for (let index = 0; index < maxAuditEntries; index++) await asAcme("PUT /devices/d", { note: `${index}` })
+    const add = () =>
+      Effect.provideService(
+        auditLogOf(broker.broker).add("key acme/admin", "a", {}),
+        CurrentPrincipal,
+        inTenant(ctlPrincipal, "acme@1")
+      )
+    for (let index = 0; index < maxAuditEntries; index++) await Effect.runPromise(add())
+    await asAcme("PUT /devices/d", { note: "a" })
     const { entries } = await asOperator("GET /log/audit")
     expect(entries[0]).toMatchObject({ by: "key acme/admin", tenant: "acme", fields: { client_id: "d" } })
     expect([entries.length, entries.slice(-before.length)]).toEqual([maxAuditEntries, before])
@@ -137,9 +154,15 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
     expect(await call({}, "POST /api/v5/login", { username, password: secret })).toMatchObject({ status: 403 })
     assert.notInclude((await call(acme, "GET /")).text, "Connections:")
     assert.include((await call(broker.as.viewer, "GET /")).text, "Connections:")
-    assert.include((await call(acme, "POST /dashboard/live", ["status"])).text.concat("403"), "403")
-    expect(await call(acme, "DELETE /dashboard/change?path=tenants/rival")).not.toMatchObject({ status: 200 })
-    expect(await call(acme, "POST /api/v5/publish", { topic: "a", payload: "1", retain: true })).toMatchObject({ status: 202 })
+    const live = await begin("POST", `${broker.url}/dashboard/live`, acme, ["status"])
+    assert.include(String((await once(live, "data"))[0]), `"status":403`)
+    live.destroy()
+    expect(await call(acme, "PATCH /dashboard/change?path=tenants/rival", { suspended: true })).toMatchObject({
+      status: 403
+    })
+    expect(await call(acme, "POST /api/v5/publish", { topic: "a", payload: "1", retain: true })).toMatchObject({
+      status: 202
+    })
     expect((await asOperator("GET /retained")).retained).toMatchObject([{ topic: "tenants/acme/a", tenant: "acme" }])
   })
 
@@ -154,13 +177,17 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
 
     const connack = (credentials: object) =>
       new Promise((resolve, reject) => {
-        const options = { headers: { cookie: headers.cookie, origin: broker.url }, protocols: ["mqtt", headers["emqttd-token"]] }
+        const options = {
+          headers: { cookie: headers.cookie, origin: broker.url },
+          protocols: ["mqtt", headers["emqttd-token"]]
+        }
         const socket = new WebSocket(`${broker.url.replace("http", "ws")}/dashboard/mqtt?listener=other`, options)
         onTestFinished(() => socket.close())
         socket.binaryType = "arraybuffer"
         socket.onerror = reject
         socket.onopen = () => socket.send(generate({ cmd: "connect", clientId: "w", ...credentials }))
-        socket.onmessage = ({ data }) => parser().on("packet", ({ returnCode }) => resolve(returnCode)).parse(Buffer.from(data))
+        socket.onmessage = ({ data }) =>
+          parser().on("packet", ({ returnCode }) => resolve(returnCode)).parse(Buffer.from(data))
       })
     expect([await connack(loginOf("acme", "dev")), await connack(loginOf("rival", "dev")), await connack(ann)])
       .toEqual([0, 4, 4])
@@ -196,7 +223,11 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
     const missing = async (query = "") =>
       (await asOperator(`GET /alerts${query}`)).alerts.filter(({ kind }) => kind === "device_missing")
     await eventually("all are missing", async () => (await missing()).length === 3)
-    expect(await missing("?tenant=rival")).toMatchObject([{ subject: "dev1 (tenant rival)", client_id: "dev1", tenant: "rival" }])
+    expect(await missing("?tenant=rival")).toMatchObject([{
+      subject: "dev1 (tenant rival)",
+      client_id: "dev1",
+      tenant: "rival"
+    }])
     expect(await asAcme("GET /alerts")).toMatchObject({ total: 1, alerts: [{ subject: "dev1", client_id: "dev1" }] })
   })
 
@@ -216,7 +247,9 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
       return { authorization: `Bearer ${await signed.sign(provider.signingKey)}` }
     }
     for (const as of [eve, await bearer("guests")]) {
-      expect(JSON.parse((await send("GET", `${broker.url}/api/v1/keys`, as)).text).keys).toMatchObject([{ name: "acme/admin" }])
+      expect(JSON.parse((await send("GET", `${broker.url}/api/v1/keys`, as)).text).keys).toMatchObject([{
+        name: "acme/admin"
+      }])
       expect(await send("GET", `${broker.url}/api/v1/status`, as)).toMatchObject({ status: 403 })
     }
     assert.include((await call(await bearer("former"), "GET /api/v1/keys")).text, "the tenant does not exist")
@@ -233,7 +266,15 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
   })
 
   it("has a record that a release without tenants cannot read", () => {
-    const key = { name: "acme/k", tenant: "acme@1", role: "viewer", secretHash: Buffer.alloc(32), topics: [], since: 1, expiresAt: null } as const
+    const key = {
+      name: "acme/k",
+      tenant: "acme@1",
+      role: "viewer",
+      secretHash: Buffer.alloc(32),
+      topics: [],
+      since: 1,
+      expiresAt: null
+    } as const
     expect(keyOf(key.name, storedKey(key))).toEqual(key)
     const former = Schema.decodeUnknownResult(Schema.fromJsonString(Schema.Struct({ role: Schema.String })))
     assert.isTrue(Result.isFailure(former(Buffer.from(storedKey(key)).toString())))
@@ -263,7 +304,10 @@ describe("the operator", { timeout: 120_000 }, () => {
     }
     const csv = await ctl("devices", "export", "--tenant", "acme")
     assert.match(csv, /,protocol,tenant\r\ndev1,.*,5,acme\r\n?$/)
-    assert.strictEqual((await call(site.operator, "GET /api/v1/devices/export/csv?tenant=acme")).text.trim(), csv.trim())
+    assert.strictEqual(
+      (await call(site.operator, "GET /api/v1/devices/export/csv?tenant=acme")).text.trim(),
+      csv.trim()
+    )
     assert.include(await ctl("clients", "list", "--tenant", "nobody"), "there is no tenant nobody")
     await ctl("clients", "kick", "dev1", "--tenant", "acme")
     await acme.expectRefused(0x98)

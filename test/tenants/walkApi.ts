@@ -84,7 +84,9 @@ export const populate = async (site: Site, tenant: string | undefined, mark: str
   }
   const online = await site.connect({ clientId: "online", ...login, ...durable, will })
   await online.subscribe("t/#", 1, { rh: 2 })
-  for (const clientId of ["away", "online"]) await ok(site, as, `PUT /devices/${clientId}`, { note: mark, tags: [mark] })
+  for (const clientId of ["away", "online"]) {
+    await ok(site, as, `PUT /devices/${clientId}`, { note: mark, tags: [mark] })
+  }
   return { as, login, witnesses: [online, publisher] }
 }
 
@@ -105,7 +107,13 @@ const isText = ({ anyOf = [], enum: choices, type }: JsonSchema): boolean =>
   (type === "string" && choices === undefined) || anyOf.some(isText)
 
 /** Makes one request with the tenant's own names, and one for each other value of each field. */
-const requestsOf = (document: ApiDocument, method: string, path: string, operation: Operation, ids: ReadonlyArray<string>) => {
+const requestsOf = (
+  document: ApiDocument,
+  method: string,
+  path: string,
+  operation: Operation,
+  ids: ReadonlyArray<string>
+) => {
   const { schemas } = document.components
   const table = valuesByName(ids)
   const known = (name: string) => table.find(([pattern]) => pattern.test(name))?.[1]
@@ -133,11 +141,17 @@ const requestsOf = (document: ApiDocument, method: string, path: string, operati
     }
     return { method: example.method, path: `${filled}?${query}`, body: body && JSON.stringify(body) }
   }
-  const all = [make(), ...slots.flatMap((slot) => (known(slot.name) ?? table.flatMap(([, values]) => values.slice(-1))).map((value) => make(slot, value)))]
+  const all = [
+    make(),
+    ...slots.flatMap((slot) =>
+      (known(slot.name) ?? table.flatMap(([, values]) => values.slice(-1))).map((value) => make(slot, value))
+    )
+  ]
   return [...new Map(all.map((one) => [JSON.stringify(one), one])).values()]
 }
 
-const isVolatile = /^(?:at|until|since|time|.*_at|.*_per_second|interval_millis)$/
+/** The operator's service reads the tenant's topics, so its `messages_out` grows. */
+const isVolatile = /^(?:at|until|since|time|.*_at|.*_per_second|interval_millis|messages_out)$/
 
 /** The response without times and rates. */
 const steady = (text: string): string =>
@@ -146,7 +160,19 @@ const steady = (text: string): string =>
       .replace(/\d{13,}/g, "")
     : text.replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "")
 
-const operatorLists = ["clients", "sessions", "subscriptions", "devices", "retained", "delayed", "users", "keys", "accounts", "bans", "tenants"]
+const operatorLists = [
+  "clients",
+  "sessions",
+  "subscriptions",
+  "devices",
+  "retained",
+  "delayed",
+  "users",
+  "keys",
+  "accounts",
+  "bans",
+  "tenants"
+]
 
 export const prepareWalk = async (site: Site) => {
   const document: ApiDocument = await (await fetch(`${site.url}/openapi.json`)).json()
@@ -171,12 +197,21 @@ export const prepareWalk = async (site: Site) => {
   await ok(site, site.operator, "GET /topics/tree")
   const own = await populate(site, "acme", "own")
   await ok(site, site.operator, "POST /users", { name: `${marker}-service`, password })
-  const service = await site.connect({ clientId: marker, username: `${marker}-service`, password: Buffer.from(password) })
+  const service = await site.connect({
+    clientId: marker,
+    username: `${marker}-service`,
+    password: Buffer.from(password)
+  })
   await service.publish("tenants/acme/t/from-the-operator", "hello", { qos: 1, retain: true })
   const alone = await view(own.as, requests(reads(open)))
 
   await service.subscribe("tenants/acme/t/#")
-  await ok(site, site.operator, "POST /bans", { kind: "client_id", value: `${marker}-banned`, reason: marker, milliseconds: null })
+  await ok(site, site.operator, "POST /bans", {
+    kind: "client_id",
+    value: `${marker}-banned`,
+    reason: marker,
+    milliseconds: null
+  })
   const [rival, operator] = [await populate(site, "rival", marker), await populate(site, undefined, marker)]
   await ok(site, rival.as, "POST /accounts", { name: "dev", password: `${marker}-password` })
   const { delayed } = await ok(site, site.operator, "GET /delayed")
@@ -192,7 +227,9 @@ export const prepareWalk = async (site: Site) => {
     return state
   }
   const differences = (before: Map<string, string>, after: Map<string, string>, what: string) =>
-    [...before].flatMap(([name, was]) => after.get(name) === was ? [] : `${what} ${name}: ${was}\n  -> ${after.get(name)}`)
+    [...before].flatMap(([name, was]) =>
+      after.get(name) === was ? [] : `${what} ${name}: ${was}\n  -> ${after.get(name)}`
+    )
 
   /** Returns the leaks and the changes of others that these operations cause. */
   const walk = async (some: Operations): Promise<ReadonlyArray<string>> => {
@@ -203,9 +240,14 @@ export const prepareWalk = async (site: Site) => {
     const sorted = some.toSorted((one, other) => order.indexOf(one.method) - order.indexOf(other.method))
     for (const request of requests(sorted, ids)) {
       const { status, text } = await ask(site, own.as, request)
-      const decoded = text.replace(/"(?:payload|next)":"([\w+/=-]+)"/g, (all, data) => all + Buffer.from(data, "base64"))
+      const decoded = text.replace(
+        /"(?:payload|next)":"([\w+/=-]+)"/g,
+        (all, data) => all + Buffer.from(data, "base64")
+      )
       const names = /rival/.test(request.path + request.body) || request.method !== "GET" ? [marker] : [marker, "rival"]
-      if (names.some((name) => decoded.includes(name))) found.push(`leak in ${request.method} ${request.path}: ${text}`)
+      if (names.some((name) => decoded.includes(name))) {
+        found.push(`leak in ${request.method} ${request.path}: ${text.slice(0, 300)}`)
+      }
       if (status >= 500 || status === 401) found.push(`${status} for ${request.method} ${request.path}: ${text}`)
     }
     return [...found, ...differences(before, await stateOfOthers(), "change of")]

@@ -2,7 +2,7 @@
 // Invariant: each open range counts against the share of its principal, until its scope ends.
 import { Effect } from "effect"
 import { tenantMountpoint, tenantNameOf, tenantOfTopic } from "../../config/tenantNames.ts"
-import { admitsPrincipal } from "../../http/principalLimits.ts"
+import { admitsPrincipal, shareOf } from "../../http/principalLimits.ts"
 import { parseOwner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import { harmlessLimit } from "../../metrics/generalAlerts.ts"
@@ -76,7 +76,8 @@ const rangeOf = Effect.fnUntraced(
 const takeShare = Effect.fnUntraced(function* (node: ManagedNode, name: string, principal: Principal) {
   const { totals } = yield* findStream(node, name)
   const open = openRangesOf(node)
-  if (admitsPrincipal(open, principal, node.currentSettings.http.maxStreams)) return open.add(principal.name, 1)
+  const share = shareOf(principal)
+  if (admitsPrincipal(open, share, node.currentSettings.http.maxStreams)) return open.add(share.name, 1)
   totals.readersRefused++
   const fields = { stream: name, caller: principal.name, limit: "http.max_streams" }
   node.services.log.about(principal.name, "warning", "stream: request refused, too many readers", fields, harmlessLimit)
@@ -104,7 +105,7 @@ export const openRange = Effect.fnUntraced(function* (node: ManagedNode, name: s
   const principal = yield* CurrentPrincipal
   yield* Effect.acquireRelease(
     takeShare(node, name, principal),
-    () => Effect.sync(() => openRangesOf(node).add(principal.name, -1))
+    () => Effect.sync(() => openRangesOf(node).add(shareOf(principal).name, -1))
   )
   return yield* openCursor(node, { ...located, ...range, principal: principal.name })
 })

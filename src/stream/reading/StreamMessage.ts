@@ -8,7 +8,7 @@ import { Shape } from "../../mqtt/publishLayout.ts"
 import { parsePublishProperties, skipPublishProperty, writeString } from "../../mqtt/publishProperties.ts"
 import { uncachedName } from "../../mqtt/TopicTable.ts"
 import { variableByteIntegerSize, writeVariableByteInteger } from "../../mqtt/variableByteInteger.ts"
-import { shownId } from "../../config/sessionIds.ts"
+import { isOfTenant, shownId } from "../../config/sessionIds.ts"
 import type { Items } from "../log/items.ts"
 import type { Responses } from "./LogSource.ts"
 
@@ -51,7 +51,7 @@ export class StreamMessage {
   /** When its node received the message, in ms since 1970. */
   readonly time: number
   /** The client id in the form of a session id (config/sessionIds.ts). "" for the broker itself. */
-  readonly publisher: string
+  publisher: string
   private readonly clock: PageClock
   private readonly buffer: Buffer
   private readonly shape: number
@@ -88,10 +88,11 @@ export class StreamMessage {
     return this.time + this.clock.toSteady
   }
 
-  /** Takes the mount point off its topic. A mount point of a tenant is ASCII. */
+  /** Takes the mount point off its topic, and hides a publisher of the operator. A mount point of a tenant is ASCII. */
   unmount(mountpoint: string): void {
     this.mountpoint = mountpoint
     this.topicStart += mountpoint.length
+    if (mountpoint !== "" && !isOfTenant(this.publisher)) this.publisher = ""
   }
 
   get topic(): string {
