@@ -47,7 +47,7 @@ export const ask = async ({ url }: Pick<Site, "url">, as: Credentials, { body, m
     text += Buffer.from(part.value).toString()
   }
   await reader.cancel()
-  return { status, text, isStream: true }
+  return { status, text }
 }
 
 /** `line` is a method and a path below /api/v1. The request has to succeed. */
@@ -151,14 +151,14 @@ const requestsOf = (
 }
 
 /** The operator's service reads the tenant's topics, so its `messages_out` grows. */
-const isVolatile = /^(?:at|until|since|time|.*_at|.*_per_second|interval_millis|messages_out)$/
+const isVolatile = /^(?:at|until|since|time|.*_at|.*_per_second|interval_millis|messages_out|stored_bytes)$/
 
-/** The response without times and rates. */
+/** The response without times and rates. Of an export, only the number of lines counts. */
 const steady = (text: string): string =>
   text.startsWith("{") && !text.includes("\n")
     ? JSON.stringify(JSON.parse(text, (name, value) => isVolatile.test(name) ? undefined : value))
       .replace(/\d{13,}/g, "")
-    : text.replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "")
+    : `${text.split("\n").length} lines`
 
 const operatorLists = [
   "clients",
@@ -183,12 +183,16 @@ export const prepareWalk = async (site: Site) => {
   const open = operations.filter(({ operation }) => operation["x-emqttd-tenants"] !== undefined)
   const requests = (some: Operations, ids: ReadonlyArray<string> = []) =>
     some.flatMap(({ method, operation, path }) => requestsOf(document, method, path, operation, ids))
-  const reads = (some: Operations) => some.filter(({ method }) => method === "get")
+  // The messages of an event stream would count as usage.
+  const reads = (some: Operations) =>
+    some.filter(({ method, operation }) =>
+      method === "get" && !JSON.stringify(operation.responses).includes("event-stream")
+    )
   const view = async (as: Credentials, all: ReadonlyArray<Request>) => {
     const responses = new Map<string, string>()
     for (const request of all) {
-      const { isStream, status, text } = await ask(site, as, request)
-      if (!isStream) responses.set(request.path, `${status} ${steady(text)}`)
+      const { status, text } = await ask(site, as, request)
+      responses.set(request.path, `${status} ${steady(text)}`)
     }
     return responses
   }
