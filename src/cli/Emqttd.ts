@@ -241,6 +241,7 @@ const aclTest = Command.make("test", {
     "NAME",
     "Use this common name of the client's certificate (default: none)"
   ),
+  tenant: textFlag("tenant", "TENANT", "Let the client belong to this tenant. --user is the name within it"),
   claim: requiredFlag("claim", "NAME=VALUE", "Give the client a token with this claim. Repeat a name for a list")
     .pipe(Flag.atLeast(0)),
   qos: qosFlag("Set the QoS of the PUBLISH, or the QoS that the SUBSCRIBE requests (default 0)"),

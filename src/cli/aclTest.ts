@@ -13,6 +13,7 @@ import { type KeptRule, keptRuleOf, ruleFileOf, ruleKind } from "../access/rules
 import { RuleTexts } from "../access/rules/RuleTexts.ts"
 import type { LoadedSettings } from "../config/loadSettings.ts"
 import type { Settings } from "../config/Settings.ts"
+import { isTenantName, qualifiedUserName, tenantKey, tenantNameError } from "../config/tenantNames.ts"
 import { parseSharedFilter, validateTopicFilter, validateTopicName } from "../mqtt/Topic.ts"
 import { InputError } from "../std/InputError.ts"
 import { eachRecord } from "../store/eachRecord.ts"
@@ -26,6 +27,7 @@ import { plain } from "../terminal/render.ts"
 export interface AccessQuery {
   readonly client: string
   readonly user: string | undefined
+  readonly tenant?: string | undefined
   readonly address: string
   readonly listener: string
   readonly certificateName: string | undefined
@@ -40,7 +42,8 @@ export interface AccessQuery {
 /** No client could send this request, for example because the topic is invalid. */
 export class QuestionInvalid extends Data.TaggedError("QuestionInvalid")<{ readonly error: string }> {}
 
-const errorOf = ({ action, address, topic }: AccessQuery): string | undefined => {
+const errorOf = ({ action, address, tenant, topic }: AccessQuery): string | undefined => {
+  if (tenant !== undefined && !isTenantName(tenant)) return `--tenant: ${tenantNameError(tenant)}`
   if (AddressRange.parse(address) === undefined || address.includes("/")) {
     return `--address: expected an IP address, got ${address}`
   }
@@ -63,9 +66,11 @@ export const aclTest = Effect.fnUntraced(function* ({ settings }: LoadedSettings
     Effect.catchTag("RulesInvalid", ({ exitCode, errors }) => exitWith(exitCode, errors))
   )
   const kept = yield* orExit(readBuiltInRules(settings))
+  const { tenant, user } = question
   const subject = withClaims({
     clientId: question.client,
-    userName: question.user,
+    userName: user && tenant ? qualifiedUserName(tenant, user) : user,
+    tenant: tenant === undefined ? undefined : tenantKey(tenant, 1),
     address: question.address,
     listener: question.listener,
     certificateName: question.certificateName,

@@ -147,7 +147,9 @@ const proxyLoginErrors = (table: ReadonlyArray<string>, listener: HttpListenerSe
   return found
 }
 
-export const httpErrors = ({ acme, http, http_listeners: others, listeners }: Settings): ReadonlyArray<CrossError> => {
+export const httpErrors = (
+  { acme, http, http_listeners: others, listeners, tenants }: Settings
+): ReadonlyArray<CrossError> => {
   const found: Array<CrossError> = []
   const taken: Array<Binding> = listeners.filter(({ enabled }) => enabled)
     .map(({ address, name, port }) => ({ table: ["listeners", name], address, port }))
@@ -187,6 +189,9 @@ export const httpErrors = ({ acme, http, http_listeners: others, listeners }: Se
   }
   if (http.usersOf !== "" && !listeners.some(({ name }) => name === http.usersOf)) {
     found.push({ paths: [["http", "users_of"]], message: `there is no table [listeners.${http.usersOf}]` })
+  }
+  for (const name of tenants.fromPlugins.filter((name) => !listeners.some((one) => one.name === name))) {
+    found.push({ paths: [["tenants", "from_plugins"]], message: `there is no table [listeners.${name}]` })
   }
   return found
 }

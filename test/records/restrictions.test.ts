@@ -92,6 +92,17 @@ it("a node that lacks a restriction cannot join while it is on", async () => {
   assert.strictEqual(await link(b, a), "")
 })
 
+it("tenants and their sources wait for the upgrade of all members", async () => {
+  const a = await cluster.startOne("a@t")
+  await link(await start("b@t", "old"), a)
+  const refusals = [
+    await adminCall(a, "POST", "/api/v1/tenants/", { name: "acme" }),
+    await adminCall(a, "POST", "/api/v1/rules/", { rule: { effect: "deny", tenant: "acme" } }),
+    await patch(a, { set: { "auth_jwt.claim_tenant": "org" } })
+  ]
+  for (const { body } of refusals) assert.include(body.message, "tenants need release 0.4.0 or later on all members")
+})
+
 it("a linked node that lacks a restriction loses its link when the restriction arrives from elsewhere", async () => {
   const [a, b] = [await start("a@t", "new"), await start("b@t", "old")]
   await link(b, a)

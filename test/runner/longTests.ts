@@ -32,7 +32,7 @@ const groups = {
     "app/renewal/acme",
     "access/backends/{ldap,mysql,postgres*,redis,tls}",
     "access/authentication/databaseAuthenticators",
-    "{connection,e2e}/databases",
+    "{connection,e2e,tenants}/databases",
     "bridge/{cloud,loopsMosquitto,remoteBrokers}",
     "library/crash",
     "listener/tlsErrors",

@@ -196,7 +196,7 @@ it("the library's authenticate names the tenant, and a look-up without a result 
     authenticate: ({ userName = "" }) => userName === "ops" || { userName, tenant: tenants[userName] }
   })
   const service = await connect(broker.url, { username: "ops" })
-  await service.subscribeAsync("#")
+  await service.subscribeAsync("tenants/+/t")
   for (const username of ["ann", "bob"]) {
     await (await connect(broker.url, { username })).publishAsync("t", "x", { qos: 1 })
   }

@@ -83,7 +83,7 @@ export interface InForce {
   authorization: Authorization
   /** Denies the stored wills while the store lacks security records. All other publishers are refused or wait. */
   lock?: Decision | undefined
-  /** True once there has been a tenant (tenants/fence.ts). `authorization` is replaced when this changes. */
+  /** True once there may be tenants (tenants/fence.ts). `authorization` is replaced when this changes. */
   hasFence?: boolean
 }
 

@@ -71,12 +71,17 @@ export const startAccess = Effect.fn("startAccess")(function* (
   const parts = { log, counters, now, onOverload, tokenKeys, users, claimedTenant }
   const authentication = yield* startAuthentication(settings, parts)
   authentication.inForce.tenantGate = new TenantGate({ tenants, users, settings: builtIn.settings, log })
-  rules.inForce.hasFence = tenants.wereUsed
-  tenants.changed.listen(({ after, before }) => {
-    if (tenants.size === 0 || (before === undefined && after !== undefined)) bans.guardTenants(tenants.size > 0)
+  // A first login may publish at once, so its fence has to stand before it.
+  rules.inForce.hasFence = tenants.wereUsed || settings.tenants.createsAtLogin
+  if (tenants.size > 0) bans.guardTenants(true)
+  const raiseFence = () => {
     if (rules.inForce.hasFence === true) return
     rules.inForce.hasFence = true
     rules.inForce.authorization = rules.inForce.authorization.replacing(builtIn.rules.set)
+  }
+  tenants.changed.listen(({ after, before }) => {
+    if (tenants.size === 0 || (before === undefined && after !== undefined)) bans.guardTenants(tenants.size > 0)
+    raiseFence()
   })
   builtIn.users.onChange.listen(authentication.forget)
   authentication.inForce.refusalOfUser = (client) => builtIn.users.refusalOf(client, builtIn.settings().auth_users.key)
@@ -84,6 +89,7 @@ export const startAccess = Effect.fn("startAccess")(function* (
   const replaceRules = (next: Settings) =>
     Effect.map(rules.read(next), (read) => void (rules.inForce.authorization = read.replacing(builtIn.rules.set)))
   live.beforeChange(Effect.fnUntraced(function* ({ next, refuse }) {
+    if (next.tenants.createsAtLogin) raiseFence()
     yield* Effect.catch(replaceRules(next), ({ errors }) => refuse("access rules", errors))
     builtIn.change(next)
     yield* Effect.catch(authentication.reload(next), ({ errors }) => refuse("authentication", errors))

@@ -12,8 +12,9 @@ export const handlers: Handlers<typeof ActivationApi> = (node) => ({
   users: () => {
     const { users } = node.builtIn
     const names = users.page("", namesShown).map(({ name }) => name)
-    const { authentication: { links }, listeners } = node.currentSettings
-    const isActiveForTenants = node.builtIn.tenants.size > 0 && links.every((type) => type === "anonymous") &&
+    const { auth_users, authentication: { links }, listeners } = node.currentSettings
+    const isActiveForTenants = node.builtIn.tenants.size > 0 && auth_users.key === "user_name" &&
+      links.every((type) => type === "anonymous") &&
       listeners.some(({ authentication, enabled }) => enabled && authentication.length === 0)
     return Effect.succeed({
       ...activationOf(node, planForUsers(node.currentSettings, { total: users.size, names })),
