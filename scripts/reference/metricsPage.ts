@@ -20,6 +20,7 @@ const labels: ReadonlyArray<readonly [RegExp, string]> = [
   [/^message_rule_/, "rule"],
   [/^stream_/, "stream"],
   [/^plugin_/, "plugin"],
+  [/^tenant_/, "tenant"],
   [/^(notifications_|channel_)/, "channel"],
   [/^bridge_messages/, "direction"],
   [/^plugin_calls/, "result"],
@@ -78,6 +79,7 @@ export const metricsPage = (): Lines => {
     ...part("Message rule metrics", declaredIn("manage/messageRules/metrics.ts")),
     ...part("Stream metrics", declaredIn("manage/streams/metrics.ts")),
     ...part("Channel metrics", declaredIn("notify/ChannelStatus.ts")),
+    ...part("Tenant metrics", declaredIn("manage/usage/TenantMetrics.ts")),
     ...part("Plugin metrics", declaredIn("manage/plugins/metrics.ts")),
     ...part(
       "Counters",

@@ -12,7 +12,7 @@ import { fromToml } from "../support/fromToml.ts"
 import { basic, startHttpBroker } from "../support/httpBroker.ts"
 import { stopClock } from "../support/stopClock.ts"
 import { type ConnectOptions, TestClient } from "../support/TestClient.ts"
-import { addTenant, loginOf } from "./support.ts"
+import { addTenant, loginOf, password } from "./support.ts"
 
 type Node = Parameters<typeof adminCall>[0]
 
@@ -71,14 +71,18 @@ describe("the quotas of a tenant", { timeout: 30_000 }, () => {
     const inner = await start("")
     const [acme, zeta] = [await inner.connect(5, as("acme", "a")), await inner.connect(5, as("zeta", "a"))]
     await setQuotas(inner, { message_rate: 2 })
-    const post = async () => {
-      const headers = { ...await keyOf(inner, "acme"), "content-type": "application/json" }
+    const post = async (login: object) => {
+      const headers = { ...login, "content-type": "application/json" }
       const body = JSON.stringify({ topic: "t", payload: "x" })
       return (await fetch(`${inner.url}/api/v1/publish`, { method: "POST", headers, body })).status
     }
     stopClock(inner.broker)
-    expect(await post()).toBeLessThan(300)
-    expect([await ackOf(acme, "t"), await ackOf(acme, "t"), await post()]).toEqual([0x10, 0x97, 429])
+    expect(await post(basic(`acme/b:${password}`))).toBeLessThan(300)
+    expect([await ackOf(acme, "t"), await ackOf(acme, "t"), await post(await keyOf(inner, "acme"))]).toEqual([
+      0x10,
+      0x97,
+      429
+    ])
     for (let count = 0; count < 5; count++) expect(await ackOf(zeta, "t")).toBe(0x10)
   })
 

@@ -95,7 +95,7 @@ const additions: ReadonlyArray<{ readonly uniformKey: string; readonly has: (ent
     (key === "auto_subscribe.topics" && [value].flat().some((one) => isTree(one) && ("users" in one || "zones" in one)))
 }, {
   uniformKey: "channels.*",
-  has: ([key]) => /^(?:channels|alerts)\.|^message_rules\..+\.notify$/.test(key)
+  has: ([key]) => /^(?:channels|alerts|tenant_quotas|usage)\.|^quotas\.exempt_|^message_rules\..+\.notify$/.test(key)
 }]
 
 /**

@@ -43,7 +43,12 @@ export class TenantMetrics {
     }
     return [
       gauge("tenants", "Tenants of the cluster.", size, "same"),
-      gauge("tenants_unlabeled", `Tenants that share the label "${others}".`, size - labeled.size, "same"),
+      gauge(
+        "tenants_unlabeled",
+        "Tenants above usage.metric_tenants, which share one label.",
+        size - labeled.size,
+        "same"
+      ),
       counter("tenant_messages_received_total", "Accepted messages of a tenant.", sums("messages_in")),
       counter("tenant_messages_sent_total", "Messages sent to the clients of a tenant.", sums("messages_out")),
       counter("tenant_received_bytes_total", "Payloads of the accepted messages of a tenant.", sums("bytes_in")),
