@@ -3,7 +3,6 @@
 import type { TenantKey } from "../../config/tenantNames.ts"
 import { noTraffic, type Traffic } from "../../ledger/TenantTraffic.ts"
 import { getOrInsert, sumOf } from "../../std/collections.ts"
-import { tryOr } from "../../std/errors.ts"
 
 /** A date in UTC, as in "2026-03-31". */
 export type Day = string
@@ -38,7 +37,7 @@ export const addTraffic = (to: Traffic, more: Traffic): void => {
   to.peak_connections = Math.max(to.peak_connections, more.peak_connections)
 }
 
-/** The stored form is a JSON list of the store's id and these numbers. Later releases may append more. */
+/** The stored form is the store's id and these numbers, with spaces between. Later releases may append more. */
 const numbers = ["at", ...trafficSums, "peak_connections", "held_bytes", "retained_bytes"] as const
 
 export const emptyRecord = (key: string, store: string): UsageRecord => ({
@@ -51,13 +50,12 @@ export const emptyRecord = (key: string, store: string): UsageRecord => ({
 })
 
 export const encodeUsage = (record: UsageRecord): Uint8Array =>
-  Buffer.from(JSON.stringify([record.store, ...numbers.map((name) => record[name])]))
+  Buffer.from([record.store, ...numbers.map((name) => record[name])].join(" "))
 
 export const decodeUsage = (key: string, value: Uint8Array): UsageRecord | undefined => {
-  const list: unknown = tryOr(() => JSON.parse(Buffer.from(value).toString()), undefined)
-  if (!Array.isArray(list) || typeof list[0] !== "string") return undefined
-  const record = emptyRecord(key, list[0])
-  for (const [index, name] of numbers.entries()) record[name] = list[index + 1]
+  const [store = "", ...words] = Buffer.from(value).toString().split(" ")
+  const record = emptyRecord(key, store)
+  for (const [index, name] of numbers.entries()) record[name] = Number(words[index])
   return numbers.every((name) => Number.isFinite(record[name])) ? record : undefined
 }
 
