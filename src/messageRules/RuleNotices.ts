@@ -21,11 +21,14 @@ export interface UnreadableExample extends MessageLabel {
 interface MessageLabel {
   readonly topic: string
   readonly clientId: string
+  /** "" if there is none. */
+  readonly tenant: string
 }
 
 export const messageLabelOf = (columns: Columns): MessageLabel => ({
   topic: textOf(columns.get("topic") ?? null),
-  clientId: textOf(columns.get("clientid") ?? null)
+  clientId: textOf(columns.get("clientid") ?? null),
+  tenant: columns.get("tenant") === undefined ? "" : textOf(columns.get("tenant") ?? null)
 })
 
 const around = 100
@@ -95,7 +98,7 @@ export class RuleNotices {
   }
 
   private warn(message: string, columns: Columns, fields: Record<string, string | number>): void {
-    const { clientId, topic } = messageLabelOf(columns)
+    const { clientId, tenant, topic } = messageLabelOf(columns)
     this.log.about(
       this.rule,
       "warning",
@@ -103,7 +106,7 @@ export class RuleNotices {
       () => ({
         rule: this.rule,
         client_id: clientId,
-        tenant: textOf(columns.get("tenant") ?? null) || undefined,
+        tenant: tenant || undefined,
         topic,
         ...fields
       }),

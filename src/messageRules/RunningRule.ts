@@ -208,7 +208,7 @@ export class RunningRule {
     if (everyMillis === 0 && !onChange) return true
     const label = messageLabelOf(columns)
     // Events about connections have no topic.
-    const topic = digestOf(label.topic === "" ? label.clientId : label.topic)
+    const topic = digestOf(label.topic === "" ? `${label.tenant}\0${label.clientId}` : label.topic)
     const last = this.last.get(topic)
     const json = onChange ? digestOf(jsonOf(results)) : ""
     if (last !== undefined && (now - last.at < everyMillis || (onChange && last.json === json))) return false

@@ -1,6 +1,7 @@
 // The broker's entities in Home Assistant. In each round a node collects the reports of all nodes, and sends the states
 // to its own subscribers. The first node by name also maintains the discovery messages. All times are in ms.
 import { Cause, Effect, Latch } from "effect"
+import { shownClient } from "../../config/sessionIds.ts"
 import { defect } from "../../metrics/generalAlerts.ts"
 import { nextQuietBeat } from "../../otp/beats.ts"
 import type { Route } from "../../router/Route.ts"
@@ -171,6 +172,6 @@ export class Entities {
   }
 
   private nameOf(clientId: string): string {
-    return this.node.devices.labels.find(clientId)?.display_name || clientId
+    return this.node.devices.labels.find(clientId)?.display_name || shownClient(clientId)
   }
 }

@@ -3,6 +3,8 @@
 import { Result } from "effect"
 import { createHash } from "node:crypto"
 import { maxSensors } from "../../config/sections/homeAssistant.ts"
+import { sessionIdOf, shownId, tenantOfSession } from "../../config/sessionIds.ts"
+import { isTenantKey } from "../../config/tenantNames.ts"
 import { healthStates } from "../../metrics/AlertRow.ts"
 import { BoundedMap } from "../../std/BoundedMap.ts"
 import { getOrInsert } from "../../std/collections.ts"
@@ -82,12 +84,13 @@ export const brokerConfig = (place: Announced): Config => {
   ]
 }
 
-/** Home Assistant ignores `client_id`. */
+/** Takes a `clientKeyOf`. Home Assistant ignores `client_id` and `tenant_key`. */
 export const sensorConfig = (place: Announced, clientId: string, name: string): Config => [
   `${place.prefix}/binary_sensor/${place.id}/${keyOf(clientId)}/config`,
   JSON.stringify({
     name: name.toWellFormed(),
-    client_id: clientId,
+    client_id: shownId(clientId),
+    tenant_key: tenantOfSession(clientId),
     unique_id: `emqttd_${place.id}_${keyOf(clientId)}`,
     device_class: "connectivity",
     state_topic: sensorStateTopic(place.id, clientId),
@@ -99,6 +102,8 @@ export const sensorConfig = (place: Announced, clientId: string, name: string): 
 
 /** Undefined if a plugin has changed the message. */
 export const clientIdOfConfig = (payload: string): string | undefined => {
-  const clientId: unknown = Result.getOrUndefined(Result.try(() => JSON.parse(payload).client_id))
-  return typeof clientId === "string" ? clientId : undefined
+  const { client_id, tenant_key }: Record<string, unknown> =
+    Result.getOrUndefined(Result.try(() => JSON.parse(payload))) ?? {}
+  if (typeof client_id !== "string") return undefined
+  return isTenantKey(tenant_key) ? sessionIdOf(client_id, tenant_key) : client_id
 }
