@@ -12,7 +12,7 @@ import { TopicTable } from "../../src/mqtt/TopicTable.ts"
 import { Forward, type RemoteRoutes } from "../../src/router/RemoteRoutes.ts"
 import { AwaitingPubrel } from "../../src/session/AwaitingPubrel.ts"
 import { DigestBudget } from "../../src/session/DigestBudget.ts"
-import { MountTranslation } from "../../src/session/mountpoint.ts"
+import { listenerMount, MountTranslation } from "../../src/session/mountpoint.ts"
 import { fakePublish, SlowRules } from "../publish/fakes.ts"
 import { publishBytes } from "../support/packets.ts"
 
@@ -50,7 +50,7 @@ const setUp = (options: Options = {}) => {
   }
   const topics = new TopicTable({ slots: 16, maximumBytes: 256 })
   const link = {
-    translation: mountpoint === "" ? undefined : new MountTranslation(mountpoint, topics),
+    translation: mountpoint === "" ? undefined : new MountTranslation(listenerMount(mountpoint, false), topics),
     ...{ version, outlet, mountpoint, sessionId: "c", subject: { userName: "u" }, asking: { permissions: rules } },
     connectedAt,
     wakes: 0,

@@ -139,7 +139,9 @@ describe("a rule", () => {
     await eventually("each source has a result", () => seen().size === sources.length)
     for (const [event, names] of seen()) {
       const source = event === "message.publish" ? "t" : `$events/${event.replace(".", "_")}`
-      assert.sameMembers(names, [...fieldsOf([source]).keys()], event)
+      // Only the client of a tenant has these (test/tenants/outputs.test.ts).
+      const known = [...fieldsOf([source]).keys()].filter((name) => name !== "tenant" && name !== "from_tenant")
+      assert.sameMembers(names, known, event)
     }
   })
 })

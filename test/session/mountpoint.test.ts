@@ -2,7 +2,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { Message } from "../../src/mqtt/Message.ts"
 import { TopicTable } from "../../src/mqtt/TopicTable.ts"
-import { mountedFilter, mountpointFor, MountTranslation } from "../../src/session/mountpoint.ts"
+import { listenerMount, mountedFilter, mountpointFor, MountTranslation } from "../../src/session/mountpoint.ts"
 
 describe("mountpointFor", () => {
   it("puts the names in", () => {
@@ -63,8 +63,8 @@ describe("messages", () => {
   })
 
   it("keep all but their topic, there and back", () => {
-    const whole = new MountTranslation("m/", topics).toBroker(message)
-    const back = new MountTranslation("m/", topics).toClient(whole)
+    const whole = new MountTranslation(listenerMount("m/", false), topics).toBroker(message)
+    const back = new MountTranslation(listenerMount("m/", false), topics).toClient(whole)
     assert.strictEqual(whole.topic, "m/a/b")
     assert.strictEqual(back.topic, "a/b")
     for (const one of [whole, back]) {
@@ -78,7 +78,7 @@ describe("messages", () => {
   })
 
   it("of another mount point stay as they are", () => {
-    assert.strictEqual(new MountTranslation("x/", topics).toClient(message), message)
-    assert.strictEqual(new MountTranslation("a/b", topics).toClient(message), message)
+    assert.strictEqual(new MountTranslation(listenerMount("x/", false), topics).toClient(message), message)
+    assert.strictEqual(new MountTranslation(listenerMount("a/b", false), topics).toClient(message), message)
   })
 })

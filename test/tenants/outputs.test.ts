@@ -30,11 +30,21 @@ describe("the tenant of a client", () => {
       ...withUsers(settings),
       message_rules: [
         rule("messages", `SELECT * FROM "in", "tenants/+/in"`),
+        rule("deliveries", `SELECT * FROM "$events/message_delivered"`),
         rule("events", `SELECT * FROM "$events/client_disconnected"`)
       ]
     }))
     try {
       const { acme, own, reader } = await meet(node)
+      await own.subscribe("tenants/+/in")
+      await acme.publish("in", "", { qos: 1 })
+      await own.receive("publish")
+      const [first, second] = [await jsonFrom(reader), await jsonFrom(reader)]
+      const delivery = first.event === "message.delivered" ? first : second
+      assert.include(delivery, { clientid: "d", from_clientid: "d", from_tenant: "acme" })
+      assert.notProperty(delivery, "tenant")
+      own.send({ cmd: "unsubscribe", messageId: 1, unsubscriptions: ["tenants/+/in"] })
+      await own.receive("unsuback")
       for (const act of [(one: TestClient) => one.publish("in"), (one: TestClient) => one.disconnect()]) {
         await act(acme)
         assert.include(await jsonFrom(reader), { clientid: "d", tenant: "acme", username: "acme/dev" })
