@@ -11,7 +11,7 @@ import { hasWildcard, isSystemTopic, parseSharedFilter } from "../mqtt/Topic.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
 import { sumOf } from "../std/collections.ts"
 import { FilterSubscribers } from "./FilterSubscribers.ts"
-import { hidingTenant } from "./hiddenTopics.ts"
+import { hidingTenant, tenantOfUnnamedSystem } from "./hiddenTopics.ts"
 import { Matches, noGroups, noRoutes } from "./Matches.ts"
 import { noQueues, type Queues } from "./Queues.ts"
 import { noRemoteRoutes, type RemoteRoutes, RouteLevel } from "./RemoteRoutes.ts"
@@ -310,9 +310,12 @@ export class RouteTable {
     this.cache.delete(next.value)
   }
 
-  /** True if the matching filter is a leading wildcard for a tenant, and the topic begins with "$" for it. */
+  /** True if a group with this matching filter does not get the topic, because it begins with "$" for a tenant. */
   hides(filter: string, topic: string): boolean {
-    const tenant = hidingTenant(filter, topic)
+    return this.exists(hidingTenant(filter, topic)) || this.exists(tenantOfUnnamedSystem(filter, topic))
+  }
+
+  private exists(tenant: string | undefined): boolean {
     return tenant !== undefined && this.isTenant?.(tenant) === true
   }
 
@@ -323,7 +326,9 @@ export class RouteTable {
     trie.match(topic, found)
     if (found.length === before || !topic.includes("/$")) return
     for (const leaf of found.splice(before)) {
-      if (!this.hides(filterOf(leaf), topic)) {
+      const filter = filterOf(leaf)
+      if (this.exists(tenantOfUnnamedSystem(filter, topic))) continue
+      if (!this.exists(hidingTenant(filter, topic))) {
         found.push(leaf)
         continue
       }

@@ -1,5 +1,6 @@
 // [MQTT-4.7.2-1] [MQTT5-4.7.2-1] within a tenant. Its filter `#` is `tenants/acme/#` in the broker, which would match its
-// topic `$SYS/x`. Clients without a tenant see full topics, in which that level is an ordinary one. Pure.
+// topic `$SYS/x`. Clients without a tenant see full topics, in which that level is an ordinary one, unless it
+// is `$SYS`. Pure.
 import { isOfTenant } from "../config/sessionIds.ts"
 import { tenantOfTopic, tenantsRoot } from "../config/tenantNames.ts"
 import type { Message } from "../mqtt/Message.ts"
@@ -11,6 +12,10 @@ export const hidingTenant = (filter: string, topic: string): string | undefined 
   const first = tenantsRoot.length + tenant.length + 1
   return topic[first] === "$" && (filter[first] === "#" || filter[first] === "+") ? tenant : undefined
 }
+
+/** Like `hidingTenant`, for all subscribers: only a filter that names it gets the `$SYS` of a tenant. */
+export const tenantOfUnnamedSystem = (filter: string, topic: string): string | undefined =>
+  topic.split("/", 3)[2] === "$SYS" && filter.split("/", 3)[2] !== "$SYS" ? tenantOfTopic(topic) : undefined
 
 export const isHiddenFrom = (sessionId: string, filter: string, topic: string): boolean =>
   isOfTenant(sessionId) && hidingTenant(filter, topic) !== undefined

@@ -13,7 +13,7 @@ import { TopicName } from "../mqtt/TopicTable.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
 import { withoutPort } from "../platform/hostPort.ts"
 import { PublishQueue, type PublishQueueParts } from "../publish/PublishQueue.ts"
-import { brokerSource } from "../publish/Source.ts"
+import { brokerSource, type Source } from "../publish/Source.ts"
 import type { Router } from "../router/Router.ts"
 
 export interface ClientPresenceOptions extends PublishQueueParts {
@@ -30,10 +30,17 @@ const queueCapacity = 1_000
 export class ClientPresence implements Presence {
   private readonly options: ClientPresenceOptions
   private readonly queue: PublishQueue
+  /** Plugins see only the operator's copy of an event. */
+  private readonly ofTenants: PublishQueue
 
   constructor(options: ClientPresenceOptions) {
     this.options = options
     this.queue = new PublishQueue(options, brokerSource, queueCapacity)
+    const { publish } = options
+    const pastPlugins = Object.assign((message: Message, source: Source) => publish(message, source, message), {
+      hooks: publish.hooks
+    })
+    this.ofTenants = new PublishQueue({ ...options, publish: pastPlugins }, brokerSource, queueCapacity)
   }
 
   get isWanted(): boolean {
@@ -52,24 +59,25 @@ export class ClientPresence implements Presence {
   private leave({ clientId, tenant }: PresentClient, event: string, payload: (now: number) => string): void {
     const { prefix, scheduler } = this.options
     const at = scheduler.now
-    const say = (below: string) => this.say(presenceTopic(below, clientId, event), at, payload)
+    const say = (below: string, queue = this.queue) =>
+      this.say(queue, presenceTopic(below, clientId, event), at, payload)
     scheduler.enqueue({
       run: () => {
         if (tenant === undefined) return say(prefix)
         const mountpoint = tenantMountpoint(tenantNameOf(tenant))
         if (this.isWanted) say(prefix + mountpoint)
-        say(mountpoint + prefix)
+        say(mountpoint + prefix, this.ofTenants)
       }
     })
   }
 
-  private say(topic: string | undefined, now: number, payload: (now: number) => string): void {
+  private say(queue: PublishQueue, topic: string | undefined, now: number, payload: (now: number) => string): void {
     const { publish, qos, router } = this.options
     if (topic === undefined) return
     // This topic is rarely used again, so it stays out of the table of known topics.
     const name = new TopicName(topic, levelsOf(topic))
-    if (!router.concerns(name) && publish.hooks.messages?.wants(name) !== true) return
-    this.queue.push(Message.make({
+    if (!router.concerns(name) && (queue === this.ofTenants || publish.hooks.messages?.wants(name) !== true)) return
+    queue.push(Message.make({
       topic: name,
       payload: Buffer.from(payload(this.options.scheduler.clock.toSystemTime(now))),
       qos,

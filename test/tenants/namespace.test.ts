@@ -126,7 +126,9 @@ describe("topics that begin with $ in a tenant", () => {
     ]
     for (const watcher of [acme, bolt]) await watcher.subscribe("$SYS/#")
     await operator.subscribe("$SYS/brokers/n/tenants/#")
+    // Neither of these gets the event of a tenant.
     await operator.subscribe("$SYS/brokers/n/clients/#")
+    await operator.subscribe("tenants/#")
     const device = await connect("acme", "d", { will: { topic: "$SYS/will", payload: Buffer.from("x") } })
     const event = await acme.receive("publish", { topic: "$SYS/brokers/n/clients/d/connected" })
     assert.include(JSON.parse(String(event.payload)), { clientid: "d", tenant: "acme" })
@@ -140,6 +142,7 @@ describe("topics that begin with $ in a tenant", () => {
     await acme.receive("publish", { topic: "$SYS/brokers/n/clients/d/disconnected" })
     await eventually("the will is denied", () => node.broker.services.counters.wills_denied_total === 1)
     assert.deepStrictEqual([await topicsOf(acme), await topicsOf(bolt)], [[], []])
+    assert.deepStrictEqual(await topicsOf(operator), ["$SYS/brokers/n/tenants/acme/clients/d/disconnected"])
   })
 })
 

@@ -3,9 +3,10 @@ import { assert, describe, it } from "@effect/vitest"
 import { messageRuleDefaults } from "../../src/config/sections/messageRules.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { inProcess, withPlugins } from "../plugin/support.ts"
+import { adminCall } from "../support/adminCall.ts"
 import { type InnerBroker, startInnerBroker } from "../support/innerBroker.ts"
 import type { TestClient } from "../support/TestClient.ts"
-import { addTenant, loginOf } from "./support.ts"
+import { addTenant, loginOf, password } from "./support.ts"
 
 const withUsers = (settings: Settings): Settings => ({
   ...settings,
@@ -17,10 +18,12 @@ const jsonFrom = async (client: TestClient) => JSON.parse(String((await client.r
 /** Returns a subscriber of "out", and two clients with the id "d". */
 const meet = async (node: InnerBroker) => {
   await addTenant(node, "acme", ["dev"])
+  const operator = { username: "ann", password: Buffer.from(password) }
+  await adminCall(node, "POST", "/api/v1/users/", { name: "ann", password })
   const reader = await node.connect(5)
   await reader.subscribe("out")
   const acme = await node.connect(5, { clientId: "d", ...loginOf("acme", "dev") })
-  return { reader, acme, own: await node.connect(5, { clientId: "d" }) }
+  return { reader, acme, own: await node.connect(5, { clientId: "d", ...operator }) }
 }
 
 describe("the tenant of a client", () => {
