@@ -119,15 +119,16 @@ export class Party {
         } as const
         const { connack } = await this.open(id, user, { clean, will, properties: { sessionExpiryInterval: 3_600 } })
         this.wills.set(id, payload)
-        await this.watcherGets(`/${id}/connected`)
+        await this.gets("watcher", `/${id}/connected`)
+        if (connack.sessionPresent) await this.drain(id)
         return connack.sessionPresent
       }
       case "Leave": {
         const { id, withWill } = operation
         await this.client(id).disconnect({ reasonCode: withWill ? 4 : 0 })
         this.clients.delete(id)
-        await this.watcherGets(`/${id}/disconnected`)
-        return withWill && await this.watcherGets(`"${this.wills.get(id)}"`)
+        await this.gets("watcher", `/${id}/disconnected`)
+        return withWill && await this.gets("watcher", `"${this.wills.get(id)}"`)
       }
       case "Subscribe":
         return this.subscribe(operation.id, operation.filter, operation.noLocal)
@@ -189,6 +190,14 @@ export class Party {
     this.client(id).send({ cmd: "pubrel", messageId: 1 })
     await this.until(id, "pubcomp")
     return reasonCode
+  }
+
+  /** A new message comes behind the stored queue. */
+  private async drain(id: string): Promise<void> {
+    const topic = `$drained/${id}`
+    await this.subscribe(id, topic)
+    await this.publish(id, 1, { topic, retain: false, isEmpty: false, responseTopic: undefined })
+    await this.gets(id, topic)
   }
 
   private async post(user: string, { payload, responseTopic, retain, topic }: Sent & { readonly payload: string }) {
@@ -253,10 +262,10 @@ export class Party {
     await this.until(id, "pingresp")
   }
 
-  private watcherGets(part: string): Promise<void> {
-    return this.waitFor(`the watcher gets ${part}`, async () => {
-      await this.ping("watcher")
-      return this.arrived.some((one) => one.startsWith('["watcher"') && one.includes(part))
+  private gets(id: string, part: string): Promise<void> {
+    return this.waitFor(`${id} gets ${part}`, async () => {
+      await this.ping(id)
+      return this.arrived.some((one) => one.startsWith(`["${id}"`) && one.includes(part))
     })
   }
 
@@ -266,7 +275,7 @@ export class Party {
     }
   }
 
-  /** A stored queue comes in several turns, so this goes on until two rounds bring nothing. */
+  /** Goes on until two rounds bring nothing. */
   private async settle(what: string): Promise<void> {
     for (let quiet = 0; quiet < 2;) {
       const before = this.arrived.length

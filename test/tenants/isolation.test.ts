@@ -97,7 +97,7 @@ const inProcess = async (dataDir = fs.mkdtempSync(path.join(os.tmpdir(), "emqttd
 
 const withWorkers = async (): Promise<Node> => {
   const httpPort = await freePort()
-  const settings = ["http.enabled=true", `http.port=${httpPort}`, 'authentication.links=["users"]']
+  const settings = ["http.enabled=true", `http.port=${httpPort}`, "authentication.links=users"]
   const nodeOf = (node: WorkerNode): Node => ({
     dataDir: node.directory,
     port: node.port,
@@ -141,8 +141,8 @@ const observe = async (
       await create(node, "tenants", { name: tenant })
       const generated = await create(node, "users/generate", { names: users, tenant })
       for (const [at, name] of users.entries()) party.passwords.set(name, generated.users[at].password)
-      const { name, secret } = await create(node, "keys", { name: "admin", role: "administrator", tenant })
-      party.key = basic(`${name}:${secret}`)
+      const { secret } = await create(node, "keys", { name: "admin", role: "administrator", tenant })
+      party.key = basic(`${tenant}/admin:${secret}`)
     }
     for (const [life, steps] of lives.entries()) {
       if (life > 0) node = await node.restart()
@@ -172,7 +172,7 @@ const check = async (start: () => Promise<Node>, lives: ReturnType<typeof livesO
     // A broker that refuses everything isolates too.
     const all = alone.join("\n")
     for (const part of ['["a member"', '["dev', '"Post"', `\\"${name}-`]) assert.include(all, part)
-    assert.deepStrictEqual(alone.filter((one) => /"Manage".* -> \[40[13]|"Post".* -> \[401|u001f|@1/.test(one)), [])
+    assert.deepStrictEqual(alone.filter((one) => /"Manage".* -> \[40[13]|"Post".* -> \[401|u001f|@1/.test(one)).slice(0, 3), [])
   }
 }
 
