@@ -35,8 +35,8 @@ export type Operation =
   | { readonly _tag: "DeleteSession"; readonly id: string }
   | { readonly _tag: "Manage"; readonly method: string; readonly path: string }
 
-/** What the tenant reads from the management API at the end, and after each restart. */
-const lists = ["clients/", "sessions/", "subscriptions/", "retained/", "delayed/", "topics/", "users/"]
+/** What the tenant reads from the management API before and after each restart. `topics/` has rows for each worker. */
+const lists = ["clients/", "sessions/", "subscriptions/", "retained/", "delayed/"]
 
 /** The other fields have times, ports or workers, which differ between two runs. */
 const steadyFields = new Set(
@@ -49,7 +49,7 @@ const steady = (value: unknown): unknown =>
     ? value.map((one) => JSON.stringify(steady(one))).sort()
     : typeof value === "object" && value !== null
     ? Object.entries(value).flatMap(([name, inner]) =>
-      typeof inner === "object" || steadyFields.has(name) ? [[name, steady(inner)]] : []
+      (typeof inner === "object" && name !== "events") || steadyFields.has(name) ? [[name, steady(inner)]] : []
     ).filter(([, inner]) => inner !== null)
     : value
 

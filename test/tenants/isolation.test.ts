@@ -172,7 +172,10 @@ const check = async (start: () => Promise<Node>, lives: ReturnType<typeof livesO
     // A broker that refuses everything isolates too.
     const all = alone.join("\n")
     for (const part of ['["a member"', '["dev', '"Post"', `\\"${name}-`]) assert.include(all, part)
-    assert.deepStrictEqual(alone.filter((one) => /"Manage".* -> \[40[13]|"Post".* -> \[401|u001f|@1/.test(one)).slice(0, 3), [])
+    assert.deepStrictEqual(
+      alone.filter((one) => /"Manage".* -> \[40[13]|"Post".* -> \[401|u001f|@1/.test(one)).slice(0, 3),
+      []
+    )
   }
 }
 
