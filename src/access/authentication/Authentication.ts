@@ -20,6 +20,7 @@ import { TtlCache } from "../../std/TtlCache.ts"
 import type { Subject } from "../rules/Rule.ts"
 import type { Scram } from "../scram/Scram.ts"
 import { isNamedByAuthenticator, type TenantGate } from "../tenants/TenantGate.ts"
+import { isStoredLogin } from "../users/User.ts"
 import { applicantOf, CurrentApplicant, loginWaitMillis } from "../whenAdmitted.ts"
 import {
   type AdmittedClient,
@@ -167,7 +168,9 @@ export class Authentication {
   stillAllows(by: string, who: AdmittedClient): boolean {
     const { tenant, userName } = who
     // Only the store has qualified names.
-    const asKnown = tenant && userName && by !== "users" ? { ...who, userName: shortUserName(userName, tenant) } : who
+    const asKnown = tenant && userName && !isStoredLogin(by)
+      ? { ...who, userName: shortUserName(userName, tenant) }
+      : who
     const authenticator = this.successorOf(by)
     return authenticator !== undefined && authenticator.stillAllows?.(asKnown) !== false
   }

@@ -4,7 +4,7 @@ import { Effect } from "effect"
 import type { Settings } from "../../config/Settings.ts"
 import { type Authenticator, type AuthResult, wrongPassword } from "../authentication/Authenticator.ts"
 import type { AuthenticatorParts } from "../authentication/AuthenticatorFactory.ts"
-import { usersAuthenticator } from "./users/authenticator.ts"
+import { usersAuthenticator } from "../users/usersAuthenticator.ts"
 
 /** "anonymous" must not take the name of a tenant's user, or reveal that there is no such user. */
 const decided = (result: AuthResult): AuthResult =>

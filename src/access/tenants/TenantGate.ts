@@ -9,6 +9,7 @@ import type { PeerNames } from "../../platform/Tcp.ts"
 import { tenantNotCreated, tenantsCreated } from "../alerts.ts"
 import type { Allow } from "../authentication/Authenticator.ts"
 import type { Subject } from "../rules/Rule.ts"
+import { isStoredLogin } from "../users/User.ts"
 import type { UserDatabase } from "../users/UserDatabase.ts"
 import { hasLoggedIn } from "./fence.ts"
 import { listenersAmongTenants, mountRefusal } from "./sharedMounts.ts"
@@ -163,7 +164,7 @@ export class TenantGate {
     tenantSource = certificateSource
   ): Identity | Refusal {
     // It would become the tenant's user of the same name.
-    if (by === "users" || by.startsWith("SCRAM-")) {
+    if (isStoredLogin(by)) {
       return refuse(`${source} names a tenant, but its stored user has none`)
     }
     return this.enter(named, userName, tenantSource)
@@ -194,18 +195,21 @@ export class TenantGate {
       ? "tenants.max_tenants is reached"
       : shared && `listeners.${shared.name}.mountpoint may lead other clients to its topics`
     if (obstacle !== undefined) {
-      log.warning("tenant not created", { tenant: name, reason: obstacle }, tenantNotCreated)
+      log.warning("tenant not created", { tenant: name, reason: `${name}: ${obstacle}` }, tenantNotCreated)
       return refuse(`the tenant ${name} is not created: ${obstacle}`, ReasonCode.QuotaExceeded)
     }
     tenants.put({ name, generation: 1, createdAt: Date.now(), isSuspended: false, quotas: {}, isAutomatic: true })
-    log.about(name, "warning", "tenant created by its first login", { tenant: name }, tenantsCreated)
+    log.about(name, "warning", "tenant created by its first login", {
+      tenant: name,
+      reason: `a client has named ${name}`
+    }, tenantsCreated)
     return tenantKey(name, 1)
   }
 
   /** Access rules and bans could not tell such a client from the tenant's user. A stored user keeps its name. */
   private refusalOfName({ by, userName }: Login): Refusal | undefined {
     const name = this.parts.tenants.claimedBy(userName)
-    if (name === undefined || by === "users" || by.startsWith("SCRAM-")) return undefined
+    if (name === undefined || isStoredLogin(by)) return undefined
     return refuse(`its user name belongs to the tenant ${name}, but ${by} has named no tenant`)
   }
 }

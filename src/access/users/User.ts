@@ -80,6 +80,12 @@ export const storedUser = (user: User): Uint8Array => {
   return new TextEncoder().encode(JSON.stringify(isPlain ? login : { ...noLogin, restricted }))
 }
 
+/** The name of the authenticator that checks the passwords of stored users. */
+export const byStoredUser = "users"
+
+/** `by` is what has allowed a client. */
+export const isStoredLogin = (by: string): boolean => by === byStoredUser || by.startsWith("SCRAM-")
+
 /** The tenant and the user name of a login with this user's password. `key` is `auth_users.key`. */
 export const loginOf = ({ name, tenant }: User, key: string): Pick<Allow, "tenant" | "tenantKey" | "userName"> => ({
   // The password of a client id says nothing about the user name.

@@ -12,6 +12,7 @@ import { checkedUserName, type Credentials } from "../../access/authentication/A
 import { withToken } from "../../access/rules/clientClaims.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
 import type { Identity } from "../../access/tenants/TenantGate.ts"
+import { isStoredLogin } from "../../access/users/User.ts"
 import type { ListenerSettings } from "../../config/Settings.ts"
 import { qualifiedUserName, type TenantKey } from "../../config/tenantNames.ts"
 import type { Auth, Connect } from "../../mqtt/Packet.ts"
@@ -253,7 +254,7 @@ export class ConnectAttempt {
     const { by, signer, superuser } = result
     const clientId = result.clientId ?? credentials.clientId
     const checked = checkedUserName(credentials, result)
-    const userName = checked && by === "users" && result.tenant ? qualifiedUserName(result.tenant, checked) : checked
+    const userName = checked && isStoredLogin(by) && result.tenant ? qualifiedUserName(result.tenant, checked) : checked
     const alternativeName = socket.peerCertificate?.alternativeName
     const who = { ...credentials, alternativeName, clientId, userName, signer, superuser }
     if (chainFor(services.authentication, listener.name).stillAllows(by, who)) return undefined

@@ -3,7 +3,7 @@ import { assert, describe, it } from "@effect/vitest"
 import { Effect } from "effect"
 import type { AuthResult, Credentials } from "../../../src/access/authentication/Authenticator.ts"
 import { hashPassword } from "../../../src/access/authentication/passwords/verifyPassword.ts"
-import { usersAuthenticator } from "../../../src/access/authenticators/users/authenticator.ts"
+import { usersAuthenticator } from "../../../src/access/users/usersAuthenticator.ts"
 import type { User } from "../../../src/access/users/User.ts"
 import { authenticatorParts } from "../../support/authenticatorParts.ts"
 
