@@ -4,6 +4,10 @@ import { Effect, Result, Schema } from "effect"
 import { SignJWT } from "jose"
 import { generate, parser } from "mqtt-packet"
 import { once } from "node:events"
+import { mkdtempSync, rmSync } from "node:fs"
+import { createServer } from "node:http"
+import { tmpdir } from "node:os"
+import { join } from "node:path"
 import { text } from "node:stream/consumers"
 import { expect, onTestFinished } from "vitest"
 import { rightsOf } from "../../src/access/accounts/personOf.ts"
@@ -127,6 +131,29 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
     await asAcme("DELETE /keys/v")
     await asOperator("DELETE /keys/acme%2Fp")
     expect(await asOperator("GET /keys?tenant=acme")).toMatchObject({ total: 18 })
+  })
+
+  it("manages only the users of its tenant, up to tenants.max_users", async () => {
+    const { acme, asAcme, asOperator, call, site } = await start("tenants.max_users = 3")
+    await asAcme("POST /users", { name: "ann", password: "secret", superuser: true })
+    const [root, other] = [
+      await site.connect({ clientId: "a", ...loginOf("acme", "ann") }),
+      await site.connect({ clientId: "a", ...ann })
+    ]
+    await root.subscribe("#")
+    await other.publish("t", "of the operator", { qos: 1 })
+    await root.expectNothing()
+    for (
+      const wanted of [{ names: ["b", "c"] }, { names: ["b"], own_topics: true }, { names: ["b"], tenant: "rival" }]
+    ) {
+      assert.oneOf((await call(acme, "POST /api/v1/users/generate", wanted)).status, [404, 409])
+    }
+    expect(await asAcme("POST /users/generate", { names: ["b"] })).toMatchObject({ users: [{ name: "acme/b" }] })
+    await asOperator("POST /users/generate", { names: ["c"], tenant: "acme" })
+    await asAcme("DELETE /users/ann?kick=true")
+    await root.expectRefused(0x98)
+    await other.ping()
+    expect((await asAcme("GET /users")).users.map(({ name }) => name)).toEqual(["acme/b", "acme/c", "acme/dev"])
   })
 
   it("cannot displace the operator's entries of the audit log", async () => {
@@ -317,6 +344,23 @@ describe("the operator", { timeout: 120_000 }, () => {
     assert.include(await ctl("events", "dev1", "--tenant", "acme"), "disconnected by the administrator")
   })
 
+  it("cannot give --tenant to a node of an earlier release, which would ignore it", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "emqttd-earlier-"))
+    const asked: Array<string> = []
+    const server = createServer(({ method }, response) => {
+      asked.push(method ?? "")
+      response.writeHead(404, { "content-type": "application/json" }).end(`{"_tag":"NotFound","message":"nothing"}`)
+    }).listen(join(directory, "emqttd.sock"))
+    onTestFinished(() => {
+      server.close()
+      rmSync(directory, { recursive: true })
+    })
+    await once(server, "listening")
+    const { stderr } = await runInProcess(["ctl", "keys", "add", "k", "--tenant", "acme", "--data", directory])
+    assert.include(stderr, "has no tenants")
+    assert.notInclude(asked, "POST")
+  })
+
   it("makes a key with which ctl shows the tenant's view", async () => {
     const { broker, ctl, site } = await start()
     await site.connect({ clientId: "dev1", ...loginOf("acme", "dev") })
@@ -330,6 +374,8 @@ describe("the operator", { timeout: 120_000 }, () => {
     assert.match(await remote("devices", "list"), /^CLIENT ID +NAME .*\ndev1 .*\n?$/)
     assert.match(await remote("devices", "show", "dev1"), /^device +dev1\n/)
     assert.match(await remote("devices", "export"), /,protocol\r\ndev1,/)
+    assert.match(await remote("users", "add", "dev3", "--generate"), /^(?![^]*Only the operator)[^]*acme\/dev3/)
+    assert.match(await remote("users", "list"), /^USER .*\nacme\/dev .*\nacme\/dev3 .*\n?$/)
     assert.include(await remote("status"), "Only the operator")
   })
 })

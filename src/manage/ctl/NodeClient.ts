@@ -31,7 +31,13 @@ const makeApi = (baseUrl: string) =>
 
 type ApiClient = Effect.Success<ReturnType<typeof makeApi>>
 
-type Endpoints = Record<string, (request?: { readonly params?: object }) => Effect.Effect<unknown, Invalid>>
+interface Request {
+  readonly params?: object
+  readonly query?: { readonly tenant?: unknown }
+  readonly payload?: { readonly tenant?: unknown }
+}
+
+type Endpoints = Record<string, (request?: Request) => Effect.Effect<unknown, unknown>>
 
 /** The client of Effect would throw if a parameter of the path is "." or "..". */
 const refuseDotNames = (api: ApiClient): ApiClient => {
@@ -43,6 +49,24 @@ const refuseDotNames = (api: ApiClient): ApiClient => {
           ? send(request)
           : Effect.fail(new Invalid({ message: `the name "${name}" does not fit into the address of a request` }))
       }
+    }
+  }
+  return api
+}
+
+/** On its socket, a node of an earlier release would ignore `tenant`, and act on what the operator has. */
+const requireTenants = (api: ApiClient): ApiClient => {
+  const probe = Effect.catchIf(
+    api.tenants.list({ query: { limit: 0 } }),
+    (error) => error instanceof HttpClientError.HttpClientError && error.response?.status === 404,
+    () => new Invalid({ message: "the release of the running node has no tenants" })
+  )
+  for (const endpoints of Object.values<object>(api) as Array<Endpoints>) {
+    for (const [key, send] of Object.entries(endpoints)) {
+      endpoints[key] = (request) =>
+        (request?.query?.tenant ?? request?.payload?.tenant) === undefined
+          ? send(request)
+          : Effect.andThen(probe, send(request))
     }
   }
   return api
@@ -65,7 +89,8 @@ export class NodeClient {
     this.remote = "url" in node ? node : undefined
     this.url = this.remote?.url
     this.workers = Array.map("url" in node ? Array.of(node.url) : node, (socket, at) => ({ worker: at + 1, socket }))
-    this.api = Effect.runSync(Effect.cached(Effect.map(makeApi(this.url ?? "http://localhost"), refuseDotNames)))
+    const api = Effect.map(makeApi(this.url ?? "http://localhost"), refuseDotNames)
+    this.api = Effect.runSync(Effect.cached(this.url === undefined ? Effect.map(api, requireTenants) : api))
   }
 
   get hasWorkers(): boolean {

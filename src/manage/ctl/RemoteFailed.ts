@@ -1,5 +1,5 @@
 // A request of `emqttd ctl --url` that has failed, at the node or at the provider of its login.
-import { Data } from "effect"
+import { Data, Predicate } from "effect"
 import { exitWith } from "../../terminal/Exit.ts"
 
 /** `message` is one line without "emqttd:". */
@@ -9,5 +9,10 @@ export class RemoteFailed extends Data.TaggedError("RemoteFailed")<{
   /** The kind of the error, if the node has named one. */
   readonly tag?: string | undefined
 }> {}
+
+/** Takes the error of a request, whose reason may have a `RemoteFailed` as its cause. */
+export const isForbidden = (error: unknown): boolean =>
+  Predicate.hasProperty(error, "reason") && Predicate.hasProperty(error.reason, "cause") &&
+  error.reason.cause instanceof RemoteFailed && error.reason.cause.tag === "Forbidden"
 
 export const exitFor = ({ exitCode, message, tag }: RemoteFailed) => exitWith(exitCode, [`emqttd: ${message}`], tag)

@@ -4,6 +4,7 @@ import { Command } from "effect/cli"
 import { namedArgument, tenantOfClient } from "../../terminal/flags.ts"
 import { aligned, plain, timeText } from "../../terminal/render.ts"
 import { type NamedClient, protocolName, sessionRows, subscriptionLines } from "../clients/ctl.ts"
+import { isForbidden } from "../ctl/RemoteFailed.ts"
 import { ask, print, tenantRows } from "../ctl/subcommand.ts"
 import { askEvents, eventLines } from "../events/ctl.ts"
 import type { KeptUser } from "../users/api.ts"
@@ -22,12 +23,13 @@ const askDetails = Effect.fnUntraced(function* ({ tenant, ...params }: NamedClie
     Effect.catchTag(api.clients.show({ params, query: { tenant } }), "NotFound", Effect.succeed)
   )
   const client = found instanceof Error ? null : found
-  const name = client?.connection?.certificate_name ?? device.user_name ?? params.clientId
-  const { users } = yield* ask((api) => api.users.list({ query: { name } }))
+  const certified = device.tenant === undefined ? client?.connection?.certificate_name : undefined
+  const name = certified ?? device.user_name ?? params.clientId
+  const { users } = yield* ask((api) => api.users.list({ query: { name, tenant } }))
   // Certificates are closed to the principals of tenants.
   const { certificates } = yield* ask((api) =>
     api.certificates.listClients({ query: { name } }).pipe(
-      Effect.catchTag("Forbidden", () => Effect.succeed({ certificates: [] }))
+      Effect.catchIf(isForbidden, () => Effect.succeed({ certificates: [] }))
     )
   )
   const { events } = yield* askEvents(params.clientId, { tenant })

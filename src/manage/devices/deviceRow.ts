@@ -1,10 +1,10 @@
 // A device as the API shows it, with times of the system clock.
-import type { Scope } from "../Scope.ts"
+import { wholeBroker } from "../Scope.ts"
 import type { ManagedNode } from "../server/ManagedNode.ts"
 import type { DeviceRow } from "./api.ts"
 import type { Device } from "./Device.ts"
 
-export const deviceRow = (node: ManagedNode, scope: Scope, device: Device): DeviceRow => {
+export const deviceRow = (node: ManagedNode, device: Device, scope = wholeBroker): DeviceRow => {
   const { clock, now } = node.services.scheduler
   const { devices } = node
   const label = devices.labels.find(device.clientId)

@@ -25,14 +25,14 @@ export const handlers: Handlers<typeof DevicesApi> = (node) => ({
     return yield* pageResponse(node, "devices", { ...query, search: undefined }, () => ({
       ...listing(node, scope, query),
       // Many devices are on the page for a while. Only those that stay need a row.
-      rowOf: (device) => ({ toJSON: () => deviceRow(node, scope, device) })
+      rowOf: (device) => ({ toJSON: () => deviceRow(node, device, scope) })
     }))
   }),
   export: ({ query }) => exportCsv(node, query),
   show: Effect.fnUntraced(function* ({ params: { clientId }, query }) {
     const scope = yield* scopeOf(node, query)
     const device = yield* orNotFound(node.devices.find(scope.idOf(clientId)), `there is no device ${clientId}`)
-    return deviceRow(node, scope, device)
+    return deviceRow(node, device, scope)
   }),
   set: ({ params: { clientId }, payload, query }) =>
     Effect.flatMap(scopeOf(node, query), (scope) => setLabel(node, scope.idOf(clientId), payload))
@@ -111,7 +111,7 @@ const exportCsv = Effect.fnUntraced(function* (node: ManagedNode, { bom, separat
   const body = Stream.fromIterable([undefined, ...responses.map((one) => one.node)]).pipe(
     Stream.flatMap(rowsOf),
     Stream.grouped(linesAtOnce),
-    Stream.map((some) => some.map((one) => one instanceof Device ? deviceRow(node, scope, one) : one)),
+    Stream.map((some) => some.map((one) => one instanceof Device ? deviceRow(node, one, scope) : one)),
     Stream.mapEffect((rows) => Effect.as(Effect.yieldNow, Buffer.from(csvLines(rows, separator, hasTenants)))),
     Stream.prepend<Uint8Array>([Buffer.from(csvHead(bom === "true", separator, hasTenants))])
   )

@@ -23,6 +23,9 @@ const tenants = section({
     )`
       Logins create tenants only while there are fewer tenants than this, {range}. Above it: CONNACK 0x97 (3.x: 3), and
       an alert.`,
+    maxUsers: setting("max_users", "Users that a tenant may add", integer(0, 10_000_000), 10_000)`
+      A tenant's own keys and accounts can add stored users until it has this many, {range}. They leave a tenth of
+      auth_users.max_users to the operator.`,
     fromPlugins: setting("from_plugins", "Listeners whose tenants plugins name", wordList("names of listeners"), [])`
       The listeners on which onConnect of a plugin names the tenant of each client whose login has none. A client for
       which no plugin names one is refused.`

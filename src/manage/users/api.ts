@@ -6,6 +6,7 @@ import { HttpApiEndpoint } from "effect/http-api"
 import { alone, anyone, everyone } from "../combining.ts"
 import { changeByName, changeOfOne, declared, group } from "../endpoint.ts"
 import { NotFound, Refused } from "../errors.ts"
+import { tenantQuery } from "../pages.ts"
 
 export const KeptUser = Schema.Struct({
   name: Schema.String,
@@ -50,6 +51,9 @@ const kicks = (body: unknown): boolean =>
 const kick = Schema.optional(Schema.Literals(["true", "false"]))
 const withKick = anyone(({ query }) => query.get("kick") === "true")
 
+const ofTenant = "Only the tenant's users."
+const newOfTenant = "The user belongs to the tenant, up to tenants.max_users, and without own_topics."
+
 export const UsersApi = group("users", {
   prefix: "/api/v1/users",
   summary: "Users",
@@ -60,29 +64,34 @@ export const UsersApi = group("users", {
       limit: Schema.optional(Schema.FiniteFromString),
       after: Schema.optional(Schema.String),
       search: Schema.optional(Schema.String),
-      name: Schema.optional(Schema.String)
+      name: Schema.optional(Schema.String),
+      ...tenantQuery
     },
-    success: UsersPage
+    success: UsersPage,
+    error: NotFound
   }).pipe(declared({
     summary: "List the users",
     description:
       "The users are in the order of their names. after is the last name of the page before. search is a part of the name, in any letter case. name lists only the user with exactly this name.",
+    forTenants: ofTenant,
     combining: alone
   })),
   HttpApiEndpoint.post("generate", "/generate", {
     payload: UsersToGenerate,
     success: Schema.Struct({ users: Schema.Array(UserWithPassword) }),
-    error: Refused
+    error: [NotFound, Refused]
   }).pipe(declared({
     summary: "Add users with generated passwords",
     description:
       "Only this response shows the passwords. They are random and have a fast hash, so thousands of devices can log in at once. A request adds all of its 1 to 1,000 names, or none. own_topics needs a single name.",
+    forTenants: newOfTenant,
     combining: alone
   })),
-  HttpApiEndpoint.post("add", "/", { payload: NewUser, error: Refused }).pipe(declared({
+  HttpApiEndpoint.post("add", "/", { payload: NewUser, error: [NotFound, Refused] }).pipe(declared({
     summary: "Add a user",
     description:
       "A superuser may publish and subscribe to every topic. own_topics adds two access rules that limit the user to NAME/#. They stay if the user is deleted.",
+    forTenants: newOfTenant,
     combining: alone
   })),
   HttpApiEndpoint.patch("change", "/:name", {
@@ -95,6 +104,7 @@ export const UsersApi = group("users", {
     summary: "Disable a user, or bind it to a client id",
     description:
       "A missing field keeps its value, and a client_id of null allows every client id again. Clients that may no longer connect are disconnected.",
+    forTenants: ofTenant,
     combining: alone
   })),
   HttpApiEndpoint.put("password", "/:name/password", {
@@ -103,6 +113,7 @@ export const UsersApi = group("users", {
   }).pipe(declared({
     summary: "Change the password of a user",
     description: "Clients that are connected stay connected, unless kick is true.",
+    forTenants: ofTenant,
     combining: anyone(({ body }) => kicks(body()))
   })),
   HttpApiEndpoint.post("generatePassword", "/:name/password/generate", {
@@ -112,23 +123,27 @@ export const UsersApi = group("users", {
   }).pipe(declared({
     summary: "Generate a new password for a user",
     description: "Only this response shows the password. Clients that are connected stay connected.",
+    forTenants: ofTenant,
     combining: alone
   })),
   HttpApiEndpoint.post("kick", "/:name/kick", { params: changeByName.params, success: changeByName.success }).pipe(
     declared({
       summary: "Disconnect the clients of a user",
       description: "They can connect again if they have the present password.",
+      forTenants: ofTenant,
       combining: everyone("members")
     })
   ),
   HttpApiEndpoint.delete("remove", "/:name", { query: { kick }, ...changeByName }).pipe(declared({
     summary: "Delete a user",
     description: "Clients that are connected stay connected, unless kick is true.",
+    forTenants: ofTenant,
     combining: withKick
   })),
   HttpApiEndpoint.delete("removeByQuery", "/", { query: { name: Schema.String, kick }, ...changeOfOne }).pipe(declared({
     summary: "Delete a user that the query names",
     description: `Use it for the names "." and "..", which do not fit into a path.`,
+    forTenants: ofTenant,
     combining: withKick
   }))
 ])

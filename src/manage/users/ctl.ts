@@ -6,7 +6,7 @@ import { nameError } from "../../access/users/nameError.ts"
 import { qualifiedUserName } from "../../config/tenantNames.ts"
 import { isDotName } from "../../platform/isDotName.ts"
 import { ExitCode, exitWith } from "../../terminal/Exit.ts"
-import { choiceFlag, namedArgument, numberFlag, switchFlag, textFlag } from "../../terminal/flags.ts"
+import { choiceFlag, namedArgument, numberFlag, onlyTenant, switchFlag, textFlag } from "../../terminal/flags.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
 import { readNames } from "../../terminal/readNames.ts"
 import { aligned, plain } from "../../terminal/render.ts"
@@ -41,6 +41,7 @@ const userLines = ({ total, users }: UsersPage): ReadonlyArray<string> => {
 }
 
 const list = Command.make("list", {
+  tenant: onlyTenant,
   limit: numberFlag("limit", "N", "Show at most this many users (default 1,000, at most 10,000)"),
   after: textFlag("after", "NAME", "Start after this user name"),
   search: textFlag("search", "TEXT", "Show only names that contain this text, in any letter case")

@@ -1,5 +1,5 @@
 // Lists, adds, changes and removes the built-in users, which the node keeps itself.
-import { Effect, Semaphore } from "effect"
+import { Effect, Option, Semaphore } from "effect"
 import { generatePassword } from "../../access/authentication/passwords/generatePassword.ts"
 import { makeUser, type NewPassword, userError } from "../../access/users/makeUser.ts"
 import { nameError } from "../../access/users/nameError.ts"
@@ -12,6 +12,8 @@ import { logRule } from "../accessRules/handlers.ts"
 import { disconnectClients } from "../clients/handlers.ts"
 import { asRefused, refuse, Refused } from "../errors.ts"
 import { withinLimit } from "../pages.ts"
+import { CurrentPrincipal } from "../Principal.ts"
+import { ownScope, Scope, scopeOf, tenantField, wholeBroker } from "../Scope.ts"
 import {
   auditInBulk,
   awaitDisk,
@@ -27,29 +29,77 @@ import type { KeptUser, NewUser, UsersApi, UsersPage, UsersToGenerate, UserWithP
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 import { limitToOwnTopics } from "./limitToOwnTopics.ts"
 
-export const handlers: Handlers<typeof UsersApi> = (node) => ({
-  list: ({ query: { after = "", limit, name, search } }) => {
-    if (name === undefined) return Effect.succeed(listUsers(node, after, withinLimit(limit), 0, search))
-    const users = [findUser(node, name) ?? []].flat()
-    return Effect.succeed({ total: users.length, users })
-  },
-  generate: ({ payload }) => auditInBulk(node, generateUsers(node, payload)),
-  add: ({ payload }) => addUser(node, payload),
-  change: ({ params: { name }, payload: { client_id: clientId, disabled: isDisabled } }) =>
-    changedOrNotFound(changeUser(node, name, { clientId, isDisabled }), noUser(name)),
-  password: ({ params: { name }, payload: { kick, password } }) =>
-    changedOrNotFound(changeUser(node, name, { password }, kick), noUser(name)),
-  generatePassword: ({ params: { name } }) => {
-    const generated = generatePassword()
-    const change = changedOrNotFound(changeUser(node, name, { password: generated }), noUser(name))
-    return Effect.as(change, { name, password: generated.password })
-  },
-  kick: ({ params: { name } }) =>
-    logChange(node, "clients of a user kicked", { user_name: name, sent_away: disconnectUser(node, name) }),
-  remove: ({ params: { name }, query }) =>
-    changedOrNotFound(removeUser(node, name, query.kick === "true"), noUser(name)),
-  removeByQuery: ({ query: { kick, name } }) => changedOrNotFound(removeUser(node, name, kick === "true"), noUser(name))
-})
+export const handlers: Handlers<typeof UsersApi> = (node) => {
+  /** Runs a change of the stored user that the principal means. To a tenant, the users of others do not exist. */
+  const ofUser = <E>(given: string, change: (name: string, scope: Scope) => Effect.Effect<boolean, E>) =>
+    Effect.flatMap(ownScope, (scope) => {
+      const name = scope.qualified(given)
+      const user = node.builtIn.users.find(name)
+      const isForeign = user !== undefined && !scope.includes(user.tenant)
+      return Effect.as(changedOrNotFound(isForeign ? Effect.succeed(false) : change(name, scope), noUser(given)), name)
+    })
+  const remove = (given: string, kick: boolean) =>
+    Effect.asVoid(ofUser(given, (name, scope) => removeUser(node, name, kick, scope)))
+  /** Gives the new users of a tenant's principal its tenant. */
+  const confined = Effect.fnUntraced(function* <A extends NewUser | UsersToGenerate>(wanted: A) {
+    if (!(yield* ownScope).isConfined) return wanted
+    const { tenant } = yield* scopeOf(node, wanted)
+    if (wanted.own_topics === true) return yield* refuse("own_topics adds access rules, which only the operator may do")
+    return { ...wanted, ...tenantField(tenant) }
+  })
+  return {
+    list: Effect.fnUntraced(function* ({ query }) {
+      const { after = "", limit, name, search = "" } = query
+      const scope = yield* scopeOf(node, query)
+      const { users } = node.builtIn
+      if (name !== undefined) {
+        const found = [users.find(scope.qualified(name)) ?? []].flat().filter(({ tenant }) => scope.includes(tenant))
+        return { total: found.length, users: found.map(asListed) }
+      }
+      if (scope.tenant === undefined) return listUsers(node, after, withinLimit(limit), 0, search)
+      const names = namesIn(node, scope, search)
+      return { total: names.length, users: users.page(after, withinLimit(limit), 0, names).map(asListed) }
+    }),
+    generate: ({ payload }) =>
+      Effect.flatMap(confined(payload), (wanted) => auditInBulk(node, generateUsers(node, wanted))),
+    add: ({ payload }) => Effect.flatMap(confined(payload), (wanted) => addUser(node, wanted)),
+    change: ({ params, payload: { client_id: clientId, disabled: isDisabled } }) =>
+      Effect.asVoid(ofUser(params.name, (name) => changeUser(node, name, { clientId, isDisabled }))),
+    password: ({ params, payload: { kick, password } }) =>
+      Effect.asVoid(ofUser(params.name, (name, scope) => changeUser(node, name, { password }, kick, scope))),
+    generatePassword: ({ params }) => {
+      const generated = generatePassword()
+      const change = ofUser(params.name, (name) => changeUser(node, name, { password: generated }))
+      return Effect.map(change, (name) => ({ name, password: generated.password }))
+    },
+    kick: Effect.fnUntraced(function* ({ params }) {
+      const scope = yield* ownScope
+      const name = scope.qualified(params.name)
+      yield* logChange(node, "clients of a user kicked", {
+        user_name: name,
+        sent_away: disconnectUser(node, scope, name)
+      })
+    }),
+    remove: ({ params, query }) => remove(params.name, query.kick === "true"),
+    removeByQuery: ({ query }) => remove(query.name, query.kick === "true")
+  }
+}
+
+/** The sorted names of a tenant's users. */
+const namesIn = ({ builtIn: { users } }: ManagedNode, scope: Scope, search = ""): ReadonlyArray<string> => {
+  const prefix = scope.qualified("")
+  return users.namesWith(search).filter((name) => name.startsWith(prefix) && users.find(name)?.tenant === scope.tenant)
+}
+
+/** Says why a tenant's principal cannot add this many users. The operator may give a tenant more. */
+const shareError = (node: ManagedNode, scope: Scope, count: number): string | undefined => {
+  const { users } = node.builtIn
+  const { maxUsers } = node.currentSettings.tenants
+  if (users.size + count > maxUsers && namesIn(node, scope).length + count > maxUsers) {
+    return `the tenant would have more than ${maxUsers} users (tenants.max_users)`
+  }
+  return users.hasRoomForMore(count + Math.ceil(users.limit / 10)) ? undefined : "the broker has no room for more users"
+}
 
 const noUser = (name: string): string => `there is no user ${name}`
 
@@ -119,6 +169,9 @@ const generateUsers = Effect.fnUntraced(function* (node: ManagedNode, wanted: Us
 
 /** Adds all users, or none. */
 const storeNewUsers = Effect.fnUntraced(function* (node: ManagedNode, made: ReadonlyArray<User>, ownTopics: boolean) {
+  const principal = Option.getOrUndefined(yield* Effect.serviceOption(CurrentPrincipal))
+  const error = principal?.tenant && shareError(node, new Scope(principal.tenant, true), made.length)
+  if (error !== undefined) return yield* refuse(error)
   const { tenants, users } = node.builtIn
   const limited = ownTopics ? made[0] : undefined
   if (limited?.superuser) return yield* refuse("a superuser cannot be limited to its own topics")
@@ -173,7 +226,7 @@ export const obstacleToRestriction = ({ clusteredNode }: ManagedNode): string | 
 
 /** `kick` also disconnects the clients of this user. Returns false if the user does not exist. */
 export const changeUser = Effect.fnUntraced(
-  function* (node: ManagedNode, name: string, change: UserChange, kick = false) {
+  function* (node: ManagedNode, name: string, change: UserChange, kick = false, scope = wholeBroker) {
     yield* requireWritable(node)
     const { clientId, isDisabled, password, superuser } = change
     const { users } = node.builtIn
@@ -199,22 +252,24 @@ export const changeUser = Effect.fnUntraced(
       superuser,
       disabled: isDisabled,
       client_id: clientId === null ? "" : clientId,
-      sent_away: kick ? disconnectUser(node, name) : undefined
+      sent_away: kick ? disconnectUser(node, scope, name) : undefined
     }, batch)
     return true
   }
 )
 
 /** Returns false if the user does not exist. */
-export const removeUser = Effect.fnUntraced(function* (node: ManagedNode, name: string, kick = false) {
-  yield* requireWritable(node)
-  const removed = node.builtIn.users.remove(name)
-  // Another node of the cluster may have removed the user already, but these clients are connected to this node.
-  const sentAway = kick ? disconnectUser(node, name) : undefined
-  if (removed === undefined) return false
-  yield* commitChange(node, "user removed", { user_name: name, sent_away: sentAway }, removed.batch)
-  return true
-})
+export const removeUser = Effect.fnUntraced(
+  function* (node: ManagedNode, name: string, kick = false, scope = wholeBroker) {
+    yield* requireWritable(node)
+    const removed = node.builtIn.users.remove(name)
+    // Another node of the cluster may have removed the user already, but these clients are connected to this node.
+    const sentAway = kick ? disconnectUser(node, scope, name) : undefined
+    if (removed === undefined) return false
+    yield* commitChange(node, "user removed", { user_name: name, sent_away: sentAway }, removed.batch)
+    return true
+  }
+)
 
 /** Hashing a chosen password takes CPU time, so requests wait for each other. */
 const hashingOf = oncePerNode(() => Semaphore.makeUnsafe(1))
@@ -231,7 +286,12 @@ export const hashed = (
   )
 
 /** Returns how many clients were disconnected. */
-const disconnectUser = (node: ManagedNode, name: string): number => {
+const disconnectUser = (node: ManagedNode, scope: Scope, name: string): number => {
   const byClientId = node.builtIn.settings().auth_users.key === "client_id"
-  return disconnectClients(node, ({ clientId, subject }) => (byClientId ? clientId : subject.userName) === name)
+  return disconnectClients(
+    node,
+    ({ clientId, subject }) =>
+      scope.includes(subject.tenant) &&
+      (byClientId && subject.tenant === undefined ? clientId : subject.userName) === name
+  )
 }

@@ -14,7 +14,7 @@ import { counted } from "../../../std/text.ts"
 import { addBan } from "../../bans/handlers.ts"
 import { awaitReplicas } from "../../cluster/awaitReplicas.ts"
 import type { Missing } from "../../combining.ts"
-import { Invalid, refuse } from "../../errors.ts"
+import { refuse } from "../../errors.ts"
 import { CurrentPrincipal } from "../../Principal.ts"
 import { removeAllRetained } from "../../retained/handlers.ts"
 import { logRule } from "../../accessRules/handlers.ts"
@@ -111,9 +111,7 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
   const scope = yield* scopeOf(node, query)
   const { tenant } = scope
   const id = scope.idOf(clientId)
-  if (tenant !== undefined && query.ban === "true") {
-    return yield* new Invalid({ message: "ban: a ban of this client id would hit the devices of others too" })
-  }
+  if (scope.isConfined && query.ban === "true") return yield* refuse("only the operator may ban a device")
   if (!isDryRun) yield* requireWritable(node)
   const { clientCertificates, rules, users } = node.builtIn
   const { labels } = node.devices
@@ -121,7 +119,11 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
   const everywhere = onAllNodes(node, scope, clientId, missing)
 
   const traces = yield* everywhere("look")
-  const logins = traces.flatMap((one) => one.logins)
+  // The certificates of a tenant are listed under their qualified names.
+  const logins = traces.flatMap((one) => one.logins).map(({ certificate, ...login }) => ({
+    ...login,
+    certificate: certificate && { ...certificate, name: certificate.name && scope.qualified(certificate.name) }
+  }))
   const bound = yield* selectInSlices(
     node,
     atMost(users.size, users.all()),
@@ -138,7 +140,7 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
     settings: node.currentSettings,
     others: (yield* everywhere("look", names)).flatMap(({ others }) => others),
     isComplete: missing.size === 0,
-    certificates: yield* selectInSlices(node, issued, (one) => names.includes(one.name) && tenant === undefined),
+    certificates: yield* selectInSlices(node, issued, (one) => names.includes(one.name) && one.tenant === tenant),
     users: names.flatMap((name) => users.find(name) ?? []).filter((user) => user.tenant === tenant),
     wanted
   })
@@ -171,7 +173,13 @@ const removeDevice = Effect.fnUntraced(function* (node: ManagedNode, clientId: s
     })
   for (const { kind, value } of bans) {
     const text = `Ban the ${kind === "client_id" ? "client id" : "user"} ${value} for ever.`
-    const ban = { kind, value, reason: "the device was removed", milliseconds: null }
+    const ban = {
+      kind,
+      value,
+      ...kind === "client_id" && tenantField(tenant),
+      reason: "the device was removed",
+      milliseconds: null
+    }
     yield* attempt({ kind: "ban", name: value, text }, addBan(node, ban))
   }
   if (!isDryRun) {

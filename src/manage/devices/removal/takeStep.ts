@@ -105,7 +105,8 @@ function* findTraces(
     if (!connection.connected) continue
     const id = clientKeyOf(connection.sessionId)
     noteUse(id, connection.subject.userName)
-    noteUse(id, connection.subject.certificateName)
+    const { certificateName } = connection.subject
+    noteUse(id, certificateName && scope.qualified(certificateName))
     if (id !== clientId) continue
     logins.push(loginOf(connection))
     peer = connection.remoteAddress
