@@ -45,6 +45,7 @@ const keyOf = async (node: Node, tenant: string) => {
   return basic(`${body.key.name}:${body.secret}`)
 }
 const as = (tenant: string, user: string, clientId = user) => ({ clientId, ...loginOf(tenant, user) })
+const service = { clientId: "service", username: "ann", password: Buffer.from("secret") }
 const durable = { clean: false, properties: { sessionExpiryInterval: 1_000 } }
 
 describe("the quotas of a tenant", { timeout: 30_000 }, () => {
@@ -88,7 +89,7 @@ describe("the quotas of a tenant", { timeout: 30_000 }, () => {
 
   it("bound its queues, and its retained and delayed messages", async () => {
     const inner = await start(`[tenant_quotas]\nqueued_bytes = "4KiB"\nretained_messages = 1\ndelayed_messages = 1`)
-    for (const options of [as("acme", "a"), as("zeta", "a"), { clientId: "service" }]) {
+    for (const options of [as("acme", "a"), as("zeta", "a"), service]) {
       const client = await inner.connect(5, { ...options, ...durable })
       await client.subscribe(options.clientId === "service" ? "tenants/+/q" : "q", 1)
       await client.disconnect()
@@ -97,7 +98,7 @@ describe("the quotas of a tenant", { timeout: 30_000 }, () => {
     for (let count = 0; count < 10; count++) await acme.publish("q", "x".repeat(1_000), { qos: 1 })
     await zeta.publish("q", "y".repeat(1_000), { qos: 1 })
     await (await inner.connect(5, { ...as("zeta", "a"), ...durable })).receivePublishes(1)
-    await (await inner.connect(5, { clientId: "service", ...durable })).receivePublishes(11)
+    await (await inner.connect(5, { ...service, ...durable })).receivePublishes(11)
     expect([await ackOf(acme, "1", true), await ackOf(acme, "2", true), await ackOf(zeta, "1", true)]).toEqual([
       0x10,
       0x97,

@@ -2,6 +2,7 @@
 // They never keep a node from leaving. A record keeps its key, so a repeated or interrupted move counts nothing twice.
 import { Effect } from "effect"
 import type { RestoredNode } from "../../../manage/cluster/ClusteredNode.ts"
+import { asRefused } from "../../../manage/errors.ts"
 import type { ManagedNode } from "../../../manage/server/ManagedNode.ts"
 import { usageLogOf } from "../../../manage/usage/UsageLog.ts"
 import { dayOf, type UsageRecord } from "../../../manage/usage/UsageRecord.ts"
@@ -19,7 +20,7 @@ export const usageHandOver = ({ requests }: RestoredNode, started: () => Managed
   ) => {
     const broker = started()
     if (broker === undefined) throw new Error("the node is starting")
-    return Effect.runPromise(Effect.mapError(respond(broker, request), ({ message }) => new Error(message)))
+    return Effect.runPromise(Effect.mapError(respond(broker, request), asRefused))
   }
   requests.serve(usageDays, served(ownDays))
   requests.serve(usageRecords, served(ownRecords))
