@@ -1329,6 +1329,8 @@ export interface BrokerSettings {
     readonly create_at_login?: boolean | undefined
     /** Logins create tenants only while there are fewer tenants than this, 0 to 1,000,000. Above it: CONNACK 0x97 (3.x: 3), and an alert. */
     readonly create_up_to?: number | undefined
+    /** A tenant's own keys and accounts can add stored users until it has this many, 0 to 10,000,000. They leave a tenth of auth_users.max_users to the operator. */
+    readonly max_users?: number | undefined
     /** The listeners on which onConnect of a plugin names the tenant of each client whose login has none. A client for which no plugin names one is refused. */
     readonly from_plugins?: ReadonlyArray<string> | undefined
   } | undefined

@@ -28,7 +28,7 @@ const isSetting = /^#([a-z][a-z0-9_]* = )/
 const isTableHeader =
   /^#(\[{1,2}(?:bridges\.cloud|quotas\.|shared\.|rewrite\.|auto_subscribe\.|streams\.|message_rules\.|sinks\.|channels\.|watches\.|jwt_issuers\.|plugin_settings\.))/
 const uncommented = manual.split("\n").map((line) => line.replace(isSetting, "$1").replace(isTableHeader, "$1"))
-  .join("\n").replace("addresses = []", 'addresses = ["mqtt://broker.invalid"]').replace(
+  .join("\n").replace(/^addresses = \[\]/m, 'addresses = ["mqtt://broker.invalid"]').replace(
     /^(filter|name|to) = ""/gm,
     '$1 = "a"'
   ).replace(/(?<=\[channels\.phone\].*?\nurl = )""/s, '"https://hook.invalid"')
