@@ -14,6 +14,22 @@ beforeAll(async () => {
   node = await startHttpBroker((settings) => ({
     ...settings,
     node: { ...settings.node, name: "n" },
+    sparkplug: { ...settings.sparkplug, retainBirths: true },
+    shared: {
+      ...settings.shared,
+      groups: [{ name: "jobs", ackTimeoutMillis: Infinity, maxDeliveries: 1, deadLetterTopic: "dead" }]
+    },
+    auto_subscribe: {
+      topics: [{
+        filter: "inbox/%u/%c",
+        qos: 0,
+        noLocal: false,
+        retainAsPublished: false,
+        retainHandling: 0,
+        users: ["bolt/dev"],
+        zones: []
+      }]
+    },
     rewrite: {
       ...settings.rewrite,
       rules: [{ action: "all", filter: "old/#", pattern: "^old/(.+)$", to: "new/%u/%c/$1" }]
@@ -185,6 +201,47 @@ describe("[MQTT5-3.3.2-15] the Response Topic of a tenant", () => {
     await service.subscribe("tenants/+/service/r")
     await device.publish("service/r", "", { qos: 1 })
     assert.deepStrictEqual(await topicsOf(service), ["tenants/acme/service/r"])
+  })
+})
+
+describe("what the broker publishes or subscribes for a tenant stays inside it", () => {
+  /** Returns a client of acme and one of bolt that subscribe to the filter. */
+  const readersOf = async (filter: string) => {
+    const readers = [await connect("acme", "reader"), await connect("bolt", "reader")] as const
+    for (const reader of readers) await reader.subscribe(filter)
+    return readers
+  }
+
+  test("a dead letter", async () => {
+    const [acme, bolt] = await readersOf("dead/#")
+    const [worker, other] = [await connect("acme", "worker"), await connect("bolt", "worker")]
+    for (const member of [worker, other]) await member.subscribe("$share/jobs/work", 1)
+    await acme.publish("work", "job", { qos: 1, properties: { responseTopic: "done" } })
+    const { messageId = 0 } = await worker.receive("publish")
+    worker.send({ cmd: "puback", messageId, reasonCode: 0x80 })
+    await acme.receive("publish", { topic: "dead/jobs/rejected/1/work", properties: { responseTopic: "done" } })
+    assert.deepStrictEqual([await topicsOf(bolt), await topicsOf(other)], [[], []])
+  })
+
+  test("a delayed message", async () => {
+    const [acme, bolt] = await readersOf("later")
+    await (await connect("acme", "d")).publish("$delayed/0/later", "", { qos: 1, properties: { responseTopic: "r" } })
+    await acme.receive("publish", { topic: "later", properties: { responseTopic: "r" } })
+    assert.deepStrictEqual(await topicsOf(bolt), [])
+  })
+
+  test("the retained copy of a Sparkplug birth", async () => {
+    const [acme, bolt] = await readersOf("$sparkplug/certificates/#")
+    await (await connect("acme", "d")).publish("spBv1.0/g/NBIRTH/n", Buffer.of(8, 1), { qos: 1 })
+    await acme.receive("publish", { topic: "$sparkplug/certificates/spBv1.0/g/NBIRTH/n" })
+    assert.deepStrictEqual(await topicsOf(bolt), [])
+  })
+
+  test("an automatic subscription", async () => {
+    const device = await connect("bolt", "d")
+    await device.ping()
+    for (const tenant of ["acme", "bolt"]) await (await connect(tenant, "p")).publish("inbox/dev/d", tenant, { qos: 1 })
+    assert.deepStrictEqual((await publishesOf(device)).map(({ payload }) => String(payload)), ["bolt"])
   })
 })
 
