@@ -36,7 +36,7 @@ export type Operation =
   | { readonly _tag: "Manage"; readonly method: string; readonly path: string }
 
 /** What the tenant reads from the management API before and after each restart. `topics/` has rows for each worker. */
-const lists = ["clients/", "sessions/", "subscriptions/", "retained/", "delayed/"]
+const lists = ["clients/", "sessions/", "subscriptions/", "retained/", "delayed/", "users/"]
 
 /** The other fields have times, ports or workers, which differ between two runs. */
 const steadyFields = new Set(

@@ -248,11 +248,12 @@ describe("what the broker publishes or subscribes for a tenant stays inside it",
 describe("the operator", () => {
   test("cannot subscribe a tenant's session to topics of others", async () => {
     const [device, other] = [await connect("acme", "d"), await connect("bolt", "d")]
-    for (const topic_filter of ["#", "tenants/bolt/#"]) {
+    for (const topic_filter of ["#", "tenants/bolt/#", "tenants/acme/own"]) {
       await adminCall(node, "POST", "/api/v1/subscriptions/", { client_id: "d", tenant: "acme", topic_filter })
     }
     await other.publish("secret", "", { qos: 1 })
-    assert.deepStrictEqual(await topicsOf(device), [])
+    await (await connect("acme", "p")).publish("own", "", { qos: 1 })
+    assert.deepStrictEqual(await topicsOf(device), ["own"])
   })
 
   test("traces the client of one tenant", async () => {

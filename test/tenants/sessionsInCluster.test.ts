@@ -1,5 +1,6 @@
 // Two tenants and the operator have the same client id in a cluster, with either kind of ownership.
 import { assert, describe, it, onTestFinished } from "vitest"
+import { defaultSettings } from "../../src/config/Settings.ts"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
 import { adminCall } from "../support/adminCall.ts"
 import { publishesOf } from "../support/bridgedBrokers.ts"
@@ -21,6 +22,7 @@ describe("the sessions of tenants in a cluster", () => {
         const cluster = new BrokerCluster((settings) => ({
           ...settings,
           authentication: { ...settings.authentication, links: ["users"] },
+          admin: defaultSettings.admin,
           ...database && {
             store: { ...settings.store, engine: "postgres", url: database.url(settings.node.name) },
             cluster: { ...settings.cluster, ownership }
