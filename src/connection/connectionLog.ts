@@ -190,11 +190,13 @@ const longestRecordedName = 256
 
 /** Records the end of a connection without CONNACK. `attempt` is null if no CONNECT was read. */
 const notAccepted = (
-  { remoteAddress: peer, services: { log: { history } } }: Logged,
+  { remoteAddress: peer, services: { log: { history }, tenants } }: Logged,
   ending: Ending,
   attempt: ConnectAttempt | null
 ): void => {
-  const { claimedId: claimed = "", login, names, tenant } = attempt ?? {}
+  const { claimedId: claimed = "", login, names } = attempt ?? {}
+  // A wrong password shows no tenant. The event belongs to the device that the user name claims.
+  const tenant = attempt?.tenant ?? tenants.keyOf(tenants.claimedBy(names?.userName) ?? "")
   const claimedId = claimed === "" ? "" : sessionIdOfClaim(claimed, tenant)
   const userName = (names?.userName?.length ?? 0) > longestRecordedName ? undefined : shownName(names?.userName)
   const address = withoutPort(peer)

@@ -99,6 +99,11 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
     ])
     assert.notMatch(JSON.stringify(all), /tenant|\\u001f/)
 
+    await expect(site.connect({ clientId: "dev1", username: "acme/dev", password: Buffer.from("wrong") })).rejects
+      .toThrow()
+    await eventually("it is refused", async () => (await asAcme("GET /devices/dev1")).state === "refused")
+    expect((await asAcme("GET /clients/dev1/events")).events.at(-1)).toMatchObject({ event: "refused" })
+
     const removal = await asAcme("DELETE /devices/dev1?retained=true")
     expect(removal.changes.map(({ kind }) => kind)).toEqual(["user", "session", "delayed", "entry", "retained"])
     expect(await asAcme("GET /devices")).toMatchObject({ total: 0 })
