@@ -24,7 +24,7 @@ export class OlderOwnership implements BusPart, MembersListener {
   private readonly options: OlderOwnershipOptions
   /** The members that ran 0.3.0 on their last link to this node. */
   private readonly older = new Set<string>()
-  /** The peers that know of such a member. */
+  /** The linked peers that know of such a member. So nodes that have links to each other agree. */
   private readonly witnesses = new Set<string>()
 
   constructor(options: OlderOwnershipOptions) {
@@ -36,6 +36,10 @@ export class OlderOwnership implements BusPart, MembersListener {
     if (this.options.isOlder(name)) this.older.add(name)
     else this.older.delete(name)
     if (!this.follow(knewOlder)) this.tell(name, false)
+  }
+
+  linkDown({ name }: Peer): void {
+    if (this.witnesses.delete(name)) this.follow(this.older.size > 0)
   }
 
   memberChanged(name: string, status: MemberChange): void {
