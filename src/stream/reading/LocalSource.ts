@@ -300,7 +300,7 @@ export class LocalSource implements LogSource {
       /** Runs in the turn of a publisher, so the rest has to wait. */
       const end = (found = Infinity) => {
         stop()
-        const batch = found === Infinity || found < log.readableEnd ? 0 : log.hurry()
+        const batch = found === Infinity || found < log.positionOf(log.readableEnd) ? 0 : log.hurry()
         whenCommitted(this.parts.journal, batch, () => this.pacer.soon(() => resume(Effect.succeed(found))))
       }
       const timer = setTimeout(end, millis)

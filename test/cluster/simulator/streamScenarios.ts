@@ -75,6 +75,31 @@ const publishBehind = async (stage: Stage, lead: number, start: string, maxAge: 
 const expired = "$SYS/streams/kept/expired"
 
 export const streamScenarios: Record<string, (stage: Stage) => Promise<void>> = {
+  "a reader waits for the commit of a log's first segment": async (stage) => {
+    const { a, b, world } = stage
+    await keepData(stage)
+    const [reader, publisher] = ["reader0", "pub0"].map((id) => stage.client(id))
+    reader.topicFilter = "$stream/kept@earliest"
+    await stage.visit(publisher, a)
+    a.disk.slowness = 2_000
+    const { StreamLog } = await import("../../../src/stream/log/StreamLog.ts")
+    const { append } = StreamLog.prototype
+    // A large message fills the head at once.
+    StreamLog.prototype.append = function (...all) {
+      StreamLog.prototype.append = append
+      const result = append.apply(this, all)
+      this.seal()
+      return result
+    }
+    publisher.publish("data", "first", 1)
+    await world.advance(50)
+    const { events } = world
+    await stage.visit(reader, b, 1_000)
+    assert.ok(world.events - events < 2_000, "the reader polls")
+    await world.advance(10_000)
+    assert.equal(reader.received.length, 1)
+  },
+
   "a reader keeps the order of a publisher although a connection to the store breaks": async (stage) => {
     const { a, b, c, world } = stage
     await keepData(stage)
