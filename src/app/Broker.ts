@@ -27,6 +27,7 @@ import { Devices } from "../manage/devices/Devices.ts"
 import { StoredDevices } from "../manage/devices/StoredDevices.ts"
 import { Refused } from "../manage/errors.ts"
 import type { Reloaded } from "../manage/node/api.ts"
+import { startPurge } from "../manage/removal/purge.ts"
 import { lazyApi } from "../manage/server/lazyApi.ts"
 import type { HttpAddress } from "../manage/server/localUrl.ts"
 import { type BuiltInAccess, type HostProgram, type ManagedNode, noProgram } from "../manage/server/ManagedNode.ts"
@@ -324,6 +325,7 @@ export class Broker {
       }
       yield* broker.catchUp.run(broker)
       if ((yield* AdoptedAt) === undefined) yield* startUsage(broker, shutdown)
+      yield* startPurge(broker)
       yield* listeners.startAll
       store.losses.whenUnlocked(() => startDelayedPublisher(core, clusteredNode, shutdown))
       yield* broker.nodeSettings.follow

@@ -42,6 +42,7 @@ export const resources = [
   resource(() => import("./tenants/api.ts"), () => import("./tenants/handlers.ts")),
   resource(() => import("./usage/api.ts"), () => import("./usage/handlers.ts")),
   resource(() => import("./users/api.ts"), () => import("./users/handlers.ts")),
+  resource(() => import("./removal/api.ts"), () => import("./removal/handlers.ts")),
   resource(() => import("./onboarding/api.ts"), () => import("./onboarding/handlers.ts")),
   resource(() => import("./accessRules/api.ts"), () => import("./accessRules/handlers.ts")),
   resource(() => import("./activation/api.ts"), () => import("./activation/handlers.ts")),

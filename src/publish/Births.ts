@@ -31,12 +31,15 @@ export interface BirthsOptions {
   readonly onUnreadable: (birthTopic: string, error: ProtobufError) => void
 }
 
-interface Kept {
+export interface KeptBirth {
   readonly topic: string
   readonly at: number
+  readonly payer: Payer
+}
+
+interface Kept extends KeptBirth {
   readonly content: Uint8Array | MetricNames
   readonly bytes: number
-  readonly payer: Payer
   readonly usage: UsageTree
 }
 
@@ -75,6 +78,16 @@ export class Births {
     const names = read instanceof ProtobufError ? noNames : read
     this.keep(birthTopic, names, at, payer)
     return { at, names, payer }
+  }
+
+  all(): ReadonlyArray<KeptBirth> {
+    return [...this.kept.values()]
+  }
+
+  /** A later birth of its topic stays. */
+  forget({ at, topic }: KeptBirth): void {
+    const kept = this.kept.get(topic)
+    if (kept?.at === at) this.remove(kept)
   }
 
   private keep(topic: string, content: Kept["content"], at: number, payer: Payer): void {

@@ -3,7 +3,7 @@
 // Without plugins the step is one comparison with null.
 import type { Message } from "../mqtt/Message.ts"
 import type { TopicName } from "../mqtt/TopicTable.ts"
-import type { Birth } from "./Births.ts"
+import type { Birth, KeptBirth } from "./Births.ts"
 import type { Source } from "./Source.ts"
 
 /**
@@ -52,6 +52,8 @@ export interface BirthKeeper {
   published(birth: Message): void
   /** Returns the last birth of the node or device that this topic is about. */
   of(topic: string): Birth | undefined
+  all(): ReadonlyArray<KeptBirth>
+  forget(birth: KeptBirth): void
   /** Also keeps the births with these filters that are published on other nodes. It replaces the former filters. */
   follow(filters: ReadonlyArray<string>): void
 }

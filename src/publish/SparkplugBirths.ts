@@ -17,7 +17,7 @@ import type { Subscriber } from "../router/Route.ts"
 import type { Router } from "../router/Router.ts"
 import { ownSubscription } from "../router/Subscription.ts"
 import { keepingLimit } from "./alerts.ts"
-import { type Birth, Births } from "./Births.ts"
+import { type Birth, Births, type KeptBirth } from "./Births.ts"
 import type { BirthKeeper } from "./MessageHooks.ts"
 import { PublishQueue, type PublishQueueParts } from "./PublishQueue.ts"
 import { brokerSource } from "./Source.ts"
@@ -89,6 +89,14 @@ export class SparkplugBirths implements BirthKeeper {
     this.spentCopies.add(copy)
     this.births.remember(birthTopic, copy.payload, at, { owner: messageOwner(copy), publisher: birthTopic })
     return this.births.of(birthTopic)
+  }
+
+  all(): ReadonlyArray<KeptBirth> {
+    return this.births.all()
+  }
+
+  forget(birth: KeptBirth): void {
+    this.births.forget(birth)
   }
 
   follow(filters: ReadonlyArray<string>): void {

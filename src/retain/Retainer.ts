@@ -6,7 +6,7 @@ import type { RetainSettings } from "../config/Settings.ts"
 import { Ledger } from "../ledger/Ledger.ts"
 import { messageOwner, noOwner } from "../ledger/Owner.ts"
 import type { Tally } from "../ledger/Tally.ts"
-import type { Message } from "../mqtt/Message.ts"
+import { Message } from "../mqtt/Message.ts"
 import { isSystemTopic } from "../mqtt/Topic.ts"
 import { MailboxActor } from "../otp/MailboxActor.ts"
 import type { Scheduler } from "../otp/Scheduler.ts"
@@ -28,9 +28,14 @@ export interface RetainedReplicas {
    * reported too. The cluster recognises those by object identity.
    */
   taken(message: Message): void
+  /** The retainer takes this deletion next. It must not replace a later message on another node. */
+  purges?(deletion: Message, foundBy: FoundBy): void
   /** The message expired on this node. It expires on the other nodes as well. */
   expired(topic: string): void
 }
+
+/** Who finds the retained message of a removal. If each node does, none has to tell the others. */
+export type FoundBy = "each node" | "this node"
 
 export interface RetainLimits extends RetainSettings {
   /** The part of the memory below the watermark that retained messages may take. */
@@ -151,6 +156,17 @@ export class Retainer extends MailboxActor<Message> {
   /** Like `store`, for a message that has passed the limits before: on another node, or before its delay. */
   storeAccepted(message: Message): boolean {
     return this.options.journal?.withoutQuota(() => this.accept(message)) ?? this.accept(message)
+  }
+
+  /** Deletes the message of a removed tenant or user, unless it is replaced. No subscriber hears of it. */
+  purge(message: Message, foundBy: FoundBy): void {
+    const { topic } = message
+    this.run()
+    if (this.tree.get(topic) !== message) return
+    const { now } = this.scheduler
+    const deletion = Message.make({ topic, payload: "", qos: 1, retain: true, publisher: "", properties: null, now })
+    this.replicas.value?.purges?.(deletion, foundBy)
+    this.storeAccepted(deletion)
   }
 
   /** The setting that prevents this message from being retained at the moment. For the acknowledgement with 0x97. */

@@ -1,5 +1,6 @@
 // Shared groups beyond the route table: their queues, their members on other nodes, and the keys that name them.
 // session/groups/ implements the queues. A group has a queue on a node only while it needs one.
+import { tenantOfTopic } from "../config/tenantNames.ts"
 import type { Message } from "../mqtt/Message.ts"
 import { parseSharedFilter } from "../mqtt/Topic.ts"
 import type { Route, Subscriber } from "./Route.ts"
@@ -148,6 +149,9 @@ export const groupKeyOf = (topicFilter: string): string | undefined => {
   const parsed = topicFilter.startsWith("$") ? parseSharedFilter(topicFilter) : undefined
   return parsed?.group === undefined ? undefined : groupKey(parsed.group, parsed.filter, parsed.local)
 }
+
+/** The name of the tenant within whose topics the group's filter lies. */
+export const tenantOfGroup = (key: string): string | undefined => tenantOfTopic(parseSharedFilter(key)?.filter ?? "")
 
 /** Other nodes never learn of such a group. */
 export const isLocalGroup = (key: string): boolean => key.startsWith(localPrefix)

@@ -146,6 +146,7 @@ export class LastWill {
     if (will === undefined) return
     this.will = undefined
     this.dueAt = Infinity
+    if (services.removals.endsClient(clientId, this.subject?.userName)) return
     // The current access rules apply, not the rules at the time of CONNECT. The same applies to the rights of a
     // superuser.
     const before = this.subject ?? subjectOfSession(clientId)

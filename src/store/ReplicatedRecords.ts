@@ -46,6 +46,17 @@ export abstract class ReplicatedRecords<A> {
     return this.entries.has(key) || !this.isFull
   }
 
+  /** For work in slices. It ends even if records are added meanwhile. */
+  *snapshot(): Iterable<readonly [key: string, entry: A]> {
+    let left = this.entries.size
+    for (const pair of this.entries) if (left-- > 0) yield pair
+  }
+
+  /** Deletes a record of any kind, unless it has changed. */
+  discard(key: string, entry: A): void {
+    if (this.entries.get(key) === entry) this.acceptRemoval(key)
+  }
+
   /** Takes a record from the store, so nothing is written. Returns false if it is invalid. */
   load(key: string, value: Uint8Array): boolean {
     const entry = this.kind.codec.decode(key, value)

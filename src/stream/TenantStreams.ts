@@ -5,6 +5,8 @@ import type { Tenants } from "../access/tenants/Tenants.ts"
 import type { StreamSettings } from "../config/Settings.ts"
 import { type TenantKey, tenantMountpoint, tenantNameOf, tenantOfTopic } from "../config/tenantNames.ts"
 import type { Message } from "../mqtt/Message.ts"
+import { matchesName } from "../mqtt/topicRelations.ts"
+import { hidingTenant } from "../router/hiddenTopics.ts"
 import type { Subscriber } from "../router/Route.ts"
 import { getOrInsert, sumOf } from "../std/collections.ts"
 import type { StreamLog } from "./log/StreamLog.ts"
@@ -18,6 +20,11 @@ const sweptPerSecond = 200
 /** Above this, the heads that have had no message for the longest time become segments. */
 const maxHeadBytes = 16 * 1024 * 1024
 const sealedPerSecond = 500
+
+/** [MQTT-4.7.2-1] Within a tenant too, a wildcard does not match a topic that begins with `$`. */
+const isHidden = ({ settings }: Stream, topic: string): boolean =>
+  topic.includes("/$") &&
+  settings?.filters.some((one) => matchesName(one, topic) && hidingTenant(one, topic) === undefined) !== true
 
 export class TenantStreams {
   /** The settings with `per_tenant`. Their filters lack the mount point. */
@@ -161,7 +168,7 @@ export class TenantStreams {
     if (tenant === undefined || this.parts.isRemoved(message)) return
     const known = this.byTenant.get(tenant)?.get(whole)
     const stream = known?.settings === undefined ? this.open(tenantStreamName(whole, tenant)) : known
-    if (stream === undefined) return
+    if (stream === undefined || isHidden(stream, message.topic)) return
     this.active.add(stream)
     this.gathering.add(stream)
     stream.deliver(message)

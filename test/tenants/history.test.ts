@@ -45,13 +45,14 @@ describe("the history of tenants", { timeout: 60_000 }, () => {
     const client = await device(a, "acme", "d")
     await client.publish("t/1", "1", { qos: 1 })
     await (await device(a, "Big Co", "d")).publish("t/1", "2", { qos: 1 })
-    for (const name of ["all", "none", "history:Big+Co@1"]) {
+    for (const name of ["all", "none", "history:acme"]) {
       const subscriptions = [{ topic: `$stream/${name}/t/1`, qos: 1 as const }]
       client.send({ cmd: "subscribe", messageId: 9, subscriptions })
       await client.receive("suback", { granted: [0x8f] })
       const { body, status } = await call(a, `GET /streams/${encodeURIComponent(name)}/messages`, undefined, "acme")
       assert.deepStrictEqual([status, body.message], [404, `there is no stream ${name}`])
     }
+    assert.strictEqual((await call(a, "GET /streams/history:Big+Co@1/messages", undefined, "acme")).status, 404)
     assert.deepStrictEqual(await historyOf(a, "history/messages", "acme"), ["t/1 1"])
     assert.deepStrictEqual(await historyOf(a, "history/messages?filter=tenants/Big%20Co/%23", "acme"), [])
     assert.lengthOf((await ok(a, "GET /streams/history/chart?topic=t/1", undefined, "acme")).points, 1)
@@ -101,7 +102,7 @@ describe("the history of tenants", { timeout: 60_000 }, () => {
     const client = await device(b, "acme", "d")
     await client.publish("x", "1", { qos: 1 })
     assert.deepStrictEqual(await payloads(reader, 1), ["1"])
-    await ok(b, "POST /cluster/leave", {})
+    await ok(b, "POST /cluster/leave", { not_to: [] })
     await until("b has left", () => b.broker.clusteredNode?.state === "left")
     assert.strictEqual(b.broker.services.streams.ofTenants.bytesOf("acme@1"), 0)
     assert.deepStrictEqual(await historyOf(a, "history/messages", "acme"), ["x 1"])

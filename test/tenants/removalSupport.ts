@@ -5,6 +5,7 @@ import { streamDefaults } from "../../src/config/sections/streams.ts"
 import type { Settings } from "../../src/config/Settings.ts"
 import { tenantMountpoint } from "../../src/config/tenantNames.ts"
 import { ctlPrincipal } from "../../src/manage/Principal.ts"
+import { allNodes } from "../../src/manage/server/allNodes.ts"
 import { lazyApi } from "../../src/manage/server/lazyApi.ts"
 import type { ConnectOptions, TestClient } from "../support/TestClient.ts"
 import { loginOf, password } from "./support.ts"
@@ -29,7 +30,7 @@ const apis = new WeakMap<Broker, ReturnType<typeof lazyApi>>()
 /** A request of the operator, or of an administrator of this tenant. */
 export const call = async ({ broker }: Node, line: string, body?: object, name?: string) => {
   const [method = "", path = ""] = line.split(" ")
-  const api = apis.get(broker) ?? lazyApi(broker, "refuse")
+  const api = apis.get(broker) ?? allNodes(lazyApi(broker, "refuse"), broker)
   apis.set(broker, api)
   const tenant = name === undefined ? undefined : broker.services.tenants.keyOf(name)
   const principal = name === undefined

@@ -10,7 +10,7 @@ import { jsonCodec } from "../../store/RecordKind.ts"
 import type { RecordJournal } from "../../store/ReplicatedRecords.ts"
 import { loader, type RecordLoaders } from "../../store/StoredState.ts"
 import type { Tenants } from "../tenants/Tenants.ts"
-import type { UserRemoval, UserRemovals } from "./UserRemoval.ts"
+import type { UserRemovals } from "./UserRemoval.ts"
 
 /** The records belong to one node. */
 export const removalKind = "removal"
@@ -41,6 +41,13 @@ interface RemovalsParts {
   readonly users: UserRemovals
   readonly journal: RecordJournal
   readonly clock: Pick<SteadyClock, "now">
+}
+
+/** Takes the key of a tenant. */
+export const hasEnded = (tenants: Tenants, key: string | undefined): boolean => {
+  if (key === undefined) return false
+  const at = key.lastIndexOf("@")
+  return (tenants.recordOf(key.slice(0, at))?.generation ?? 0) > Number(key.slice(at + 1))
 }
 
 export class Removals {
@@ -81,21 +88,29 @@ export class Removals {
     return [...this.known.tenant.values(), ...this.known.user.values()].filter(({ done }) => !done)
   }
 
-  markerOf({ name, of }: Removal): UserRemoval | undefined {
-    return of === "user" ? this.users.find(name) : undefined
+  wasRemoved(tenantName: string | undefined): boolean {
+    return tenantName !== undefined && this.known.tenant.has(tenantName)
   }
 
-  hasEnded(tenant: string | undefined): boolean {
-    if (tenant === undefined) return false
-    const at = tenant.lastIndexOf("@")
-    return (this.parts.tenants.recordOf(tenant.slice(0, at))?.generation ?? 0) > Number(tenant.slice(at + 1))
+  /** True if a tenant of this name was removed, and no later one can have its data on this node yet. */
+  isVacant(tenantName: string | undefined): boolean {
+    const removal = this.known.tenant.get(tenantName ?? "")
+    return removal !== undefined && (!removal.done || this.parts.tenants.find(removal.name) === undefined)
+  }
+
+  /** True if the session of this client is about to be deleted. */
+  endsClient(sessionId: string, userName: string | undefined): boolean {
+    const tenant = tenantOfSession(sessionId)
+    if (hasEnded(this.parts.tenants, tenant)) return true
+    return userName !== undefined && this.known.user.get(userName)?.done === false &&
+      this.users.find(userName)?.tenant === tenant
   }
 
   /** True for a message of a removed tenant, and for one that the operator had published to it. */
   readonly covers = (message: Published): boolean => {
     if (this.known.tenant.size === 0) return false
     const tenant = tenantOfSession(message.publisher)
-    if (tenant !== undefined) return this.hasEnded(tenant)
+    if (tenant !== undefined) return hasEnded(this.parts.tenants, tenant)
     return message.receivedAt <= (this.known.tenant.get(tenantOfTopic(message.topic) ?? "")?.cutoff ?? -Infinity)
   }
 

@@ -76,6 +76,7 @@ export const makeClusterRoutes = (
       maxMessageBytes: maxFrameBytes - aroundMessageBytes
     },
     counts: counters,
+    isRemoved: (message) => core().services.removals.covers(message),
     onDefect: ({ publisher, topic }, defect) => {
       counters.forward_failed_total++
       log.error("cluster: a message from another node cannot be processed", {

@@ -2,6 +2,7 @@
 // manage/recordKinds.ts. Their timestamps are read from the store before the first link is up. An entry without a
 // timestamp counts as older than the entries of other nodes.
 import { Effect } from "effect"
+import { tenantKind } from "../../access/tenants/Tenant.ts"
 import { RecordReplica, recordTimeKind, splitKey } from "../../cluster/replicas/RecordReplica.ts"
 import type { Replica } from "../../cluster/replicas/Replica.ts"
 import { RetainedReplica, retainedTimeKind } from "../../cluster/replicas/RetainedReplica.ts"
@@ -29,7 +30,7 @@ export type ReplicatedParts = BuiltInAccess & { readonly revisions: Revisions }
 
 export const makeReplicas = (
   { cluster, guard, links, recordTimestamps, tokens }: PreparedNode,
-  { cluster: services, journal, retainer, scheduler, settings, topics }: ConnectionServices,
+  { cluster: services, journal, removals, retainer, scheduler, settings, topics }: ConnectionServices,
   replicated: ReplicatedParts,
   bridges: BridgeRegister
 ) => {
@@ -47,12 +48,14 @@ export const makeReplicas = (
     ...shared,
     retainer,
     topics,
+    isRemoved: removals.covers,
     wake: () => cluster.post(() => retained.flush())
   })
   const records: RecordReplica = new RecordReplica({
     ...shared,
     timestamps: recordTimestamps,
     guard,
+    urgent: () => Array.from(removals.tenantNames(), (name) => [tenantKind.name, name] as const),
     kept: new Map([...replicated.records.all, replicated.revisions, bridges].map((one) => [one.kind.name, one])),
     wake: () => cluster.post(() => records.flush())
   })

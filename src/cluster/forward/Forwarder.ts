@@ -53,6 +53,8 @@ export interface ForwarderOptions extends ForwardContext {
    * `deliver` does.
    */
   readonly giveBack: (message: Message, groups: ReadonlyArray<string>, from: string) => Forward | null
+  /** True for the message of a removed tenant, as from the outbox of a node that was away. It is not delivered. */
+  readonly isRemoved?: (message: Message) => boolean
   /** True if `deliver` may change the store, or pass the message on. Default: true. */
   readonly needsStore?: (message: Message, target: Target) => boolean
   readonly stores?: PeerStores
@@ -499,6 +501,7 @@ export class Forwarder implements BusPart, MembersListener, Waiter {
 
   private deliver(message: Message, target: Target): Forward | null {
     this.options.counts.forward_received_total++
+    if (this.options.isRemoved?.(message) === true) return null
     try {
       return this.options.deliver(message, target)
     } catch (defect) {

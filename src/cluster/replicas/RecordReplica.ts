@@ -19,6 +19,8 @@ export type RecordReplicaOptions =
   & Omit<ReplicaOptions<Uint8Array>, "codec" | "frames" | "get" | "keepTimestamp" | "timestampKind" | "take">
   & {
     readonly kept: ReadonlyMap<string, ReplicatedRecords<unknown>>
+    /** The records that a returning node needs before it gets messages. */
+    readonly urgent?: () => Iterable<readonly [kind: string, key: string]>
     /** Undefined if the cluster consists of the workers of one node. They wait for each other. */
     readonly guard: Pick<JoinGuard, "horizon" | "keepsPermanent" | "raiseHorizon"> | undefined
   }
@@ -46,6 +48,7 @@ export class RecordReplica extends Replica<Uint8Array> {
   private readonly values: Map<string, Uint8Array>
   private readonly own: RecordReplicaOptions
   private taking = false
+  private asOf: number | undefined = undefined
   private trimDueAt = 0
   private trimmedUntil = 0
 
@@ -76,13 +79,27 @@ export class RecordReplica extends Replica<Uint8Array> {
   recorded(kind: string, key: string, value: Uint8Array | null): void {
     if (this.taking || !this.own.kept.has(kind)) return
     this.keep(`${kind}${separator}${key}`, value)
-    this.changed(`${kind}${separator}${key}`, value)
+    this.changed(`${kind}${separator}${key}`, value, this.asOf)
+  }
+
+  /** The changes of this function replace the versions that this node has, and no later ones. */
+  replacingOwn(change: () => void): void {
+    this.asOf = 0
+    try {
+      change()
+    } finally {
+      this.asOf = undefined
+    }
   }
 
   /** Adds a stored record, before the first link is up. */
   has(kind: string, key: string, value: Uint8Array): void {
     this.keep(`${kind}${separator}${key}`, value)
     this.adopt(`${kind}${separator}${key}`)
+  }
+
+  protected override urgentKeys(): Iterable<string> {
+    return Array.from(this.own.urgent?.() ?? [], ([kind, key]) => `${kind}${separator}${key}`)
   }
 
   protected override keepsOld(key: string, time: number): boolean {

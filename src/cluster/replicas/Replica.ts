@@ -72,8 +72,8 @@ export class Replica<A> implements BusPart {
   changed(key: string, content: A | null, asOf?: number): void {
     const { bus, clock, rememberMillis, wake } = this.options
     const now = clock.next()
-    // The peers would ignore a tombstone whose timestamp is older than `rememberMillis`.
-    const oldest = now - fromMillis(rememberMillis / 2)
+    // The peers would ignore a tombstone whose timestamp is older than `rememberMillis`, unless it is permanent.
+    const oldest = this.timestamps.isPermanent(key) && asOf === 0 ? 0 : now - fromMillis(rememberMillis / 2)
     const at = asOf === undefined ? now : Math.max(asOf, oldest, (this.timestamps.get(key)?.time ?? 0) + 1)
     const timestamp = { time: at, node: bus.self.name }
     this.set(key, timestamp, content === null)
@@ -117,8 +117,14 @@ export class Replica<A> implements BusPart {
   // --- the bus -----------------------------------------------------------------------------------------------------
 
   linkUp({ name }: Peer): void {
-    this.pending.set(name, new Set())
+    this.pending.set(name, new Set(this.urgentKeys()))
+    this.sendPending(name)
     this.sendDigest([name])
+  }
+
+  /** A peer gets these keys at once with its link, and so before any message. */
+  protected urgentKeys(): Iterable<string> {
+    return []
   }
 
   linkDown({ name }: Peer): void {

@@ -3,7 +3,7 @@
 // A change from another node does not count as a change of this one.
 import { Message } from "../../mqtt/Message.ts"
 import type { TopicTable } from "../../mqtt/TopicTable.ts"
-import type { RetainedReplicas, Retainer } from "../../retain/Retainer.ts"
+import type { FoundBy, RetainedReplicas, Retainer } from "../../retain/Retainer.ts"
 import { contentOf, messageOf, publisherWithOwner } from "../../store/storedMessage.ts"
 import { FrameKind } from "../Bus.ts"
 import { Replica, type ReplicaOptions } from "./Replica.ts"
@@ -16,10 +16,15 @@ export type LocalRetainer = Pick<Retainer, "get" | "storeAccepted">
 export type RetainedReplicaOptions =
   & Omit<ReplicaOptions<Message>, "codec" | "frames" | "get" | "keepTimestamp" | "timestampKind" | "take">
   & { readonly retainer: LocalRetainer; readonly topics: TopicTable }
+  & {
+    /** True for the message of a removed tenant. */
+    readonly isRemoved?: (message: Message) => boolean
+  }
 
 export class RetainedReplica extends Replica<Message> implements RetainedReplicas {
   /** The message of another node that is being passed to the retainer. */
   private incoming: Message | undefined
+  private purged: Message | undefined
   /**
    * The changes of this tick and of the one before. The retainer applies a change in its own turn. Until then it would
    * return the old message, and a peer would get that with the new timestamp.
@@ -44,6 +49,7 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
         return message?.payloadLength === 0 ? undefined : message
       },
       take: (topic, message) => {
+        if (message !== null && options.isRemoved?.(message) === true) return false
         this.incoming = message ?? deletion(topic, options.now())
         const taken = retainer.storeAccepted(this.incoming)
         this.incoming = undefined
@@ -75,6 +81,11 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
     this.backdated.set(will, connectedAt)
   }
 
+  purges(message: Message, foundBy: FoundBy): void {
+    if (foundBy === "this node") this.backdate(message, 0)
+    else this.purged = message
+  }
+
   override tick(now: number): void {
     if (this.recent.size + this.earlier.size > 0) [this.earlier, this.recent] = [this.recent, new Map()]
     super.tick(now)
@@ -83,6 +94,8 @@ export class RetainedReplica extends Replica<Message> implements RetainedReplica
   taken(message: Message): void {
     this.recent.set(message.topic, message)
     if (message === this.incoming) return
+    // Without its timestamp, this node takes the message of a later tenant, whatever its time is.
+    if (message === this.purged) return this.forget(message.topic)
     // The message waits for a turn, so it must not keep the received chunk in memory.
     message.detach()
     this.changed(message.topic, message.payloadLength === 0 ? null : message, this.backdated.get(message))

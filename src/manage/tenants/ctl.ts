@@ -6,6 +6,7 @@ import { listFlags, namedArgument, sortFlag } from "../../terminal/flags.ts"
 import { printNotice } from "../../terminal/printNotice.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { ask, askAndPrint, askForPage, inHelp, print, wrongUsage } from "../ctl/subcommand.ts"
+import { confirmRemoval, removalFlags } from "../removal/ctlConfirm.ts"
 import type { ListedTenant } from "./api.ts"
 import { isTenantQuota, quotaUnits, unknownQuota } from "./quotaUnits.ts"
 
@@ -104,8 +105,21 @@ const resume = Command.make("resume", { name }, setSuspended(false)).pipe(
   Command.withDescription("Let the clients of a suspended tenant in again")
 )
 
+const remove = Command.make("remove", { name, ...removalFlags }, ({ name, ...flags }) =>
+  confirmRemoval(
+    flags,
+    (api) => api.removal.previewTenant({ params: { name } }),
+    (confirm) => (api) => api.removal.removeTenant({ params: { name }, query: { confirm } })
+  )).pipe(
+    Command.withDescription(
+      "Remove a tenant with all its users, sessions, messages and history. Shows first what will go."
+    ),
+    Command.withShortDescription("Remove a tenant with all its data"),
+    Command.withExamples([{ command: "emqttd ctl tenants remove acme --dry-run" }])
+  )
+
 export const tenantsCommand = Command.make("tenants").pipe(
   Command.withDescription("Give each customer its own topics, client ids and users"),
-  Command.withSubcommands([list, show, add, set, suspend, resume]),
+  Command.withSubcommands([list, show, add, set, suspend, resume, remove]),
   inHelp("Access", 3.5)
 )

@@ -1,6 +1,7 @@
 // Lets Traffic count messages only while somebody asks for the topic tree or the rates of clients.
 // Counting stops two minutes after the last request. A message then costs only one comparison. After an hour the memory
 // is free.
+import { tenantOfTopic } from "../../config/tenantNames.ts"
 import type { ConnectionServices } from "../../connection/ConnectionServices.ts"
 import type { Work } from "../../otp/inSlices.ts"
 import { oncePerNode } from "../server/ManagedNode.ts"
@@ -15,7 +16,7 @@ const renewMillis = 10 * 60_000
 /** The cost of adding a topic (otp/inSlices.ts). */
 const costOfName = 5
 
-type Services = Pick<ConnectionServices, "publish" | "scheduler" | "topics" | "wheel">
+type Services = Pick<ConnectionServices, "publish" | "removals" | "scheduler" | "topics" | "wheel">
 
 export class TrafficWatch {
   private traffic: Traffic | undefined
@@ -52,6 +53,15 @@ export class TrafficWatch {
     return this.traffic
   }
 
+  /** Begins anew, without the topics and values so far. */
+  forget(): void {
+    if (this.traffic === undefined) return
+    const { publish: { hooks }, scheduler } = this.services
+    this.traffic = new Traffic(scheduler, this.maxBytes())
+    this.countsSince = this.madeAt = scheduler.now
+    if (hooks.counter !== null) hooks.counter = this.traffic
+  }
+
   /** Adds the topics in the router's cache. The router has seen them while counting was off. */
   *addKnownNames(): Work<void> {
     const traffic = this.look()
@@ -59,7 +69,8 @@ export class TrafficWatch {
     this.namedSince = this.countsSince
     for (const { isSystem, route, text } of this.services.topics.cached) {
       // The topic of a denied message has no route.
-      const isNew = route !== undefined && !isSystem && !traffic.topics.has(text)
+      const isNew = route !== undefined && !isSystem && !traffic.topics.has(text) &&
+        !this.services.removals.wasRemoved(tenantOfTopic(text))
       if (isNew) traffic.add(text)
       yield isNew ? costOfName : 1
     }

@@ -136,7 +136,8 @@ export const UsersApi = group("users", {
   ),
   HttpApiEndpoint.delete("remove", "/:name", { query: { kick }, ...changeByName }).pipe(declared({
     summary: "Delete a user",
-    description: "Clients that are connected stay connected, unless kick is true.",
+    description:
+      "Clients that are connected stay connected, unless kick is true. Its sessions and messages stay; /api/v1/user-removal counts and deletes them.",
     forTenants: ofTenant,
     combining: withKick
   })),

@@ -1,6 +1,6 @@
 // `emqttd ctl users`: the users in the node's store.
 // Only a generated password is printed, once.
-import { Array, Effect } from "effect"
+import { Array, Effect, Option } from "effect"
 import { Command } from "effect/cli"
 import { nameError } from "../../access/users/nameError.ts"
 import { qualifiedUserName } from "../../config/tenantNames.ts"
@@ -12,6 +12,7 @@ import { readNames } from "../../terminal/readNames.ts"
 import { aligned, plain } from "../../terminal/render.ts"
 import { enableCommand, enableFlag, offerActivation } from "../activation/ctl.ts"
 import { ask, askAndPrint, askSecret, inHelp, nodeClient, print, wrongUsage } from "../ctl/subcommand.ts"
+import { confirmRemoval, countRows, removalFlags } from "../removal/ctlConfirm.ts"
 import type { UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 
@@ -174,21 +175,48 @@ const set = Command.make("set", changeFlags, ({ anyClientId, clientId, disabled,
     ])
   )
 
-const remove = Command.make("delete", { name, kick }, ({ kick, name }) =>
-  Effect.gen(function* () {
-    const query = { kick: kick ? "true" : undefined } as const
-    yield* ask((api) =>
-      isDotName(name)
-        ? api.users.removeByQuery({ query: { ...query, name } })
-        : api.users.remove({ params: { name }, query })
-    )
-    yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
-  })).pipe(
-    Command.withDescription(
-      "Delete a user. Clients that are connected as this user stay connected, unless you add --kick."
-    ),
-    Command.withShortDescription("Delete a user")
+/** The user is deleted in any case. A node of an earlier release cannot tell what it has left. */
+const reportLeftovers = Effect.fnUntraced(function* (name: string) {
+  const found = yield* Effect.option(ask((api) => api.removal.previewUser({ query: { name } })))
+  const left = Option.isSome(found) ? countRows(found.value).map(([noun, count]) => `${noun}: ${count}`) : []
+  if (left.length === 0) return
+  printNotice(
+    `A new user of this name would get what is left (${
+      left.join(", ")
+    }). To delete it, repeat the command with --purge.`
   )
+})
+
+const purge = switchFlag("purge", "Also delete its sessions, wills, retained and delayed messages, and devices")
+
+const remove = Command.make(
+  "delete",
+  { name, kick, purge, ...removalFlags },
+  ({ kick, name, purge, ...flags }) =>
+    Effect.gen(function* () {
+      if (purge) {
+        return yield* confirmRemoval(
+          flags,
+          (api) => api.removal.previewUser({ query: { name } }),
+          (confirm) => (api) => api.removal.removeUser({ query: { name, confirm } })
+        )
+      }
+      if (flags.isDryRun) return yield* wrongUsage("--dry-run needs --purge")
+      const query = { kick: kick ? "true" : undefined } as const
+      yield* ask((api) =>
+        isDotName(name)
+          ? api.users.removeByQuery({ query: { ...query, name } })
+          : api.users.remove({ params: { name }, query })
+      )
+      yield* print({ deleted: name }, () => [`deleted: ${plain(name)}`])
+      yield* reportLeftovers(name)
+    })
+).pipe(
+  Command.withDescription(
+    "Delete a user. Clients that are connected as this user stay connected, unless you add --kick. Its sessions and messages stay, unless you add --purge, which shows first what will go."
+  ),
+  Command.withShortDescription("Delete a user")
+)
 
 export const usersCommand = Command.make("users").pipe(
   Command.withDescription(

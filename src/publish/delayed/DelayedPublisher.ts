@@ -4,6 +4,7 @@
 // the deliveries of its message, so a crash neither loses the message nor stores it twice.
 import { shownBan } from "../../access/bans/Ban.ts"
 import type { Bans } from "../../access/bans/Bans.ts"
+import type { Removals } from "../../access/removal/Removals.ts"
 import type { InForce } from "../../access/rules/Authorization.ts"
 import { Permissions } from "../../access/rules/Permissions.ts"
 import type { Subject } from "../../access/rules/Rule.ts"
@@ -31,6 +32,7 @@ export interface DelayedPublisherParts extends Pick<DelayedMessagesParts, "count
   readonly publish: Publish
   readonly bans: Pick<Bans, "list">
   readonly rules: InForce
+  readonly removals: Pick<Removals, "covers" | "endsClient">
   readonly isStillSuperuser: (subject: Subject) => boolean
   readonly router: Pick<Router, "match" | "remote">
   readonly scheduler: Scheduler
@@ -152,6 +154,7 @@ export class DelayedPublisher extends Actor implements Timed {
       if (line.notBefore > this.scheduler.now || !this.mayContinue()) return
       this.current = next
       const attempt = line.attempt ?? this.attemptOf(next)
+      if (this.isRemoved(next)) this.parts.delayed.cancel(next)
       // An operator may have cancelled it meanwhile.
       const outcome = this.parts.delayed.has(next) ? this.publish(attempt) : "done"
       this.current = undefined
@@ -160,6 +163,11 @@ export class DelayedPublisher extends Actor implements Timed {
       line.due.delete(next)
     }
     this.lines.delete(publisher)
+  }
+
+  private isRemoved(delayed: DelayedMessage): boolean {
+    const { removals } = this.parts
+    return removals.covers(delayed) || removals.endsClient(delayed.publisher, delayed.userName)
   }
 
   private wait(line: Line): void {

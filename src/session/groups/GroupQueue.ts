@@ -15,7 +15,8 @@ import {
   type Offer,
   type OtherMembers,
   type Queue,
-  type Search
+  type Search,
+  tenantOfGroup
 } from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { SharedGroup } from "../../router/SharedGroup.ts"
@@ -473,16 +474,21 @@ export class GroupQueue implements Queue, QueueStatus, Task, Timed {
   /** `last` is the member that has just left. */
   private endIfDeserted(last?: Subscriber): boolean {
     if (!this.list.isStarted || this.hasMembers || !this.others.areKnown) return false
-    const { counters, log } = this.services
+    const { log, removals } = this.services
     const messages = this.lines.size
-    counters.deliveries_dropped_session_ended_total += messages
-    if (messages > 0) {
+    if (messages > 0 && !removals.isVacant(tenantOfGroup(this.key))) {
       const fields = { topic_filter: this.key, messages }
       log.warning("shared group has lost its last member: its messages are dropped", fields, raisedBeside)
       this.reportEnd(last)
     }
-    this.end()
+    this.discard()
     return true
+  }
+
+  discard(): void {
+    if (this.isOver) return
+    this.services.counters.deliveries_dropped_session_ended_total += this.lines.size
+    this.end()
   }
 
   /** The messages share the fate of the last member's session: an end that somebody wanted raises no alert. */

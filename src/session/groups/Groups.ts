@@ -19,6 +19,10 @@ export interface QueueStatus {
   readonly absentMillis: number | undefined
   /** The stored lines that may give way when the store is short of space. */
   readonly evictable: ReadonlyArray<EvictableQueue>
+  /** The members on this node. */
+  readonly members: { readonly all: Iterable<Subscriber> }
+  /** Ends the queue with its messages. It raises no alert. */
+  discard(): void
 }
 
 export interface Groups {

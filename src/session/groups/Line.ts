@@ -8,6 +8,7 @@ import { ruleZone } from "../../config/sessionIds.ts"
 import type { Owner } from "../../ledger/Owner.ts"
 import { Tally } from "../../ledger/Tally.ts"
 import type { Message } from "../../mqtt/Message.ts"
+import { tenantOfGroup } from "../../router/Queues.ts"
 import { Route, type Subscriber } from "../../router/Route.ts"
 import type { DurableDelivery } from "../../store/DurableDelivery.ts"
 import { DeliveryState, type SessionRow, type StoredSession } from "../../store/Engine.ts"
@@ -240,7 +241,9 @@ export class Line implements Subscriber, Waiter {
     if (wasSent) counters.deliveries_dropped_session_ended_total++
     else if (record?.recorded.withdrawn === true) counters.deliveries_withdrawn_total++
     else if (message.isExpired(scheduler.now)) counters.deliveries_dropped_expired_total++ // [MQTT5-3.3.2-5]
-    else return false
+    else if (this.services.removals.covers(message) && tenantOfGroup(this.clientId) !== undefined) {
+      counters.deliveries_dropped_session_ended_total++
+    } else return false
     this.removeFirst(false)
     return true
   }

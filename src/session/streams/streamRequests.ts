@@ -25,7 +25,7 @@ interface Reader {
 /** An administrator subscribes for a session with full topics. The streams are still those of its tenant. */
 export const fullTopicsOf = (sessionId: string): Reader => ({
   mountpoint: "",
-  subject: { tenant: tenantOfSession(sessionId) as TenantKey | undefined }
+  subject: { tenant: tenantOfSession(sessionId) }
 })
 
 /** The prefixes are special only if a stream is declared. */

@@ -137,22 +137,31 @@ const adviceFor = (type: string): string =>
     : declarations.get(type)?.howToRevoke ??
       `The broker cannot revoke a login of the back end "${type}". Delete the account there.`
 
+interface RuleOwner {
+  readonly clientId: string
+  readonly names: ReadonlyArray<string>
+  /** Only for the removal of a whole tenant. */
+  readonly tenants?: ReadonlyArray<string>
+  readonly isLockedOut: boolean
+}
+
 /**
  * Selects the stored access rules that name the device. `rest` is what stays of one that names others too.
  * Without its denials a device that can still log in would gain rights. So they go only if it `isLockedOut`.
  */
 export const ownRules = (
   rules: ReadonlyArray<KeptRule>,
-  { clientId, isLockedOut, names }: { clientId: string; names: ReadonlyArray<string>; isLockedOut: boolean }
+  { clientId, isLockedOut, names, tenants = [] }: RuleOwner
 ): ReadonlyArray<{ readonly number: number; readonly rest?: RuleTable }> => {
   const isOwn = (who: Who): boolean => {
     if (who._tag === "And") return who.all.some(isOwn)
     if (who._tag === "Or") return who.any.length > 0 && who.any.every(isOwn)
     if (who._tag === "Client") return who.clientId === clientId
+    if (who._tag === "Tenant") return tenants.includes(who.name)
     if (who._tag === "User") return names.includes(who.name)
     return who._tag === "CertificateName" && names.includes(who.commonName)
   }
-  const ownOf = Object.entries({ client: [clientId], user: names, certificate_cn: names })
+  const ownOf = Object.entries({ client: [clientId], user: names, certificate_cn: names, tenant: tenants })
   return rules.filter(({ rule }) => isLockedOut || rule.effect === "allow").flatMap(({ number, rule, table }) => {
     if (isOwn(rule.who)) return { number }
     const shortened = ownOf.flatMap(([key, own]) => {

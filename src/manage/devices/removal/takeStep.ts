@@ -58,7 +58,7 @@ const dropWill = (session: Session): void => {
   session.save()
 }
 
-const endSession = (session: Session): void => {
+export const endSession = (session: Session): void => {
   dropWill(session)
   session.forget()
   session.terminate(ReasonCode.AdministrativeAction, "removed by the administrator")
@@ -82,7 +82,7 @@ const loginOf = ({ socket: { peerCertificate }, subject }: Connection): Login =>
 })
 
 /** Undefined if the device has never connected. */
-const userOf = ({ connectedAt, origin }: Device): string | null | undefined =>
+export const userOf = ({ connectedAt, origin }: Device): string | null | undefined =>
   connectedAt === 0 ? undefined : origin.slice(0, origin.indexOf("\0")) || null
 
 function* findTraces(

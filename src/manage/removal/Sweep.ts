@@ -1,0 +1,223 @@
+// Finds all that one node has of a removal, and counts or deletes it. It works in slices, and waits for the store after
+// each portion. Every step can be repeated, so a crash only leaves work for the next start.
+import { Effect } from "effect"
+import { tenantOfSession } from "../../config/sessionIds.ts"
+import { tenantMountpoint, tenantOfTopic } from "../../config/tenantNames.ts"
+import type { Message } from "../../mqtt/Message.ts"
+import type { Work } from "../../otp/inSlices.ts"
+import type { KeptBirth } from "../../publish/Births.ts"
+import type { Retainer } from "../../retain/Retainer.ts"
+import { tenantOfGroup } from "../../router/Queues.ts"
+import { increment, sumOf } from "../../std/collections.ts"
+import type { StoreFailure } from "../../store/Engine.ts"
+import { awaitBatch } from "../../store/whenCommitted.ts"
+import { endSession, userOf } from "../devices/removal/takeStep.ts"
+import { type ManagedNode, runInSlices } from "../server/ManagedNode.ts"
+import { atMost } from "../server/pageResponse.ts"
+import { trafficWatchOf } from "../topicTree/TrafficWatch.ts"
+import { watcherOf } from "../watches/checks.ts"
+import { topicSelector } from "../watches/selection.ts"
+import type { Counts, Item } from "./items.ts"
+import { recordsOfTenants, tenantIn } from "./policies.ts"
+import type { Target } from "./Target.ts"
+
+const portion = 200
+/** Nodes of the tree of retained messages in one step (otp/inSlices.ts). */
+const nodesPerStep = 10
+
+export class Sweep {
+  readonly counts: Counts = new Map()
+  private readonly node: ManagedNode
+  private readonly target: Target
+  private readonly deletes: boolean
+
+  constructor(node: ManagedNode, target: Target, mode: "count" | "delete") {
+    this.node = node
+    this.target = target
+    this.deletes = mode === "delete"
+  }
+
+  /** The sessions come first, because they add to the rest. */
+  readonly run: Effect.Effect<Counts, StoreFailure> = Effect.gen({ self: this }, function* () {
+    yield* this.sessions()
+    yield* this.groupQueues()
+    yield* this.delayed()
+    // The list of devices knows the client ids of a user, and must outlast the retained messages that they find.
+    yield* this.devices(false)
+    yield* this.retained()
+    yield* this.devices(true)
+    yield* this.history()
+    yield* this.records()
+    yield* this.certificates()
+    yield* this.alerts()
+    yield* this.caches()
+    return this.counts
+  })
+
+  private count(item: Item, count = 1): void {
+    if (count > 0) increment(this.counts, item, count)
+  }
+
+  /** Calls `take` for each match. `take` has to check that it is still current. Undefined is a step without an entry. */
+  private each<A>(all: Iterable<A | undefined>, matches: (one: A) => boolean, take: (one: A) => void) {
+    const entries = all[Symbol.iterator]()
+    function* next(): Work<ReadonlyArray<A>> {
+      const found: Array<A> = []
+      while (found.length < portion) {
+        const { done, value } = entries.next()
+        if (done === true) break
+        if (value !== undefined && matches(value)) found.push(value)
+        yield 2
+      }
+      return found
+    }
+    const { journal } = this.node.services
+    return Effect.gen({ self: this }, function* () {
+      for (
+        let found = yield* runInSlices(this.node, next);
+        found.length > 0;
+        found = yield* runInSlices(this.node, next)
+      ) {
+        for (const one of found) take(one)
+        // The sessions take their turns first.
+        if (this.deletes) yield* Effect.andThen(Effect.sleep(0), () => awaitBatch(journal, journal.barrier()))
+      }
+    })
+  }
+
+  private sessions() {
+    const { node: { sessions }, target } = this
+    const all = atMost(sessions.size + sessions.departingCount, sessions.withDeparting())
+    return this.each(
+      all,
+      (one) => one.isOfClient && !one.isFinished && target.hasOwn(one.clientId, one.userName),
+      (session) => {
+        this.count("sessions")
+        this.count("connections", Number(session.connected))
+        this.count("queued_messages", session.owed)
+        this.count("wills", Number(session.lastWill?.content !== undefined))
+        if (this.deletes) session.command({ _tag: "Step", run: () => endSession(session) })
+      }
+    )
+  }
+
+  /** A queue with a member that stays drops only the old messages, when their turn comes (Line.ts). */
+  private groupQueues() {
+    const { node: { services: { groups, removals } }, target } = this
+    const isOfTarget = ({ key }: { readonly key: string }) => {
+      const name = tenantOfGroup(key) ?? ""
+      return target.tenants.recent.has(name) || (this.deletes && removals.isVacant(name))
+    }
+    return this.each(atMost(groups.size, groups.values()), isOfTarget, (queue) => {
+      this.count("group_messages", queue.lines.size)
+      const stays = [...queue.members.all].some(({ clientId }) => !target.tenants.has(tenantOfSession(clientId)))
+      if (this.deletes && !stays) queue.discard()
+    })
+  }
+
+  private delayed() {
+    const { node: { services: { delayed } }, target } = this
+    return this.each(
+      atMost(delayed.size, delayed.values()),
+      (one) => target.tenants.covers(one) || target.hasOwn(one.publisher, one.userName),
+      (one) => this.count("delayed_messages", Number(!this.deletes || delayed.cancel(one)))
+    )
+  }
+
+  private retained() {
+    const { node: { services: { retainer } }, target } = this
+    return this.each(retainedIn(retainer, target.filters), (one) => target.hasRetained(one), (message) => {
+      this.count("retained_messages")
+      if (this.deletes) retainer.purge(message, target.tenants.covers(message) ? "each node" : "this node")
+    })
+  }
+
+  private devices(takes: boolean) {
+    const { node: { devices }, target } = this
+    const found = this.each(
+      devices.all(),
+      (one) => target.hasOwn(one.clientId, userOf(one)) && takes,
+      ({ clientId }) => {
+        this.count("devices")
+        if (this.deletes) devices.forget(clientId)
+      }
+    )
+    const { labels } = devices
+    const labelled = this.each(atMost(labels.size, labels.all()), ({ name }) => target.hasClient(name), ({ name }) => {
+      this.count("device_labels")
+      if (this.deletes) labels.remove(name)
+    })
+    return takes ? Effect.andThen(labelled, found) : found
+  }
+
+  private history() {
+    const { node: { services: { streams } }, target } = this
+    return Effect.forEach([...streams.ofTenants.keys()].filter(target.tenants.has), (tenant) => {
+      const logs = streams.ofTenants.of(tenant).flatMap((stream) => [...stream.logs.values()])
+      this.count("history_messages", sumOf(logs, ({ messages }) => messages))
+      return this.deletes ? streams.purge(tenant) : Effect.void
+    })
+  }
+
+  /** A later tenant may have a record with the same key on another node. So a deletion replaces only this version. */
+  private records() {
+    const { node, node: { builtIn, clusteredNode }, target } = this
+    if (target.tenants.names.length === 0) return Effect.void
+    return Effect.forEach(recordsOfTenants, ({ item, kind, tenantOf }) => {
+      const records = builtIn.records.all.find((one) => one.kind === kind)
+      if (records === undefined) return Effect.void
+      return this.each(records.snapshot(), ([, entry]) => target.tenants.has(tenantOf(entry, node)), ([key, entry]) => {
+        this.count(item)
+        if (!this.deletes) return
+        const discard = () => records.discard(key, entry)
+        if (clusteredNode === undefined) discard()
+        else clusteredNode.records.replacingOwn(discard)
+      })
+    })
+  }
+
+  private certificates() {
+    const { node: { builtIn: { clientCertificates }, services: { scheduler } }, target } = this
+    const all = atMost(clientCertificates.size, clientCertificates.values())
+    return this.each(all, (one) => one.revoked_at === null && target.tenants.has(tenantIn(one)), (one) => {
+      this.count("certificates")
+      if (this.deletes) clientCertificates.put({ ...one, revoked_at: scheduler.clock.toSystemTime(scheduler.now) })
+    })
+  }
+
+  /** The alerts about the clients of a user stay, because they may tell of earlier losses. */
+  private alerts() {
+    const { node: { services: { log: { alerts } } }, target } = this
+    const isOfTarget = ({ clientId = "" }: { readonly clientId: string | undefined }) =>
+      target.tenants.has(tenantOfSession(clientId))
+    return this.each([...alerts.active, ...alerts.ended], isOfTarget, (alert) => {
+      this.count("alerts")
+      if (this.deletes) alerts.remove(alert)
+    })
+  }
+
+  /** These find their entries by topic. */
+  private caches() {
+    const { node, node: { services: { publish: { hooks: { births } }, scheduler: { clock } } }, target } = this
+    const { covers, recent } = target.tenants
+    const isOfTarget = ({ at, payer: { publisher }, topic }: KeptBirth) =>
+      tenantOfTopic(topic) !== undefined && covers({ topic, publisher, receivedAt: clock.fromSystemTime(at) })
+    return Effect.gen({ self: this }, function* () {
+      yield* this.each(births?.all() ?? [], isOfTarget, (birth) => {
+        this.count("sparkplug_births")
+        if (this.deletes) births?.forget(birth)
+      })
+      if (!this.deletes || recent.size === 0) return
+      trafficWatchOf(node).forget()
+      const selector = topicSelector(Array.from(recent, (name) => `${tenantMountpoint(name)}#`))
+      yield* watcherOf(node).value?.forgetTopics(selector) ?? Effect.void
+    })
+  }
+}
+
+function* retainedIn(retainer: Retainer, filters: ReadonlyArray<string>): Iterable<Message | undefined> {
+  for (const filter of filters) {
+    for (const cursor = retainer.cursor(filter); !cursor.done;) yield cursor.next(nodesPerStep)
+    yield undefined
+  }
+}

@@ -1,0 +1,48 @@
+// The dialogue of `emqttd ctl tenants remove` and `emqttd ctl users delete --purge`.
+import { Console, Effect, Record } from "effect"
+import { askLine, hasPerson } from "../../terminal/askLine.ts"
+import { switchFlag } from "../../terminal/flags.ts"
+import { aligned, plain } from "../../terminal/render.ts"
+import type { ApiCall } from "../ctl/NodeClient.ts"
+import { ask, askAndPrint, print, printsJson, wrongUsage } from "../ctl/subcommand.ts"
+import type { RemovalPreview, Removed } from "./api.ts"
+import { items } from "./items.ts"
+
+export const removalFlags = {
+  isDryRun: switchFlag("dry-run", "Only show what would go"),
+  isConfirmed: switchFlag("yes", "Do not ask")
+}
+
+/** The kinds that a removal has found, with their counts. */
+export const countRows = ({ counts }: RemovalPreview): ReadonlyArray<readonly [string, string]> =>
+  Record.toEntries(items).flatMap(([item, { noun }]) =>
+    counts[item] === undefined ? [] : [[noun, `${counts[item]}`] as const]
+  )
+
+const previewLines = (preview: RemovalPreview): ReadonlyArray<string> => [
+  `the removal of ${plain(preview.name)} deletes${countRows(preview).length === 0 ? " no data" : ":"}`,
+  ...aligned(countRows(preview)).map((line) => `  ${line}`),
+  ...(preview.missing ?? []).map(({ node, reason }) => plain(`Warning: the counts lack ${node}: ${reason}`))
+]
+
+const removedLines = ({ name, pending }: Removed): ReadonlyArray<string> =>
+  [`removed: ${name}`, ...pending.map(({ node, reason }) => `${node} finishes the removal by itself: ${reason}`)].map(
+    plain
+  )
+
+export const confirmRemoval = Effect.fnUntraced(function* <E, F>(
+  { isConfirmed, isDryRun }: { readonly isConfirmed: boolean; readonly isDryRun: boolean },
+  preview: ApiCall<RemovalPreview, E>,
+  remove: (confirm: string) => ApiCall<Removed, F>
+) {
+  const found = yield* ask(preview)
+  const isJson = yield* printsJson
+  if (isDryRun || !isConfirmed || !isJson) yield* print(found, previewLines)
+  if (isDryRun) return
+  if (!isConfirmed) {
+    if (!hasPerson() || isJson) return yield* wrongUsage("nothing was removed. Add --yes to go on.")
+    const answer = yield* askLine(`This cannot be undone. Type ${plain(found.name)} to go on: `)
+    if (answer !== found.name) return yield* Console.log("nothing was removed")
+  }
+  yield* askAndPrint(remove(found.confirm), removedLines)
+})
