@@ -670,9 +670,9 @@ export interface BrokerSettings {
     readonly claim_user_name?: string | undefined
     /** The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no tenant or with several is rejected. */
     readonly claim_tenant?: string | undefined
-    /** The tenants that claim_tenant may name, or "*" for all. Empty = all, which is an error if several issuers name tenants. */
+    /** The tenants that the tokens of this issuer may name. "*" = all. Empty = all, which is an error if several issuers name tenants. */
     readonly allowed_tenants?: ReadonlyArray<string> | undefined
-    /** The tenant of all clients of this issuer, in place of claim_tenant. "" = none. */
+    /** The tenant of all clients of this issuer. It replaces claim_tenant. "" = none. */
     readonly tenant?: string | undefined
     /** The claim that is true for superusers. */
     readonly claim_superuser?: string | undefined
@@ -727,9 +727,9 @@ export interface BrokerSettings {
     readonly claim_user_name?: string | undefined
     /** The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no tenant or with several is rejected. */
     readonly claim_tenant?: string | undefined
-    /** The tenants that claim_tenant may name, or "*" for all. Empty = all, which is an error if several issuers name tenants. */
+    /** The tenants that the tokens of this issuer may name. "*" = all. Empty = all, which is an error if several issuers name tenants. */
     readonly allowed_tenants?: ReadonlyArray<string> | undefined
-    /** The tenant of all clients of this issuer, in place of claim_tenant. "" = none. */
+    /** The tenant of all clients of this issuer. It replaces claim_tenant. "" = none. */
     readonly tenant?: string | undefined
     /** The claim that is true for superusers. */
     readonly claim_superuser?: string | undefined
@@ -851,7 +851,7 @@ export interface BrokerSettings {
     readonly auth_query?: string | undefined
     /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
     readonly password_hash?: string | undefined
-    /** The column of auth_query with the client's tenant; "" = none. A client is rejected if the column is missing or empty, or if the rows name several tenants. */
+    /** The column of the password query with the client's tenant; "" = none. A client is rejected if the column is missing or empty, or if the rows name several tenants. */
     readonly tenant_column?: string | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
@@ -894,7 +894,7 @@ export interface BrokerSettings {
     readonly auth_query?: string | undefined
     /** The format of the stored password: "plain", "md5", "sha", "sha256" or "sha512" (hexadecimal). With a column salt, before or after the password: "salt,sha256" or "sha256,salt", or "pbkdf2,sha256,ITERATIONS,BYTES". In "bcrypt" and "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query": auth_query compares the password itself, with %P, and returns no row for a wrong one. */
     readonly password_hash?: string | undefined
-    /** The column of auth_query with the client's tenant; "" = none. A client is rejected if the column is missing or empty, or if the rows name several tenants. */
+    /** The column of the password query with the client's tenant; "" = none. A client is rejected if the column is missing or empty, or if the rows name several tenants. */
     readonly tenant_column?: string | undefined
     /** The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if the first column is 1 or true, and no rule applies to it. "" = no query. */
     readonly super_query?: string | undefined
@@ -937,7 +937,7 @@ export interface BrokerSettings {
     readonly auth_cmd?: string | undefined
     /** The format of the stored password: as in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET mqtt_user:%u password salt". */
     readonly password_hash?: string | undefined
-    /** The command for the client's tenant, such as "HGET mqtt_user:%u tenant"; "" = none. A client is rejected if the response names no tenant or several. */
+    /** The command for the client's tenant. For example "HGET mqtt_user:%u tenant"; "" = none. A client is rejected if the response names no tenant or several. */
     readonly tenant_cmd?: string | undefined
     /** The command that tells whether a client is a superuser. Sent after the correct password. 1 = the client is a superuser. "" = no request. */
     readonly super_cmd?: string | undefined

@@ -31,6 +31,8 @@ interface GateParts {
   readonly users: Pick<UserDatabase, "find">
   readonly settings: () => Settings
   readonly log: EventLog
+  /** In ms since 1970. */
+  readonly systemTime: () => number
 }
 
 /** A source has named a tenant. `key` is set if the name holds for one generation only. */
@@ -184,7 +186,7 @@ export class TenantGate {
   }
 
   private create(name: string): TenantKey | Refusal {
-    const { log, tenants } = this.parts
+    const { log, systemTime, tenants } = this.parts
     const settings = this.parts.settings()
     if (tenants.recordOf(name) !== undefined) return removed
     if (!settings.tenants.createsAtLogin) return refuse(`there is no tenant ${name}`)
@@ -198,7 +200,7 @@ export class TenantGate {
       log.warning("tenant not created", { tenant: name, reason: `${name}: ${obstacle}` }, tenantNotCreated)
       return refuse(`the tenant ${name} is not created: ${obstacle}`, ReasonCode.QuotaExceeded)
     }
-    tenants.put({ name, generation: 1, createdAt: Date.now(), isSuspended: false, quotas: {}, isAutomatic: true })
+    tenants.put({ name, generation: 1, createdAt: systemTime(), isSuspended: false, quotas: {}, isAutomatic: true })
     log.about(name, "warning", "tenant created by its first login", {
       tenant: name,
       reason: `a client has named ${name}`

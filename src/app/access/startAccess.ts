@@ -70,7 +70,8 @@ export const startAccess = Effect.fn("startAccess")(function* (
     tenants.size === 0 || builtIn.settings().auth_users.key === "client_id" ? undefined : tenants.claimedBy(userName)
   const parts = { log, counters, now, onOverload, tokenKeys, users, claimedTenant }
   const authentication = yield* startAuthentication(settings, parts)
-  authentication.inForce.tenantGate = new TenantGate({ tenants, users, settings: builtIn.settings, log })
+  const systemTime = () => foundation.scheduler.clock.toSystemTime(now())
+  authentication.inForce.tenantGate = new TenantGate({ tenants, users, settings: builtIn.settings, log, systemTime })
   // A first login may publish at once, so its fence has to stand before it.
   rules.inForce.hasFence = tenants.wereUsed || settings.tenants.createsAtLogin
   if (tenants.size > 0) bans.guardTenants(true)

@@ -100,8 +100,8 @@ export const sqlFields = (type: string) => ({
     "passwd" (any hash of a password file, also those of mosquitto-go-auth) the salt is part of the hash. "in_query":
     auth_query compares the password itself, with %P, and returns no row for a wrong one.`,
   tenantColumn: setting("tenant_column", "Column with the tenant", text("the name of a column"), "")`
-    The column of auth_query with the client's tenant; "" = none. A client is rejected if the column is missing or
-    empty, or if the rows name several tenants.`,
+    The column of the password query with the client's tenant; "" = none. A client is rejected if the column is missing
+    or empty, or if the rows name several tenants.`,
   superQuery: setting("super_query", "Superuser query", template, superQuery)`
     The query that tells whether a client is a superuser. Sent after the correct password. A client is a superuser if
     the first column is 1 or true, and no rule applies to it. "" = no query.`,

@@ -53,7 +53,7 @@ export const Bans = () => {
       <Table
         response={response}
         rows={bans}
-        keyOf={(row) => `${row.kind} ${row.value}`}
+        keyOf={(row) => `${row.kind} ${row.tenant}/${row.value}`}
         empty={t.none}
         columns={[
           {
@@ -62,17 +62,18 @@ export const Bans = () => {
               <>
                 <Name of={row.value} />
                 <span class="count">{t.kinds[row.kind]}</span>
+                {row.tenant !== undefined && <span class="count">{row.tenant}</span>}
               </>
             )
           },
           { title: c.reason, kind: "minor", cell: (row) => row.reason || row.by },
           { title: c.expires, cell: (row) => row.until === null ? texts.page.never : <Time at={row.until} /> }
         ]}
-        actions={({ kind, value }) => (
+        actions={({ kind, tenant, value }) => (
           <Action
             words={t.remove}
             subject={value}
-            run={() => change("DELETE", withQuery("bans", { kind, value }))}
+            run={() => change("DELETE", withQuery("bans", { kind, value, tenant }))}
           />
         )}
       />

@@ -1,5 +1,5 @@
 // Lists, adds, changes and suspends tenants.
-import { Effect } from "effect"
+import { Clock, Effect } from "effect"
 import type { Tenant, TenantQuotas } from "../../access/tenants/Tenant.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { tenantMountpoint, tenantNameError } from "../../config/tenantNames.ts"
@@ -60,6 +60,7 @@ const addTenant = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
   yield* requireWritable(node)
   const { tenants } = node.builtIn
   const quotas = yield* changedQuotas({}, changes)
+  const now = yield* Clock.currentTimeMillis
   if (tenants.find(name) !== undefined) {
     return yield* new Refused({ message: `there is a tenant ${name} already`, code: "already_exists" })
   }
@@ -68,7 +69,7 @@ const addTenant = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
   if (error !== undefined) return yield* refuse(error)
   if (!tenants.hasRoomFor(name)) return yield* refuse("there are tenants.max_tenants tenants already")
   const warnings = sharingWarnings(node, name)
-  const { batch, tenant } = tenants.add(name, Date.now(), quotas)
+  const { batch, tenant } = tenants.add(name, now, quotas)
   yield* commitChange(node, "tenant added", { tenant: name, quotas: quotasInLog(changes) }, batch)
   return { ...asListed(tenant), warnings }
 })

@@ -69,10 +69,10 @@ const issuerFields = {
     The claim with the client's tenant: a name, or a list or an object with one name; "" = none. A token with no
     tenant or with several is rejected.`,
   allowedTenants: setting("allowed_tenants", "Tenants that the claim may name", textList("names of tenants"), [])`
-    The tenants that claim_tenant may name, or "*" for all. Empty = all, which is an error if several issuers name
-    tenants.`,
+    The tenants that the tokens of this issuer may name. "*" = all. Empty = all, which is an error if several issuers
+    name tenants.`,
   tenant: setting("tenant", "Tenant of all tokens", text("the name of a tenant", isTenant), "")`
-    The tenant of all clients of this issuer, in place of claim_tenant. "" = none.`,
+    The tenant of all clients of this issuer. It replaces claim_tenant. "" = none.`,
   claimSuperuser: setting("claim_superuser", "Claim for superusers", claim, "")`
     The claim that is true for superusers.`,
   claimAcl: setting("claim_acl", "Claim with access rules", claim, "acl?")`

@@ -26,7 +26,7 @@ export const declaration = authenticatorType({
       The format of the stored password: as in [auth_postgres]. For "salt,sha256" and similar formats use "HMGET
       mqtt_user:%u password salt".`,
     tenantCmd: setting("tenant_cmd", "Tenant command", template, "")`
-      The command for the client's tenant, such as "HGET mqtt_user:%u tenant"; "" = none. A client is rejected if the
+      The command for the client's tenant. For example "HGET mqtt_user:%u tenant"; "" = none. A client is rejected if the
       response names no tenant or several.`,
     superCmd: setting("super_cmd", "Superuser command", template, "HGET mqtt_user:%u is_superuser")`
       The command that tells whether a client is a superuser. Sent after the correct password. 1 = the client is a
