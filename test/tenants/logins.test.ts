@@ -3,6 +3,7 @@ import { assert, describe, it, onTestFinished } from "@effect/vitest"
 import { Effect } from "effect"
 import { decodeBan } from "../../src/access/bans/Ban.ts"
 import { tenantKind } from "../../src/access/tenants/Tenant.ts"
+import { loginOf } from "../../src/access/users/User.ts"
 import { defaultSettings } from "../../src/config/Settings.ts"
 import { awaitBatch } from "../../src/store/whenCommitted.ts"
 import { BrokerCluster, until } from "../cluster/BrokerCluster.ts"
@@ -100,7 +101,10 @@ describe("the stored user of a tenant", () => {
     await client.receive("disconnect")
     node.broker.builtIn.tenants.add("acme", Date.now())
     node.broker.builtIn.users.put(user)
-    assert.strictEqual(await placeOf(node, as("acme/dev")), 0x87)
+    // The removal deletes the user again. Until then, the gate refuses it.
+    const login = { by: "users", listener: "tcp", certificate: undefined, ...loginOf(user, "user_name") }
+    assert.deepInclude(node.broker.services.authentication.tenantGate?.identify(login), { reasonCode: 0x87 })
+    assert.isNumber(await placeOf(node, as("acme/dev")))
   })
 
   it("can be disabled alone, and limited to its own topics", async () => {

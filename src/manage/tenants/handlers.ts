@@ -1,5 +1,5 @@
 // Lists, adds, changes and suspends tenants.
-import { Clock, Effect } from "effect"
+import { Effect } from "effect"
 import type { Tenant, TenantQuotas } from "../../access/tenants/Tenant.ts"
 import { usedTenants } from "../../access/tenants/usedTenants.ts"
 import { tenantMountpoint, tenantNameError } from "../../config/tenantNames.ts"
@@ -60,7 +60,6 @@ const addTenant = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
   yield* requireWritable(node)
   const { tenants } = node.builtIn
   const quotas = yield* changedQuotas({}, changes)
-  const now = yield* Clock.currentTimeMillis
   if (tenants.find(name) !== undefined) {
     return yield* new Refused({ message: `there is a tenant ${name} already`, code: "already_exists" })
   }
@@ -69,7 +68,8 @@ const addTenant = Effect.fnUntraced(function* (node: ManagedNode, name: string, 
   if (error !== undefined) return yield* refuse(error)
   if (!tenants.hasRoomFor(name)) return yield* refuse("there are tenants.max_tenants tenants already")
   const warnings = sharingWarnings(node, name)
-  const { batch, tenant } = tenants.add(name, now, quotas)
+  const { clock } = node.services.scheduler
+  const { batch, tenant } = tenants.add(name, clock.toSystemTime(clock.now()), quotas)
   yield* commitChange(node, "tenant added", { tenant: name, quotas: quotasInLog(changes) }, batch)
   return { ...asListed(tenant), warnings }
 })
