@@ -174,6 +174,17 @@ describe("the removal of a tenant", { timeout: 60_000 }, () => {
     await expectNothingInherited(again)
   })
 
+  it("works without a store", async () => {
+    const { a } = await start(
+      ["a"],
+      (settings) => ({ ...settings, store: { ...settings.store, durability: "memory" } })
+    )
+    await fill(a, "acme")
+    assert.deepStrictEqual((await remove(a, "acme")).pending, [])
+    await addCustomer(a, "acme")
+    await expectNothingInherited(a)
+  })
+
   it("lets other clients go on while it deletes", async () => {
     const { a } = await start(["a"])
     const [client, other] = [await device(a, "acme", "d"), await device(a, "beta", "d")]

@@ -22,6 +22,9 @@ import { Target } from "./Target.ts"
 const waitMillis = 5_000
 const pollMillis = 50
 
+// oxlint-disable-next-line no-restricted-properties -- Other nodes compare a marker with their system clocks.
+const systemTime = () => Date.now()
+
 export const handlers: Handlers<typeof RemovalApi> = (node) => ({
   previewTenant: Effect.fnUntraced(function* ({ params: { name } }) {
     const key = yield* findTenant(node, name)
@@ -37,7 +40,7 @@ export const handlers: Handlers<typeof RemovalApi> = (node) => ({
     const changes = yield* namingTenant(node, key)
     // The key also keeps a repeated request from removing a later tenant of that name.
     if (confirm !== key || !node.builtIn.tenants.isCurrent(key)) return yield* unconfirmed
-    node.builtIn.tenants.remove(name, Date.now())
+    node.builtIn.tenants.remove(name, systemTime())
     yield* commit(node, changes, "tenant removed", { tenant: name })
     return { name, pending: yield* awaitNodes(node) }
   }),
@@ -55,7 +58,7 @@ export const handlers: Handlers<typeof RemovalApi> = (node) => ({
     if (query.confirm !== query.name) return yield* unconfirmed
     const obstacle = node.clusteredNode?.guard?.restrictions.obstacleTo(removalOfUsers)
     if (obstacle !== undefined) return yield* refuse(obstacle)
-    node.builtIn.removals.users.add({ name, ...tenant && { tenant }, removed_at: Date.now() })
+    node.builtIn.removals.users.add({ name, ...tenant && { tenant }, removed_at: systemTime() })
     yield* commit(node, changes, "user removed with its data", { user_name: name })
     const pending = yield* awaitNodes(node)
     return { name: query.name, pending }
