@@ -30,7 +30,10 @@ const start = async (names: ReadonlyArray<string>, change = (settings: Settings)
   await until("changes are allowed", () => nodes.every(({ broker }) => broker.catchUp.closedBecause === undefined))
   await until(
     "the owners are known",
-    () => nodes.every(({ broker }) => broker.clusteredNode?.takeover.ownership.hasBegun !== false)
+    () =>
+      nodes.every(({ broker }) =>
+        broker.currentSettings.cluster.ownership !== "database" || broker.clusteredNode?.takeover.ownership.hasBegun
+      )
   )
   await Promise.all([addCustomer(a, "acme"), addCustomer(a, "beta"), addOperator(a)])
   await until("all nodes have the users", () => (b ?? a).broker.builtIn.users.size === 3)
