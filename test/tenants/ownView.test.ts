@@ -216,10 +216,10 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
         const socket = new WebSocket(`${broker.url.replace("http", "ws")}/dashboard/mqtt?listener=other`, options)
         onTestFinished(() => socket.close())
         socket.binaryType = "arraybuffer"
-        socket.onerror = reject
-        socket.onopen = () => socket.send(generate({ cmd: "connect", clientId: "w", ...credentials }))
-        socket.onmessage = ({ data }) =>
-          parser().on("packet", ({ returnCode }) => resolve(returnCode)).parse(Buffer.from(data))
+        socket.addEventListener("error", reject)
+        socket.addEventListener("open", () => socket.send(generate({ cmd: "connect", clientId: "w", ...credentials })))
+        socket.addEventListener("message", ({ data }) =>
+          parser().on("packet", ({ returnCode }) => resolve(returnCode)).parse(Buffer.from(data)))
       })
     expect([await connack(loginOf("acme", "dev")), await connack(loginOf("rival", "dev")), await connack(ann)])
       .toEqual([0, 4, 4])
