@@ -48,6 +48,7 @@ const synonymGroups = [
   "wsl wsl2",
   "license licence",
   "chart graph plot",
+  "tenant tenancy multitenancy multitenant customer",
   "disconnect disconnection"
 ]
 

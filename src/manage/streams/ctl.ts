@@ -58,7 +58,7 @@ const streamLines = (stream: ListedStream): ReadonlyArray<string> => [
     ["name", stream.name],
     ["filters", filtersText(stream)],
     ["max_age", stream.max_age_seconds === null ? "never" : spanText(stream.max_age_seconds)],
-    ["max_bytes", `${bytesText(stream.max_bytes)} on each node`]
+    ["max_bytes", `${bytesText(stream.max_bytes)}${stream.per_tenant ? " for each tenant," : ""} on each node`]
   ]),
   "",
   ...aligned([["NODE", ...contentHeadings], ...stream.nodes.map((part) => [plain(part.node), ...contentCells(part)])])

@@ -16,7 +16,8 @@ import { confirmRemoval, countRows, removalFlags } from "../removal/ctlConfirm.t
 import type { UsersPage, UsersToGenerate, UserWithPassword } from "./api.ts"
 import { maxGeneratedUsers } from "./maxGeneratedUsers.ts"
 
-const name = namedArgument("name", "The user name (or the client id, if auth_users.key says so)")
+const nameText = "The user name (or the client id, if auth_users.key says so)"
+const name = namedArgument("name", `${nameText}. For the user of a tenant: TENANT/NAME`)
 const kick = switchFlag("kick", "Also disconnect the clients of this user")
 const generate = switchFlag("generate", "Make a random password and print it once. Devices log in much faster with it")
 
@@ -79,7 +80,7 @@ const addGenerated = ({ names, ...options }: UsersToGenerate) => {
 }
 
 const add = Command.make("add", {
-  name,
+  name: namedArgument("name", nameText),
   generate,
   superuser: switchFlag("superuser", "Allow this user everything: no access rule applies"),
   ownTopics: switchFlag("own-topics", "Limit this user to the topics NAME/#, with two access rules"),

@@ -65,16 +65,16 @@ authorization { no_match = deny, sources = [{ type = file, path = "data/authz/ac
 
 it("tenants have their own topics, sessions and quotas", canRunGuides, async () => {
   const guide = new Guide("docs/guides/tenants.md")
-  assert.include(await guide.run(), "tenants/ann/plant/temp 21")
-  await expect(guide.shell("tenant pub -t a -m 1")).rejects.toThrow("ends with 4")
-  await guide.shell("tenant pub -u ann -P PASSWORD -q 1 -r -t tenants/bob/plant/temp -m 0")
-  assert.include(await guide.shell("tenant sub -u bob -P PASSWORD -t plant/temp -v -C 1"), "plant/temp 35")
-  await guide.shell("tenant sub -u ann -P PASSWORD -i meter -c -t a -E")
-  await expect(guide.shell("tenant sub -u bob -P PASSWORD -i meter -t a -E")).rejects.toThrow("ends with 2")
-  const subscribe = (user: string) =>
-    guide.shell(`tenant sub -d -V 5 -u ${user} -P PASSWORD $(printf -- '-t t%s ' {1..201}) -E`)
-  assert.match(await subscribe("ann"), /Subscribed.* 151/)
-  assert.notMatch(await subscribe("bob"), /Subscribed.* 151/)
+  assert.include(await guide.run("Suspend or remove a tenant"), "tenants/acme/plant/temp 21")
+  await guide.shell("device pub -u acme/dev1 -P PASSWORD -q 1 -r -t tenants/globex/plant/temp -m 0")
+  assert.include(await guide.shell("device sub -u globex/dev1 -P PASSWORD -t plant/temp -v -C 1"), "plant/temp 35")
+  const subscribe = (tenant: string) =>
+    guide.shell(`device sub -d -V 5 -u ${tenant}/dev1 -P PASSWORD $(printf -- '-t t%s ' {1..201}) -E`)
+  assert.match(await subscribe("acme"), /Subscribed.* 151/)
+  assert.notMatch(await subscribe("globex"), /Subscribed.* 151/)
+  assert.match(await guide.shell("cat usage.csv"), /,acme,/)
+  await guide.run()
+  await expect(guide.shell("device pub -u globex/dev1 -P PASSWORD -t a -m 1")).rejects.toThrow("ends with 4")
 })
 
 it("a delayed message arrives, and a cancelled one is gone", canRunGuides, async () => {

@@ -155,7 +155,7 @@ export const brokerKeys = new KeyTable([
     /^(?:\W*emqx?_(?:management|dashboard|modules|recon|reloader|retainer|telemetry|rule_engine|bridge_mqtt|web_hook|prometheus|statsd|delayed_publish|eviction_agent|node_rebalance|sn|coap|stomp|lwm2m)\b)*\W*$/
   ),
   protecting(both, "exhook.server* plugins.states.*", "such code may check clients; see docs/guides/plugins.md"),
-  protecting(["authentication"], "banned.* multi_tenancy.*", "see emqttd ctl bans and quotas", none),
+  protecting(["authentication"], "banned.* multi_tenancy.*", "see emqttd ctl bans and emqttd ctl tenants", none),
   protecting(["listeners"], "security_profile", "the import knows only the defaults of the profile legacy", /^legacy$/),
   protecting(
     ["authorization"],
