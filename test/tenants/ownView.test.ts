@@ -288,7 +288,8 @@ describe("the principal of a tenant", { timeout: 120_000 }, () => {
     assert.include((await call(await bearer("former", "guests"), "GET /api/v1/keys")).text, "several tenants")
     broker.broker.builtIn.tenants.remove("acme", Date.now())
     await asOperator("POST /tenants", { name: "acme" })
-    assert.strictEqual(await whoIs(broker.url, eve), 403)
+    // The removal deletes the login a little later.
+    assert.oneOf(await whoIs(broker.url, eve), [401, 403])
   })
 
   it("has the group of a tenant take precedence over sso.viewers, but not over sso.administrators", () => {

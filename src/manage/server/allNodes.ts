@@ -9,7 +9,7 @@ import { combiningAt, endpointAt } from "../Api.ts"
 import type { Among, Missing } from "../combining.ts"
 import { isOpenToTenants } from "../endpoint.ts"
 import { linesType } from "../pages.ts"
-import type { ApiHandler, Principal } from "../Principal.ts"
+import { type ApiHandler, closedToTenants, type Principal } from "../Principal.ts"
 import {
   asciiJson,
   type JointRequest,
@@ -34,7 +34,7 @@ async (request, principal) => {
   const url = new URL(request.url)
   const name = url.searchParams.get("node")
   if (principal.tenant !== undefined) {
-    if (name !== null) return responseOf(forbidden)
+    if (name !== null) return responseOf(jsonResponse(403, { _tag: "Forbidden", message: closedToTenants }))
     const endpoint = endpointAt(request.method, url.pathname)
     // This node refuses the request, so no other one is asked.
     if (endpoint === undefined || !isOpenToTenants(endpoint)) return own(request, principal)
@@ -135,7 +135,7 @@ const namedNodes = (nodes: OtherNodes, name: string): ReadonlyArray<string> => {
 
 const forbidden = jsonResponse(403, {
   _tag: "Forbidden",
-  message: "Only the operator's administrators and viewers can ask another node. Leave out the parameter node."
+  message: "Only administrators and viewers can ask another node. Leave out the parameter node."
 })
 
 const unknownNode = ({ members, self }: OtherNodes, name: string): ApiResponse =>
